@@ -118,7 +118,7 @@ pub fn primitive(draw: &mut Draw, api: &str, field: &str) -> Option<Value> {
         (_, "instance_id") => texts(draw, &["~i", "~i", "~j", ""]),
         (_, "group_ids") => texts(draw, &["~c", "~c", "~d", "~d", "~e", "~g", "~none", ""]),
         ("ConsumerGroupHeartbeat", "member_epoch") => {
-            parse(draw.pick(&["$epoch", "$epoch", "$staticepoch", "0", "0", "-1", "-2", "1", "9", "-3"]))
+            parse(draw.pick(&["$epoch", "$epoch", "$staticepoch", "0", "0", "-1", "-2", "1", "2", "9", "-3"]))
         }
         (_, "group_id" | "groups" | "groups_names" | "key" | "coordinator_keys") => {
             texts(draw, &["~g", "~g", "~g", "~g", "~s", "~s", "~e", "~c", "~c", "~none", "~new", ""])
@@ -204,7 +204,20 @@ pub fn join_consumers(draw: &mut Draw, body: &mut Value, n: usize) {
     {
         *group = Value::Text(format!("~alone{n}"));
     }
-    if body.get("member_epoch").and_then(Value::int) != Some(0) {
+    // Kafka gives partitions to a member that reads no topic, and nobody reads them.
+    if let Some(Value::List(topics)) = body.get_mut("subscribed_topic_names")
+        && topics.iter().all(|topic| topic.text() == Some("~none"))
+    {
+        topics.push(Value::Text("~a".into()));
+    }
+    // To Kafka a member that names a topic, and none of its partitions, still has it.
+    if let Some(Value::List(owned)) = body.get_mut("topic_partitions") {
+        owned.retain(|topic| topic.get("partitions") != Some(&Value::List(Vec::new())));
+    }
+    let epoch = body.get("member_epoch").cloned();
+    // An epoch that was taken from a refusal is 0, and joins too.
+    let may_join = matches!(epoch, Some(Value::Int(0) | Value::Variable(_)));
+    if !may_join {
         return;
     }
     // Groups that move between the protocols while they work are not in this release (a script asks for one).
@@ -220,7 +233,7 @@ pub fn join_consumers(draw: &mut Draw, body: &mut Value, n: usize) {
     {
         *instance = if is_static { Value::Text("~i".into()) } else { Value::Null };
     }
-    if draw.one_in(4) {
+    if epoch != Some(Value::Int(0)) || draw.one_in(4) {
         return;
     }
     let whole = [

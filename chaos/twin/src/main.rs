@@ -105,6 +105,8 @@ fn compare(arguments: Arguments) -> Result<bool, String> {
     }
     session.finish(&mut report)?;
     print!("{report}");
+    // Of a long run only the end may be kept.
+    println!("seed {}", options.seed);
     let is_whole = options.is_whole() && !arguments.client;
     if is_whole {
         report.stale().for_each(|meant| println!("STALE {}: it is named, and did not occur", meant.id));

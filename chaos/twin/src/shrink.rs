@@ -52,6 +52,9 @@ pub fn shrink(case: &Case, mut differs: impl FnMut(&Case) -> bool) -> Case {
 /// Fields without which a produce request is owed no answer, or gets none from Kafka.
 const KEPT: &[&str] = &["acks", "records"];
 
+/// Lists that lose no items: without any, Kafka and Ottla differ in another way.
+const WHOLE: &[&str] = &["subscribed_topic_names", "topic_partitions"];
+
 /// Where each field and each item of a value lies that may be left out.
 fn paths(value: &Value) -> Vec<Vec<usize>> {
     let mut found = Vec::new();
@@ -64,7 +67,9 @@ fn paths(value: &Value) -> Vec<Vec<usize>> {
         if !KEPT.contains(&name) {
             found.push(vec![at]);
         }
-        found.extend(paths(value).into_iter().map(|path| [&[at][..], &path].concat()));
+        if !WHOLE.contains(&name) {
+            found.extend(paths(value).into_iter().map(|path| [&[at][..], &path].concat()));
+        }
     }
     found
 }
