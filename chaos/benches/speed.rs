@@ -51,6 +51,7 @@ fn cluster(seed: u64) -> Plan {
         is_static: false,
         has_pattern: false,
         takes_turns: false,
+        cooperates: false,
         heartbeat_ms: 1_000,
         work_ms: 100,
         commits_one_in: 3,

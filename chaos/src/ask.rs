@@ -86,7 +86,7 @@ const GRAMMAR: &str = "give a number or «all», then crash, power, disk, pause,
 pub struct Question {
     /// 1, or 3 to 9.
     pub nodes: usize,
-    /// What is promised.
+    /// The configuration, which says what is promised.
     pub configuration: Configuration,
     /// The faults.
     pub faults: Vec<Faults>,

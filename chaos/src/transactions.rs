@@ -211,7 +211,10 @@ async fn finish<E: Env>(env: E, bootstrap: String, writers: usize) -> Result<Fou
             let end = end.map_err(unreadable)?;
             let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
             consumer.read_committed();
-            consumer.assign(topic, partition, Position::Earliest).await.map_err(unreadable)?;
+            // The partition may have another leader since.
+            let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
+            let start = Position::Offset(start.map_err(unreadable)?);
+            consumer.assign(topic, partition, start).await.map_err(unreadable)?;
             let values = found.entry(partition).or_default();
             while consumer.position(topic, partition).is_some_and(|at| at < end) {
                 if deadline + Duration::from_secs(120) < env.now() {

@@ -150,6 +150,7 @@ mod groups {
             is_static: false,
             has_pattern: false,
             takes_turns: false,
+            cooperates: false,
             heartbeat_ms: 1,
             work_ms: 1,
             commits_one_in: 1,

@@ -6,7 +6,10 @@
 //! partition's leadership is lost, the shard is dropped, and a new one is made by replay. So the next request
 //! sees what the last one decided, and nobody is told of what could still be lost.
 
-use crate::types::{Mono, ProducerId, Timestamp};
+use crate::{
+    log::retention_clock::Expiry,
+    types::{Mono, ProducerId, Timestamp},
+};
 
 /// The driver's name for a request that is owed a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -19,9 +22,8 @@ pub struct Now {
     pub mono: Mono,
     /// The wall clock.
     pub wall: Timestamp,
-    /// Offsets that were to be kept until this time have expired. It goes by clocks that do not contradict each other, and
-    /// may lag behind.
-    pub expiry: Timestamp,
+    /// The time by which offsets and transactional ids expire.
+    pub expiry: Expiry,
 }
 
 /// The result of a step.

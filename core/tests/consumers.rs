@@ -25,6 +25,7 @@ use ottla_core::{
         messages::{Answer, Request},
         records::Record,
     },
+    log::retention_clock::Expiry,
     shard::{Decision, Now, Shard, Ticket},
     types::{Mono, Timestamp, Uuid},
 };
@@ -55,7 +56,7 @@ fn config() -> GroupConfig {
 }
 
 fn time(ms: u64) -> Now {
-    Now { mono: Mono(ms * 1_000_000), wall: Timestamp(ms as i64), expiry: Timestamp(ms as i64) }
+    Now { mono: Mono(ms * 1_000_000), wall: Timestamp(ms as i64), expiry: Expiry::by(Timestamp(ms as i64)) }
 }
 
 fn topic_id(name: &str) -> Uuid {

@@ -27,6 +27,7 @@ use ottla_core::{
         subscription::{Named, read_assignment, write_assignment},
     },
     limits::GROUP_ANSWER_MAX_BYTES,
+    log::retention_clock::Expiry,
     shard::{Decision, Now, Shard, Ticket},
     types::{Mono, Timestamp, Uuid},
 };
@@ -135,7 +136,7 @@ fn show_assignment(bytes: &Bytes) -> String {
 }
 
 fn time(ms: u64) -> Now {
-    Now { mono: Mono(ms * 1_000_000), wall: Timestamp(ms as i64), expiry: Timestamp(ms as i64) }
+    Now { mono: Mono(ms * 1_000_000), wall: Timestamp(ms as i64), expiry: Expiry::by(Timestamp(ms as i64)) }
 }
 
 impl Stage {

@@ -6,6 +6,7 @@ mod golden;
 
 use golden::{Line, Stage, perform_all};
 use ottla_core::{
+    log::retention_clock::Expiry,
     shard::{Decision, LogRecord, Now, Shard, Ticket},
     transaction::{
         Answer, Partitions, Prepared, Record, Request, Speaker, Transaction, TransactionConfig,
@@ -30,7 +31,7 @@ struct Coordinated {
 
 fn time(at_ms: u64) -> Now {
     let wall = Timestamp(at_ms as i64);
-    Now { mono: Mono(at_ms * 1_000_000), wall, expiry: wall }
+    Now { mono: Mono(at_ms * 1_000_000), wall, expiry: Expiry::by(wall) }
 }
 
 fn places(list: &str) -> Partitions {
@@ -127,6 +128,16 @@ impl Stage for Coordinated {
             "commits" => self.ask(now, |fresh| Request::End(speaker(), true, version, fresh)),
             "aborts" => self.ask(now, |fresh| Request::End(speaker(), false, version, fresh)),
             "has-its-markers" => self.ask(now, |_| Request::Complete(speaker())),
+            "goes-on-up-to" => {
+                let (at, speaks) = (self.out.len(), speaker());
+                let told = |epoch| Speaker { epoch, ..speaks.clone() };
+                for epoch in 0..speaks.epoch {
+                    self.ask(now, |_| Request::Add(told(epoch), partitions.clone(), version));
+                    self.ask(now, |fresh| Request::End(told(epoch), true, version, fresh));
+                    self.ask(now, |_| Request::Complete(told(epoch + 1)));
+                }
+                self.out.truncate(at);
+            }
             "sweeps" => self.ask(now, |_| Request::Sweep),
             "prepared" => self.ask(now, |_| Request::Prepared),
             "crash" => {

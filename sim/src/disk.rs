@@ -20,9 +20,13 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_core::env::{
-    Disk, File, OpenMode, Region,
-    disk::{Volume, check_names, parent},
+use ottla_core::{
+    env::{
+        Disk, File, OpenMode, Region,
+        disk::{Volume, check_names, parent},
+    },
+    record::batch::batches,
+    types::Offset,
 };
 
 pub use crate::image::DiskFaults;
@@ -99,6 +103,14 @@ impl SimDisk {
 
     fn ticket(&self, at_ns: u64, what: What) -> SimTicket {
         SimTicket { disk: self.clone(), sleep: SimSleep::until(&self.env_world, at_ns), what }
+    }
+
+    /// The names of files, for readers of the trace.
+    fn names(&self, inodes: &[u64]) -> String {
+        let state = self.env_world.state();
+        let names = state.disks[&*self.key].names.iter();
+        let of = names.filter(|(_, entry)| matches!(entry, Entry::File(id) if inodes.contains(id)));
+        of.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ")
     }
 
     fn trace(&self, event: std::fmt::Arguments<'_>) {
@@ -365,12 +377,22 @@ impl Disk for SimDisk {
     fn submit(&self, file: &SimFile, at: u64, slices: &mut Vec<Bytes>) -> SimTicket {
         let mut bytes = Vec::with_capacity(slices.iter().map(Bytes::len).sum());
         slices.drain(..).for_each(|slice| bytes.extend_from_slice(&slice));
-        self.trace(format_args!(
-            "write inode={} at={at} len={} hash={:016x}",
-            file.inode,
-            bytes.len(),
-            hash(&bytes)
-        ));
+        self.env_world.trace_with(
+            &self.life.node,
+            format_args!("write inode={} at={at} len={} hash={:016x}", file.inode, bytes.len(), hash(&bytes)),
+            || {
+                let path = self.names(&[file.inode]);
+                // Records of a log, or something else that begins like none.
+                let offsets: Vec<(Offset, Offset)> =
+                    batches(&bytes).map(|(_, batch)| (batch.base_offset(), batch.last_offset())).collect();
+                match (offsets.first(), offsets.last()) {
+                    (Some((first, _)), Some((_, last))) if path.ends_with(".log") => {
+                        format!("{path} offsets {first} to {last}")
+                    }
+                    _ => path,
+                }
+            },
+        );
         let submitted = self.with(|disk, counts, now| {
             count(disk, false)?;
             if disk.draws.chance(disk.faults.write_fails) {
@@ -423,7 +445,11 @@ impl Disk for SimDisk {
 
     fn sync(&self, files: &[SimFile], dirs: &[&str]) -> SimTicket {
         let inodes: Vec<u64> = files.iter().map(|f| f.inode).collect();
-        self.trace(format_args!("sync inodes={inodes:?} dirs={dirs:?}"));
+        self.env_world.trace_with(
+            &self.life.node,
+            format_args!("sync inodes={inodes:?} dirs={dirs:?}"),
+            || self.names(&inodes),
+        );
         let begun = self.with(|disk, _, now| {
             if disk.draws.chance(disk.faults.sync_fails) {
                 disk.failed_for = Some(self.life.incarnation);

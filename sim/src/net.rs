@@ -258,6 +258,18 @@ pub struct SimStream {
     /// For how many bytes a reader is woken.
     low_water: AtomicUsize,
     peer: Arc<str>,
+    /// Set on the end that has connected: its frames are requests.
+    asks: bool,
+}
+
+/// Reads how Kafka's requests begin: the API's key, its version, and the request's number.
+fn request(bytes: &[u8]) -> Option<String> {
+    let header = bytes.first_chunk::<12>()?;
+    let number = |at: usize| i16::from_be_bytes([header[at], header[at + 1]]);
+    let len = usize::try_from(i32::from_be_bytes(*header.first_chunk()?)).ok()?;
+    let id = i32::from_be_bytes(*header.last_chunk()?);
+    let is_one = bytes.len() <= len + 4 && (0..100).contains(&number(4)) && (0..30).contains(&number(6));
+    is_one.then(|| format!("request {id}: api {} version {}", number(4), number(6)))
 }
 
 impl SimNetwork {
@@ -346,6 +358,7 @@ impl SimNetwork {
             inn: there.clone(),
             low_water: AtomicUsize::new(1),
             peer: own.clone(),
+            asks: false,
         };
         state.net.pipes.retain(|p| 1 < Arc::strong_count(p));
         state.net.pipes.extend([there.clone(), back.clone()]);
@@ -353,7 +366,10 @@ impl SimNetwork {
         port.waiting.push_back((there_ns, theirs));
         port.arrived.notify_one();
         let (network, low_water) = (self.clone(), AtomicUsize::new(1));
-        Some((back_ns, Ok(SimStream { network, out: there, inn: back, low_water, peer: to.clone() })))
+        Some((
+            back_ns,
+            Ok(SimStream { network, out: there, inn: back, low_water, peer: to.clone(), asks: true }),
+        ))
     }
 }
 
@@ -435,9 +451,10 @@ impl SimStream {
         // Bytes that never arrive take no time.
         let takes_us =
             arrival_ns.checked_sub(now).filter(|_| arrival_ns != u64::MAX).map_or(0, |ns| ns / 1_000);
-        self.network.world.trace(
+        self.network.world.trace_with(
             from,
             format_args!("send {to} len={} hash={:016x} takes={takes_us}", bytes.len(), hash(&bytes)),
+            || if self.asks { request(&bytes).unwrap_or_default() } else { String::new() },
         );
         if inner.silent {
             if peer_up && !blocked {

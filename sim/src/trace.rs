@@ -49,6 +49,11 @@ impl Trace {
 
     /// Adds an event.
     pub fn add(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>) {
+        self.add_with(time_ns, node, event, "");
+    }
+
+    /// The same with a detail for readers: it changes no hash.
+    pub(crate) fn add_with(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>, detail: &str) {
         let (ms, ns) = (time_ns / 1_000_000, time_ns % 1_000_000);
         self.line.clear();
         write!(self.line, "{ms:>7}.{ns:06} {node:<4} {event}").expect("writing to memory does not fail");
@@ -58,7 +63,11 @@ impl Trace {
             if self.lines.len() == self.keep {
                 self.lines.pop_front();
             }
-            self.lines.push_back(self.line.clone());
+            self.lines.push_back(if detail.is_empty() {
+                self.line.clone()
+            } else {
+                format!("{}  {detail}", self.line)
+            });
         }
     }
 

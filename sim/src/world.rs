@@ -135,6 +135,8 @@ struct Inner {
     timers: Timers,
     handle: Handle,
     time: TimeHandle,
+    /// The trace has readers.
+    keeps_trace: bool,
 }
 
 /// The node of madsim's whose task wakes all others in time.
@@ -204,7 +206,7 @@ impl World {
             trap: None,
         };
         let (state, timers, time) = (Mutex::new(state), Timers::default(), TimeHandle::current());
-        let world = World(Arc::new(Inner { state, timers, handle, time }));
+        let world = World(Arc::new(Inner { state, timers, handle, time, keeps_trace: 0 < keep }));
         let keeper = world.0.handle.create_node().name(TIMEKEEPER).build();
         drop(keeper.spawn(keep_time(world.clone())));
         world
@@ -254,9 +256,15 @@ impl World {
 
     /// Adds an event to the trace.
     pub fn trace(&self, node: &str, event: fmt::Arguments<'_>) {
+        self.trace_with(node, event, String::new);
+    }
+
+    /// The same with what helps a reader; that is made only where the trace is kept.
+    pub(crate) fn trace_with(&self, node: &str, event: fmt::Arguments<'_>, detail: impl FnOnce() -> String) {
+        let detail = if self.0.keeps_trace { detail() } else { String::new() };
         let now = self.now_ns();
         let mut state = self.state();
-        state.trace.add(now, node, event);
+        state.trace.add_with(now, node, event, &detail);
         let events = state.trace.events();
         if let Some((number, mut trap)) = state.trap.take_if(|(number, _)| *number <= events) {
             drop(state);

@@ -6,13 +6,14 @@ mod nodes;
 
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
+    os::unix::net::UnixDatagram,
     process::{ChildStdout, Command, Stdio},
     sync::mpsc,
     thread,
     time::Duration,
 };
 
-use nodes::{Node, get, ottla, port, tool};
+use nodes::{Node, get, ottla, port, run, tool};
 use ottla_client::{Client, ClientConfig};
 use ottla_net::env::TokioEnv;
 
@@ -80,6 +81,31 @@ fn new_partitions_are_followed() {
     });
     ottla(at, &["produce", "grows", "--partition", "1"], "second\n");
     assert_eq!(read.recv_timeout(WITHIN).as_deref(), Ok("second"));
+    node.stop();
+}
+
+/// A group that began with the latest records passed over the first ones of partitions that came later.
+#[test]
+fn a_group_reads_new_partitions_from_their_beginning() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let beats = ["min.session.timeout.ms=6000", "session.timeout.ms=6000", "heartbeat.interval.ms=500"];
+    let (node, at) = broker(&dir, &beats.map(|setting| format!("group.consumer.{setting}")));
+    ottla(at, &["topic", "create", "grows", "-p", "1"], "");
+    let group =
+        ["consume", "grows", "-f", "--from", "latest", "-g", "readers", "--group-protocol", "consumer"];
+    // The second member finds commits for all partitions that there are.
+    for count in ["1", "2"] {
+        let mut consumer = start(&mut tool(at, &group));
+        let read = lines(consumer.0.stdout.take().expect("it is piped"));
+        // The group begins with the latest record once it has its place.
+        while read.recv_timeout(Duration::from_millis(100)).is_err() {
+            ottla(at, &["produce", "grows", "--partition", "0"], "first\n");
+        }
+        ottla(at, &["topic", "alter", "grows", "--partitions", if count == "1" { "2" } else { "3" }], "");
+        ottla(at, &["produce", "grows", "--partition", count], "second\n");
+        while read.recv_timeout(WITHIN).expect("it is read") != "second" {}
+        consumer.stop();
+    }
     node.stop();
 }
 
@@ -232,6 +258,78 @@ fn a_topic_is_altered() {
 }
 
 #[test]
+fn a_sentence_says_how_a_cluster_is() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (node, at) = broker(&dir, &[]);
+    ottla(at, &["produce", "flights"], "one\n");
+    assert_eq!(ottla(at, &["health"], ""), "all is well: 1 broker, 1 partition\n");
+    node.stop();
+    assert!(complaint(&mut tool(at, &["health"])).contains("refused"));
+}
+
+#[test]
+fn a_doctor_looks_at_the_directory_that_a_broker_would_have() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut doctor = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    nodes::without_settings(&mut doctor);
+    let setting = format!("log.dirs={}", dir.path().join("not/yet/there").display());
+    let out = doctor.args(["doctor", "--set", &setting, "--output", "json"]).output().expect("it ends");
+    let found: serde_json::Value = serde_json::from_slice(&out.stdout).expect("it is JSON");
+    let found = found.as_array().expect("a list");
+    let place = dir.path().display().to_string();
+    let syncs =
+        |finding: &&serde_json::Value| finding["found"].as_str().is_some_and(|f| f.contains("syncs in"));
+    assert!(
+        found.iter().find(syncs).expect("it was tried")["found"]
+            .as_str()
+            .expect("a text")
+            .starts_with(&place)
+    );
+    assert_eq!(out.status.success(), found.iter().all(|finding| finding["mend"].is_null()));
+    assert_eq!(std::fs::read_dir(dir.path()).expect("it is there").count(), 0, "it leaves nothing");
+}
+
+/// As systemd starts a service of the type `notify`.
+#[test]
+fn a_supervisor_hears_that_a_broker_is_ready_lives_and_stops() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let place = dir.path().join("notify");
+    let socket = UnixDatagram::bind(&place).expect("the name is free");
+    socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a time");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    nodes::without_settings(&mut command);
+    command.args(["serve", "--set", "ottla.http.listener=", "--set"]);
+    command.arg(format!("log.dirs={}", dir.path().join("data").display()));
+    command.arg("--set").arg(format!("listeners=PLAINTEXT://127.0.0.1:{}", port()));
+    command.env("NOTIFY_SOCKET", &place).env("WATCHDOG_USEC", "200000");
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let node = Node::of(command.spawn().expect("the binary is built"));
+    let hears = |word: &str| {
+        let mut told = [0; 1_000];
+        loop {
+            let size = socket.recv(&mut told).unwrap_or_else(|e| panic!("nothing of {word}: {e}"));
+            if String::from_utf8_lossy(&told[..size]).lines().any(|line| line == word) {
+                break;
+            }
+        }
+    };
+    ["READY=1", "WATCHDOG=1", "WATCHDOG=1"].into_iter().for_each(hears);
+    node.stop();
+    hears("STOPPING=1");
+}
+
+#[test]
+fn each_command_has_a_page_for_man_and_is_completed() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let page = run(command.args(["generate", "man", "topic"]), "");
+    assert!(page.contains(".TH") && page.contains("ottla\\-topic"), "{page}");
+    for shell in ["bash", "zsh", "fish"] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+        assert!(run(command.args(["generate", "completions", shell]), "").contains("reassign"));
+    }
+}
+
+#[test]
 fn a_topic_of_the_clusters_own_is_not_deleted_unasked() {
     let dir = tempfile::tempdir().expect("a directory");
     let (node, at) = broker(&dir, &["group.initial.rebalance.delay.ms=0".to_owned()]);
@@ -240,6 +338,12 @@ fn a_topic_of_the_clusters_own_is_not_deleted_unasked() {
     let said = complaint(&mut tool(at, &["topic", "delete", "__consumer_offsets"]));
     assert!(said.contains("offsets of every group") && said.contains("--yes"), "{said}");
     assert!(ottla(at, &["topic", "list"], "").contains("__consumer_offsets"));
+    for forgetful in [["--config", "cleanup.policy=compact,delete"], ["--delete-config", "cleanup.policy"]] {
+        let alter = [&["topic", "alter", "__consumer_offsets"][..], &forgetful].concat();
+        let said = complaint(&mut tool(at, &alter));
+        assert!(said.contains("offsets of every group") && said.contains("--yes"), "{said}");
+    }
+    ottla(at, &["topic", "alter", "__consumer_offsets", "--config", "segment.bytes=2000000"], "");
     ottla(at, &["topic", "delete", "__consumer_offsets", "--yes"], "");
     assert!(!ottla(at, &["topic", "list"], "").contains("__consumer_offsets"));
     node.stop();
@@ -288,6 +392,29 @@ fn endpoints_answer_by_a_host_name() {
             let (status, body) = get(operators, host, path);
             assert!(status == "200" && body.contains(part), "{host}{path}: {status} {body}");
         }
+    }
+    node.stop();
+}
+
+#[test]
+fn every_metric_of_the_dashboard_and_the_alerts_is_served() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let operators = port();
+    let (node, at) = broker(&dir, &[format!("ottla.http.listener=127.0.0.1:{operators}")]);
+    ottla(at, &["produce", "t"], "one\ntwo\n");
+    ottla(at, &["consume", "t", "-n", "1", "-g", "a \"group\"\\"], "");
+    let (_, served) = get(operators, "localhost", "/metrics");
+    let is_group =
+        |line: &&str| line.starts_with(r#"ottla_group_lag_seconds{consumergroup="a \"group\"\\",topic="t""#);
+    assert!(served.lines().any(|line| is_group(&line)), "{served}");
+    let asked = ["alerts", "grafana"].map(|what| ottla(at, &["generate", what], "")).concat();
+    let words = asked.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let names: std::collections::BTreeSet<&str> = words
+        .filter(|word| ["kafka_", "ottla_", "process_"].iter().any(|prefix| word.starts_with(prefix)))
+        .collect();
+    assert!(15 < names.len(), "{names:?}");
+    for name in names {
+        assert!(served.lines().any(|line| line.starts_with(name)), "{name} is not served");
     }
     node.stop();
 }

@@ -4,9 +4,20 @@
 
 mod nodes;
 
-use std::{fs, io::ErrorKind, path::Path, process::Command};
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use nodes::{Node, ottla, port, run};
+use ottla_client::{
+    Client, ClientConfig,
+    producer::{ProducerConfig, ProducerRecord},
+    transaction::TransactionalProducer,
+};
+use ottla_net::env::TokioEnv;
 
 /// The nodes 1 to 3 of a cluster, with ports and directories of their own.
 struct Cluster {
@@ -76,6 +87,30 @@ fn copy(from: &str, to: &str) {
             assert_eq!(e.kind(), ErrorKind::NotFound, "{}: {e}", path.display());
         }
     }
+}
+
+/// Copies what a directory has and its copy lacks, as the end of a backup does that takes long.
+fn copy_the_rest(from: &str, to: &str) {
+    for entry in fs::read_dir(from).expect("it is there") {
+        let name = entry.expect("it can be listed").file_name().display().to_string();
+        let (from, to) = (format!("{from}/{name}"), format!("{to}/{name}"));
+        match Path::new(&from).is_dir() {
+            true if Path::new(&to).is_dir() => {}
+            true => copy(&from, &to),
+            false => drop(fs::copy(from, to).expect("it can be copied")),
+        }
+    }
+    // A copy of a running node has no such marker.
+    let _ = fs::remove_file(format!("{to}/.kafka_cleanshutdown"));
+}
+
+/// Starts a node alone with a directory and some settings.
+fn serve(at: u16, dir: &str, settings: &[&str]) -> Node {
+    let own = [format!("log.dirs={dir}"), format!("listeners=PLAINTEXT://127.0.0.1:{at}")];
+    let settings: Vec<String> = own.into_iter().chain(settings.iter().map(|s| (*s).to_owned())).collect();
+    let mut node = Node::start(&settings);
+    node.serves();
+    node
 }
 
 #[test]
@@ -225,9 +260,16 @@ fn a_backup_of_a_running_cluster_is_restored_beside_it() {
 
 #[test]
 fn damage_is_not_restored_unasked() {
+    // The version of a batch's format is wrong in the last segment, and one before the last is cut short.
+    damage_is_not_restored("log.roll.hours=168", |log, batch| log[batch + 16] = 99);
+    damage_is_not_restored("log.roll.ms=1", |log, batch| log.truncate(batch + 30));
+}
+
+fn damage_is_not_restored(roll: &str, damage: impl FnOnce(&mut Vec<u8>, usize)) {
     let parent = tempfile::tempdir().expect("a directory");
     let (dir, at) = (parent.path().join("data").display().to_string(), port());
-    let settings = [format!("log.dirs={dir}"), format!("listeners=PLAINTEXT://127.0.0.1:{at}")];
+    let settings =
+        [format!("log.dirs={dir}"), format!("listeners=PLAINTEXT://127.0.0.1:{at}"), roll.to_owned()];
     let serve = || {
         let mut node = Node::start(&settings);
         node.serves();
@@ -238,7 +280,12 @@ fn damage_is_not_restored_unasked() {
         ottla(at, &["produce", "flights"], &lines(what, 10));
     }
     node.stop();
-    let file = format!("{dir}/flights-0/00000000000000000000.log");
+    let files =
+        fs::read_dir(format!("{dir}/flights-0")).expect("a log").map(|file| file.expect("a file").path());
+    let has =
+        |file: &PathBuf| fs::read(file).expect("it is there").windows(8).any(|window| window == b"second-0");
+    let file =
+        files.filter(|file| file.extension().is_some_and(|e| e == "log")).find(has).expect("a segment");
     let mut log = fs::read(&file).expect("it is there");
     let size = |log: &[u8], at: usize| {
         12 + u32::from_be_bytes(log[at + 8..at + 12].try_into().expect("four bytes")) as usize
@@ -247,8 +294,7 @@ fn damage_is_not_restored_unasked() {
     while !log[batch..batch + size(&log, batch)].windows(8).any(|window| window == b"second-0") {
         batch += size(&log, batch);
     }
-    // The version of its format.
-    log[batch + 16] = 99;
+    damage(&mut log, batch);
     fs::write(&file, log).expect("it is ours");
 
     let restore = |more: &[&str]| {
@@ -276,16 +322,8 @@ fn groups_of_a_copy_go_on_where_its_records_end() {
     let parent = tempfile::tempdir().expect("a directory");
     let dir = |name: &str| parent.path().join(name).display().to_string();
     let at = port();
-    let serve = |dir: &str| {
-        let mut node = Node::start(&[
-            format!("log.dirs={dir}"),
-            format!("listeners=PLAINTEXT://127.0.0.1:{at}"),
-            "offsets.topic.num.partitions=2".to_owned(),
-            "group.initial.rebalance.delay.ms=0".to_owned(),
-        ]);
-        node.serves();
-        node
-    };
+    let serve =
+        |dir: &str| serve(at, dir, &["offsets.topic.num.partitions=2", "group.initial.rebalance.delay.ms=0"]);
     let node = serve(&dir("data"));
     let consume = || ottla(at, &["consume", "flights", "-g", "board"], "");
     ottla(at, &["produce", "flights"], &lines("copied", 10));
@@ -299,17 +337,7 @@ fn groups_of_a_copy_go_on_where_its_records_end() {
     assert_eq!(consume(), lines("later", 10));
     node.stop();
     for to in ["started", "restored"] {
-        for entry in fs::read_dir(dir("data")).expect("it is there") {
-            let name = entry.expect("it can be listed").file_name().display().to_string();
-            let (from, to) = (dir(&format!("data/{name}")), dir(&format!("{to}/{name}")));
-            match Path::new(&from).is_dir() {
-                true if name == "flights-0" => {}
-                true => copy(&from, &to),
-                false => drop(fs::copy(from, to).expect("it can be copied")),
-            }
-        }
-        // A copy of a running node has no such marker.
-        let _ = fs::remove_file(dir(&format!("{to}/.kafka_cleanshutdown")));
+        copy_the_rest(&dir("data"), &dir(to));
     }
     let mut restore = Command::new(env!("CARGO_BIN_EXE_ottla"));
     let said = run(restore.args(["restore", "--dir", &dir("restored")]), "");
@@ -318,6 +346,49 @@ fn groups_of_a_copy_go_on_where_its_records_end() {
         let node = serve(&dir(copied));
         ottla(at, &["produce", "flights"], &lines("new", 20));
         assert_eq!(consume(), lines("new", 20), "{copied}");
+        node.stop();
+    }
+}
+
+/// The log of a coordinator was copied before those that its producers write to. These knew later epochs, and took new records for
+/// old ones: they were acknowledged, committed and not stored.
+#[test]
+fn transactions_of_a_copy_are_stored() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let dir = |name: &str| parent.path().join(name).display().to_string();
+    let at = port();
+    let serve = |dir: &str| serve(at, dir, &["transaction.state.log.num.partitions=1"]);
+    let sell = |orders: &[&str]| {
+        TokioEnv::run(1, async |env| {
+            let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
+            let created = TransactionalProducer::create(client, "shop", ProducerConfig::default()).await;
+            let mut shop = created.expect("there is a coordinator");
+            for order in orders {
+                shop.begin().expect("none is open");
+                shop.send(ProducerRecord::new("orders", order.to_string())).await.expect("it is taken");
+                shop.commit().await.expect("it is stored");
+            }
+        });
+    };
+    let node = serve(&dir("data"));
+    sell(&["first"]);
+    node.stop();
+    for to in ["started", "restored"] {
+        copy(&dir("data/__transaction_state-0"), &dir(&format!("{to}/__transaction_state-0")));
+    }
+    let node = serve(&dir("data"));
+    sell(&["second", "third", "fourth"]);
+    node.stop();
+    for to in ["started", "restored"] {
+        copy_the_rest(&dir("data"), &dir(to));
+    }
+    let mut restore = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    run(restore.args(["restore", "--dir", &dir("restored")]), "");
+    for copied in ["started", "restored"] {
+        let node = serve(&dir(copied));
+        sell(&["fifth", "sixth"]);
+        let stored = ottla(at, &["consume", "orders"], "");
+        assert_eq!(stored, "first\nsecond\nthird\nfourth\nfifth\nsixth\n", "{copied}");
         node.stop();
     }
 }

@@ -297,3 +297,73 @@ fn a_scrub_finds_what_nobody_reads() {
     });
     (1..=3).for_each(|node| cluster.stop(node));
 }
+
+/// A job that clears away old files took the first segment of each copy.
+#[test]
+fn the_rest_stays_where_every_copy_lacks_its_beginning() {
+    const COUNT: i64 = 25;
+    let mut cluster = Cluster::start();
+    TokioEnv::run(1, async |env| {
+        let client = cluster.client(&env);
+        let segments = [("segment.bytes".to_owned(), (1 << 20).to_string())];
+        client.create_topic(TOPIC, 1, 3, &segments).await.expect("it is made");
+        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        for _ in 0..COUNT {
+            producer.deliver(ProducerRecord::new(TOPIC, vec![7; 100_000])).await.expect("it is kept");
+        }
+        until_so(&env, &client, is_whole).await;
+        (1..=3).for_each(|node| fs::remove_file(cluster.dir(node).join(LOG)).expect("it is there"));
+        let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        consumer.assign(TOPIC, 0, Position::Offset(0)).await.expect("it is led");
+        while !matches!(consumer.poll().await, Err(ClientError::Broker(ErrorCode::CorruptMessage, _))) {}
+        // The copies that were given up stay, as the last one lacks the same.
+        let second = until_so(&env, &client, |p| p.isr_nodes.len() == 1).await.leader_id as usize;
+        let rest = |node| {
+            let files = fs::read_dir(cluster.dir(node).join("facts-0")).expect("a log");
+            let names = files.map(|file| file.expect("it can be listed").file_name().into_string());
+            let bases = names.filter_map(|name| name.ok()?.strip_suffix(".log")?.parse::<i64>().ok());
+            bases.min().expect("a segment")
+        };
+        let next = rest(second);
+        assert!(0 < next && next < COUNT);
+        assert!((1..=3).all(|node| rest(node) == next));
+        assert_eq!(client.delete_records(TOPIC, 0, next).await.expect("it is led"), next);
+        until_so(&env, &client, is_whole).await;
+        consumer.assign(TOPIC, 0, Position::Earliest).await.expect("it is led");
+        for offset in next..COUNT {
+            assert_eq!(consumer.next().await.expect("it is there").map(|record| record.offset), Some(offset));
+        }
+    });
+    (1..=3).for_each(|node| cluster.stop(node));
+}
+
+/// A disk that confirms what it does not keep: behind the recovery point a torn end is no damage to a log.
+#[test]
+fn a_copy_that_lacks_what_its_disk_had_leads_nothing() {
+    let mut cluster = Cluster::start_with("replica.high.watermark.checkpoint.interval.ms=10");
+    let (leader, whole) = TokioEnv::run(1, async |env| {
+        let (client, _) = cluster.written(&env).await;
+        let leader = until_so(&env, &client, is_whole).await.leader_id as usize;
+        let checkpoint = cluster.dir(leader).join("replication-offset-checkpoint");
+        // The file is replaced while it is read here.
+        while !fs::read_to_string(&checkpoint).is_ok_and(|text| text.contains("facts 0 100")) {
+            env.sleep(Duration::from_millis(10)).await;
+        }
+        (leader, cluster.log(leader))
+    });
+    // All are killed at once, before the first checkpoint of recovery points.
+    cluster.nodes.iter_mut().for_each(|node| drop(node.take()));
+    let file = cluster.dir(leader).join("recovery-point-offset-checkpoint");
+    let points = fs::read_to_string(&file).unwrap_or_default();
+    let mut kept: Vec<&str> = points.lines().skip(2).filter(|line| !line.starts_with(TOPIC)).collect();
+    let count = kept.len().to_string();
+    kept.splice(0..0, ["0", &count]);
+    fs::write(&file, kept.join("\n") + "\n").expect("it is written");
+    halve(&cluster.dir(leader).join(LOG));
+    cluster.start_nodes(&[1, 2, 3]);
+    TokioEnv::run(1, async |env| {
+        until_so(&env, &cluster.client(&env), is_whole).await;
+        assert!((1..=3).all(|node| cluster.log(node).starts_with(&whole)), "nothing is lost");
+    });
+    (1..=3).for_each(|node| cluster.stop(node));
+}

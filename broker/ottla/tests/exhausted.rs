@@ -1,6 +1,7 @@
 //! A shortage of descriptors, threads, or room on the disk ends no partition and no broker.
 #![allow(clippy::disallowed_methods)]
 
+mod nodes;
 #[path = "../benches/process/mod.rs"]
 mod process;
 
@@ -147,6 +148,13 @@ fn a_limit_of_threads_ends_no_broker() {
     if !is_root() {
         return;
     }
+    // The core, the flusher, one that looks up names, and one that writes the log; more cores where there is room for them.
+    for (threads, cores) in [(4, 1), (5, 2), (6, 2), (7, 2)] {
+        serves_with(threads, cores);
+    }
+}
+
+fn serves_with(threads: u8, cores: u8) {
     let dir = directory();
     let data = dir.path().join("data");
     std::fs::create_dir(&data).expect("a directory");
@@ -156,10 +164,9 @@ fn a_limit_of_threads_ends_no_broker() {
     std::os::unix::fs::chown(dir.path(), Some(user), Some(user)).expect("root gives it away");
     let mut command = Command::new("setpriv");
     command.args([&format!("--reuid={user}"), &format!("--regid={user}"), "--clear-groups", "bash", "-c"]);
-    // The core, the flusher, one that looks up names, and one that writes the log.
     command.arg(format!(
-        "ulimit -u 4; exec {} serve --set listeners=PLAINTEXT://127.0.0.1:0 --set ottla.http.listener= \
-         --set ottla.cores=1 --set log.dirs={}",
+        "ulimit -u {threads}; exec {} serve --set listeners=PLAINTEXT://127.0.0.1:0 --set ottla.http.listener= \
+         --set ottla.cores={cores} --set log.dirs={}",
         env!("CARGO_BIN_EXE_ottla"),
         data.display()
     ));
@@ -393,6 +400,28 @@ fn more_partitions_than_descriptors_are_recovered() {
     let (small, _) = batch(100, 100);
     let mut producer = TcpStream::connect(&address).expect("it listens");
     assert_accepted(&ask(&mut producer, &produce(599, &small)));
+    end(&mut child);
+}
+
+/// A reader of more partitions than half of the files that a broker may open kept them all open, and shut out every client.
+#[test]
+fn a_reader_of_many_partitions_leaves_descriptors_to_others() {
+    const PARTITIONS: usize = 500;
+    let dir = directory();
+    let mut command = Command::new("bash");
+    command.args(["-c", &format!(
+        "ulimit -n 400; exec {} serve --set listeners=PLAINTEXT://127.0.0.1:0 --set ottla.http.listener= --set log.dirs={}",
+        env!("CARGO_BIN_EXE_ottla"),
+        dir.path().join("data").display()
+    )]);
+    let (mut child, address) = serving(&mut command);
+    let at = address.rsplit_once(':').expect("it has a port").1.parse().expect("a number");
+    let ottla = |arguments: &[&str], input: &str| nodes::ottla(at, arguments, input);
+    ottla(&["topic", "create", "wide", "-p", &PARTITIONS.to_string()], "");
+    let lines: String = (0..10 * PARTITIONS).map(|n| format!("{n}={n}\n")).collect();
+    ottla(&["produce", "wide", "-k", "="], &lines);
+    assert_eq!(ottla(&["consume", "wide"], "").lines().count(), 10 * PARTITIONS);
+    assert!(ottla(&["topic", "list"], "").contains("wide"));
     end(&mut child);
 }
 

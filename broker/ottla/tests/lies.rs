@@ -128,8 +128,14 @@ fn who_lies_about_epochs_and_ids_is_fenced() {
         client.create_topic("facts", 1, 3, &[]).await.expect("it is made");
         // Another leads from the second epoch on: there is an earlier one to lie about.
         let place = ("facts".to_owned(), 0);
-        let first = client.describe_topics(Some(&["facts"])).await.expect("it is told");
-        let mut order = first.topics[0].partitions[0].replica_nodes.clone();
+        let mut order = loop {
+            // Any broker answers, and each hears of the topic in its turn.
+            let told = client.describe_topics(Some(&["facts"])).await.expect("it is told");
+            match told.topics[0].partitions.first() {
+                Some(partition) => break partition.replica_nodes.clone(),
+                None => env.sleep(Duration::from_millis(20)).await,
+            }
+        };
         order.rotate_left(1);
         let moved = client.reassign(&[(place.clone(), Some(order))]).await.expect("it is moved");
         moved.into_iter().for_each(|(_, outcome)| outcome.expect("it is moved"));

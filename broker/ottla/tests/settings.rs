@@ -70,6 +70,28 @@ fn a_setting_counts_at_once_for_topics_without_their_own_and_after_a_restart() {
     node.stop();
 }
 
+#[test]
+fn a_controller_without_a_minimum_of_replicas_lowers_none() {
+    const MINIMUM: &str = "min.insync.replicas";
+    let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
+    let own = [format!("log.dirs={}", dir.path().display()), format!("listeners=PLAINTEXT://127.0.0.1:{at}")];
+    for (given, counts) in [(None, "1"), (Some(2), "2"), (None, "2"), (Some(1), "1")] {
+        let given = given.map(|minimum| format!("{MINIMUM}={minimum}"));
+        let settings: Vec<String> = own.iter().cloned().chain(given).collect();
+        let mut node = Node::start(&settings);
+        node.serves();
+        TokioEnv::run(1, async |env| {
+            let client = Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
+            // The topic is there from the second time on.
+            let _ = client.create_topic("t", 1, 1, &[]).await;
+            let described = client.topic_configs("t").await.expect("it is there");
+            let minimum = described.iter().find(|config| &*config.name == MINIMUM);
+            assert_eq!(minimum.and_then(|config| config.value.as_deref()), Some(counts), "{settings:?}");
+        });
+        node.stop();
+    }
+}
+
 /// Sets the level of a logger of broker 1; without one it is as in the beginning.
 async fn log(client: &Client<TokioEnv>, logger: &str, level: Option<&str>) {
     let config = AlterableConfig {

@@ -67,6 +67,8 @@ pub struct Broker<E: Env> {
 struct Connections {
     /// How many there are, by the peer's host.
     by_host: BTreeMap<String, usize>,
+    /// The same by the listener's name.
+    by_listener: BTreeMap<String, usize>,
     /// The connections beyond a limit among them.
     extra: usize,
 }
@@ -155,7 +157,7 @@ impl<E: Env> Broker<E> {
     }
 
     /// Lets a connection in, unless there are too many: that keeps clients out, and no node.
-    pub(crate) fn admit(&self, host: &str, is_for_nodes: bool) -> Admission {
+    pub(crate) fn admit(&self, host: &str, listener: &str, is_for_nodes: bool) -> Admission {
         let mut connections = self.connections.lock().expect(NO_PANIC);
         let all: usize = connections.by_host.values().sum();
         let mine = connections.by_host.get(host).copied().unwrap_or_default();
@@ -168,6 +170,7 @@ impl<E: Env> Broker<E> {
         };
         connections.extra += usize::from(is_full);
         connections.by_host.insert(host.to_owned(), mine + 1);
+        *connections.by_listener.entry(listener.to_owned()).or_default() += 1;
         self.metrics.connections.inc();
         admission
     }
@@ -185,9 +188,17 @@ impl<E: Env> Broker<E> {
         }
     }
 
+    /// The number of open connections, by the listener's name.
+    pub(crate) fn connections(&self) -> BTreeMap<String, usize> {
+        self.connections.lock().expect(NO_PANIC).by_listener.clone()
+    }
+
     /// A connection has ended.
-    pub(crate) fn leave(&self, host: &str, is_extra: bool) {
+    pub(crate) fn leave(&self, host: &str, listener: &str, is_extra: bool) {
         let mut connections = self.connections.lock().expect(NO_PANIC);
+        if let Some(count) = connections.by_listener.get_mut(listener) {
+            *count -= 1;
+        }
         connections.extra -= usize::from(is_extra);
         if let Some(mine) = connections.by_host.get_mut(host) {
             self.metrics.connections.dec();

@@ -87,6 +87,11 @@ impl<E: Env> Groups<E> {
         settings.groups.config.consumer.assignors.iter().map(|assignor| assignor.name()).collect()
     }
 
+    /// The coordinators that this broker runs now.
+    pub(crate) fn running(&self) -> Vec<Arc<GroupDriver<E>>> {
+        self.coordinators.running()
+    }
+
     /// Returns the sum of the counts of the present coordinators.
     pub(crate) fn stats(&self) -> GroupStats {
         let mut stats = GroupStats::default();

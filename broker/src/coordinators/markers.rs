@@ -58,6 +58,11 @@ pub(crate) struct Markers<E: Env> {
     waiting: Mutex<BTreeMap<NodeId, VecDeque<Waiting>>>,
 }
 
+/// Whether a partition needs a marker no more: it has it, or a later epoch of the producer, which began once it had.
+fn is_over(result: Result<(), ErrorCode>) -> bool {
+    matches!(result, Ok(()) | Err(ErrorCode::InvalidProducerEpoch))
+}
+
 impl<E: Env> Markers<E> {
     /// None yet.
     pub(super) fn new(common: &Common<E>, groups: Arc<Groups<E>>) -> Arc<Markers<E>> {
@@ -93,7 +98,7 @@ impl<E: Env> Markers<E> {
         let results = self.write_here(&here).await;
         let [(_, here)] = here;
         let written = here.into_iter().zip(results.into_iter().flatten());
-        done.extend(written.filter(|(_, result)| result.is_ok()).map(|(place, _)| place));
+        done.extend(written.filter(|(_, result)| is_over(*result)).map(|(place, _)| place));
         for written in asked {
             done.extend(written.await.unwrap_or_default());
         }
@@ -193,7 +198,12 @@ impl<E: Env> Markers<E> {
         let Ok::<WriteTxnMarkersResponse, _>(answer) = asked.await else { return };
         for (waiting, result) in markers.into_iter().zip(&answer.markers) {
             let written = result.topics.iter().flat_map(|topic| {
-                let done = topic.partitions.iter().filter(|partition| partition.error_code == 0);
+                let result = |code| match ErrorCode::from_code(code) {
+                    ErrorCode::None => Ok(()),
+                    code => Err(code),
+                };
+                let done =
+                    topic.partitions.iter().filter(move |partition| is_over(result(partition.error_code)));
                 done.map(|partition| (topic.name.to_string(), partition.partition_index))
             });
             // The task that asked may have ended.

@@ -327,6 +327,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             Ok(after) => after,
             // The transaction has ended meanwhile: nothing was appended, and whoever asked is told.
             Err(code) if decision.within.is_some() && is_of_transaction(code) => {
+                decision.replies.iter().for_each(|(ticket, _)| _ = active.waiting.remove(ticket));
                 return Err(Unanswered::Refused(code));
             }
             Err(code) => {

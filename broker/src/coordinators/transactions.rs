@@ -9,8 +9,11 @@
 //! A coordinator that ends between two steps leaves the Prepare state in its log: its next life writes the markers again.
 
 use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -67,6 +70,8 @@ pub(crate) struct Transactions<E: Env> {
     ending: Mutex<BTreeSet<Speaker>>,
     /// Told when a coordinator was loaded: it may have found transactions whose markers are missing.
     loaded: Arc<Notify>,
+    /// The logs are a copy, and no id has its new producer yet.
+    is_settling: AtomicBool,
 }
 
 impl<E: Env> Transactions<E> {
@@ -89,7 +94,47 @@ impl<E: Env> Transactions<E> {
             },
         );
         let (markers, ending) = (Markers::new(common, groups), Mutex::default());
-        Arc::new(Transactions { common: common.clone(), coordinators, markers, producer_ids, ending, loaded })
+        let (common, is_settling) = (common.clone(), AtomicBool::new(false));
+        Arc::new(Transactions { common, coordinators, markers, producer_ids, ending, loaded, is_settling })
+    }
+
+    /// Whether clients are told to wait, until [`Transactions::renew`] is done.
+    pub(crate) fn settles(&self, is_settling: bool) {
+        self.is_settling.store(is_settling, Ordering::Relaxed);
+    }
+
+    /// The coordinator of a transactional id.
+    fn of(&self, id: &str) -> Result<Arc<Driver<E>>, Unanswered> {
+        match self.is_settling.load(Ordering::Relaxed) && !self.common.channel.reach.is_deposed() {
+            true => Err(Unanswered::Loading),
+            false => self.coordinators.of(id),
+        }
+    }
+
+    /// Gives each transactional id a producer that no log knows: those of a copy may know later epochs than their coordinator.
+    pub(crate) async fn renew(self: Arc<Self>) {
+        let Common { env, replicas, stopping, .. } = &self.common;
+        for index in 0..self.coordinators.count() {
+            while !stopping.is_cancelled() && replicas.find(TRANSACTIONS_TOPIC, index).is_some() {
+                // Before the controller has let this broker in it leads nothing, and then the log is read.
+                if !matches!(self.renew_at(index).await, Err(Unanswered::Moved | Unanswered::Loading)) {
+                    break;
+                }
+                env.sleep(Duration::from_millis(20)).await;
+            }
+        }
+        self.settles(false);
+        self.loaded.notify_one();
+    }
+
+    async fn renew_at(&self, index: i32) -> Result<(), Unanswered> {
+        let driver = self.coordinators.at(index)?;
+        let Answer::Listed(known) = driver.ask(Request::List).await? else { return Ok(()) };
+        let mut producers = BTreeMap::new();
+        for (id, _) in known {
+            producers.insert(id, self.producer_ids.next().await.map_err(|_| Unanswered::Loading)?);
+        }
+        driver.ask(Request::Renew(producers)).await.map(drop)
     }
 
     /// Begins the coordinators of partitions that this broker leads now, and ends those of others.
@@ -120,7 +165,7 @@ impl<E: Env> Transactions<E> {
     /// # Errors
     /// The coordinator is elsewhere, or cannot answer now.
     pub(crate) async fn ask(&self, id: &str, request: Request) -> Result<Answer, Unanswered> {
-        self.coordinators.of(id)?.ask(request).await
+        self.of(id)?.ask(request).await
     }
 
     /// Asks for the identity of a producer: how it begins, or how it goes on once its transaction has ended. `make` puts an id
@@ -133,7 +178,7 @@ impl<E: Env> Transactions<E> {
         id: &str,
         make: impl Fn(Option<ProducerId>) -> Request,
     ) -> Result<Result<(ProducerId, i16), ErrorCode>, Unanswered> {
-        let driver = self.coordinators.of(id)?;
+        let driver = self.of(id)?;
         let mut fresh = None;
         loop {
             match driver.ask(make(fresh)).await? {
@@ -282,7 +327,11 @@ impl<E: Env> Transactions<E> {
         while !stopping.is_cancelled() {
             let pause = env.sleep(settings.latest().transactions.sweep_interval);
             stopping.run_until_cancelled(until(pause, self.loaded.notified())).await;
-            for driver in self.coordinators.running() {
+            if self.is_settling.load(Ordering::Relaxed) {
+                continue;
+            }
+            // One that has ended for want of a descriptor, say, begins again.
+            for driver in self.coordinators.start_all() {
                 for request in [Request::Sweep, Request::Prepared] {
                     if let Ok(Answer::Prepared(found)) = driver.ask(request).await {
                         found.into_iter().for_each(|prepared| self.carry_out(&driver, prepared));

@@ -11,7 +11,7 @@ use std::sync::{
 use crate::ground::NO_PANIC;
 use ottla_core::{
     env::Env,
-    log::retention_clock::DIFFERENCE_MAX_MS,
+    log::retention_clock::{DIFFERENCE_MAX_MS, Expiry},
     types::{Mono, Timestamp},
 };
 
@@ -20,9 +20,8 @@ use ottla_core::{
 pub(crate) struct ComparedClock {
     /// The last answer of the controller.
     compared: Mutex<Option<Compared>>,
-    /// The time by which the offsets of idle groups expire: retention's, as of its last run. It begins in 1970, before which
-    /// nothing has expired.
-    expiry: AtomicI64,
+    /// The time by which the offsets of idle groups expire: retention's, as of its last run.
+    expiry: Mutex<Option<Expiry>>,
     /// How far retention does not believe this node's wall clock, in milliseconds.
     doubted_ms: AtomicI64,
     /// The least that another broker doubts of its own clock, once that is known.
@@ -67,12 +66,12 @@ impl ComparedClock {
         *self.compared.lock().expect(NO_PANIC) = skew_ms.map(compared);
     }
 
-    pub(crate) fn expiry(&self) -> Timestamp {
-        Timestamp(self.expiry.load(Ordering::Relaxed))
+    pub(crate) fn expiry(&self) -> Expiry {
+        self.expiry.lock().expect(NO_PANIC).unwrap_or(Expiry::by(Timestamp(0)))
     }
 
-    pub(crate) fn set_expiry(&self, time: Timestamp) {
-        self.expiry.store(time.0, Ordering::Relaxed);
+    pub(crate) fn set_expiry(&self, expiry: Expiry) {
+        *self.expiry.lock().expect(NO_PANIC) = Some(expiry);
     }
 
     pub(crate) fn doubted_ms(&self) -> i64 {

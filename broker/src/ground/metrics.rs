@@ -8,7 +8,8 @@ use std::{
 };
 
 use crate::ground::NO_PANIC;
-use ottla_core::types::Mono;
+use bytes::Bytes;
+use ottla_core::types::{Mono, Offset};
 use ottla_net::messages::ApiKey;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text},
@@ -107,6 +108,16 @@ impl Requests {
     }
 }
 
+/// An answer to Prometheus, and what the next one compares with.
+pub(crate) struct Scraped {
+    pub(crate) at: Mono,
+    pub(crate) text: Bytes,
+    /// The time that the process had taken of all processors.
+    pub(crate) cpu: Duration,
+    /// Where the metadata log ended.
+    pub(crate) metadata_end: Offset,
+}
+
 /// The broker's counters.
 pub(crate) struct Metrics {
     registry: Registry,
@@ -122,6 +133,8 @@ pub(crate) struct Metrics {
     logged: Mutex<BTreeMap<String, Mono>>,
     /// When each sentence was last said that clients bring about again and again.
     said: Mutex<BTreeMap<String, Mono>>,
+    /// The last answer to Prometheus.
+    pub(crate) scraped: tokio::sync::Mutex<Option<Scraped>>,
 }
 
 /// A peer's refusals are logged at most once in this time.
@@ -170,6 +183,7 @@ impl Metrics {
             partitions_offline,
             logged: Mutex::default(),
             said: Mutex::default(),
+            scraped: tokio::sync::Mutex::default(),
         }
     }
 
@@ -196,8 +210,31 @@ impl Metrics {
     pub(crate) fn text(&self) -> String {
         let mut out = String::new();
         text::encode(&mut out, &self.registry).expect("writing to memory does not fail");
-        out
+        prometheus(&out)
     }
+}
+
+/// The library writes OpenMetrics. In Prometheus' older format, which all tools read, a counter's description has the name of its
+/// samples, and there are neither units nor an end.
+fn prometheus(text: &str) -> String {
+    let (mut out, mut help) = (String::with_capacity(text.len()), None);
+    for line in text.lines() {
+        let mut words = line.splitn(4, ' ').skip(1);
+        match (words.next(), words.next(), words.next()) {
+            (Some("HELP"), _, about) => help = about,
+            (Some("TYPE"), Some(name), Some(kind)) => {
+                let ending = if kind == "counter" { "_total" } else { "" };
+                let help = help.take().unwrap_or_default();
+                out.push_str(&format!("# HELP {name}{ending} {help}\n# TYPE {name}{ending} {kind}\n"));
+            }
+            (Some("UNIT" | "EOF"), ..) => {}
+            _ => {
+                out.push_str(line);
+                out.push('\n');
+            }
+        }
+    }
+    out
 }
 
 #[cfg(test)]

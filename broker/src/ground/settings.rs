@@ -121,8 +121,8 @@ pub(crate) struct QuorumSettings {
     pub(crate) joins: bool,
     /// How often preferred leaders are let lead again; `None` for never.
     pub(crate) rebalance_every: Option<Duration>,
-    /// `min.insync.replicas`.
-    pub(crate) min_in_sync: i32,
+    /// `min.insync.replicas`, if it is given.
+    pub(crate) min_in_sync: Option<i32>,
     /// `unclean.leader.election.enable`.
     pub(crate) unclean: bool,
     pub(crate) snapshots: SnapshotLimits,
@@ -294,7 +294,7 @@ impl QuorumSettings {
             },
             joins: config.boolean("controller.quorum.auto.join.enable"),
             rebalance_every: config.boolean("auto.leader.rebalance.enable").then_some(rebalance),
-            min_in_sync: number("min.insync.replicas") as i32,
+            min_in_sync: config.given("min.insync.replicas").map(|_| number("min.insync.replicas") as i32),
             unclean: config.boolean("unclean.leader.election.enable"),
             snapshots: SnapshotLimits {
                 bytes_between: number("metadata.log.max.record.bytes.between.snapshots").max(1) as u64,

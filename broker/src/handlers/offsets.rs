@@ -30,10 +30,7 @@ use ottla_net::messages::{
 use ottla_net::wire::Str;
 
 use super::codes;
-use crate::{
-    broker::Broker,
-    storage::partition::{Partition, Positions},
-};
+use crate::{broker::Broker, storage::partition::Partition};
 
 /// Kafka's special timestamps.
 const LATEST: i64 = -1;
@@ -74,11 +71,11 @@ fn offset_answer(
 }
 
 /// Whether the epoch that a client believes in is ours.
-pub(super) fn check_epoch(asked: i32, positions: &Positions) -> Result<(), ErrorCode> {
+pub(super) fn check_epoch(asked: i32, own: LeaderEpoch) -> Result<(), ErrorCode> {
     match asked {
         -1 => Ok(()),
-        older if older < positions.epoch.0 => Err(ErrorCode::FencedLeaderEpoch),
-        newer if positions.epoch.0 < newer => Err(ErrorCode::UnknownLeaderEpoch),
+        older if older < own.0 => Err(ErrorCode::FencedLeaderEpoch),
+        newer if own.0 < newer => Err(ErrorCode::UnknownLeaderEpoch),
         _ => Ok(()),
     }
 }
@@ -113,7 +110,7 @@ impl<E: Env> Broker<E> {
                     let result = match count[&(&topic.name, asked.partition_index)] {
                         _ if !is_legal => Err(ErrorCode::UnknownServerError),
                         1 if request.replica_id == DEBUGGING_REPLICA && asked.timestamp == LATEST => {
-                            self.copy_end(&topic.name, asked.partition_index)
+                            self.copy_end(&topic.name, asked)
                         }
                         1 => {
                             let is_stable = request.isolation_level == 1;
@@ -138,9 +135,10 @@ impl<E: Env> Broker<E> {
     }
 
     /// The end of this broker's copy, and the epoch of its last record.
-    fn copy_end(&self, topic: &str, index: i32) -> Result<Option<FoundRecord>, ErrorCode> {
-        let end = self.find_here(topic, index)?.copy_end();
-        let (leader_epoch, offset) = end.ok_or(ErrorCode::KafkaStorageError)?;
+    fn copy_end(&self, topic: &str, asked: &ListOffsetsPartition) -> Result<Option<FoundRecord>, ErrorCode> {
+        let partition = self.find_here(topic, asked.partition_index)?;
+        check_epoch(asked.current_leader_epoch, partition.epoch())?;
+        let (leader_epoch, offset) = partition.copy_end().ok_or(ErrorCode::KafkaStorageError)?;
         Ok(Some(FoundRecord { timestamp: -1, offset, leader_epoch }))
     }
 
@@ -157,7 +155,7 @@ impl<E: Env> Broker<E> {
         }
         let partition = self.find_here(topic, asked.partition_index)?;
         let positions = partition.positions()?;
-        check_epoch(asked.current_leader_epoch, &positions)?;
+        check_epoch(asked.current_leader_epoch, positions.epoch)?;
         let at = |offset: Offset, leader_epoch: Option<LeaderEpoch>| {
             Ok(Some(FoundRecord {
                 timestamp: -1,
@@ -241,7 +239,7 @@ impl<E: Env> Broker<E> {
         asked: &OffsetForLeaderPartition,
     ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
         let partition = self.find_here(topic, asked.partition)?;
-        check_epoch(asked.current_leader_epoch, &partition.positions()?)?;
+        check_epoch(asked.current_leader_epoch, partition.positions()?.epoch)?;
         partition.end_of_epoch(LeaderEpoch(asked.leader_epoch))
     }
 }

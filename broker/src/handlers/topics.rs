@@ -350,7 +350,7 @@ impl<E: Env> Broker<E> {
         let within = Duration::from_millis(request.timeout_ms.max(0) as u64);
         let deadline = self.env.now() + within;
         for (topic, at, partition, start) in moved {
-            let deleted = match is_kept {
+            let deleted = match is_kept && partition.has_kept_start(start) {
                 true => self.deleted_everywhere(&partition, start, deadline).await,
                 false => Err(ErrorCode::KafkaStorageError),
             };
@@ -389,11 +389,13 @@ impl<E: Env> Broker<E> {
         offset: i64,
     ) -> Result<(Arc<Partition<E>>, Offset), ErrorCode> {
         let partition = self.find_here(topic, index)?;
-        if is_internal(topic) {
+        // An operator lets a log that nobody can read go on behind its damage.
+        let is_damaged = partition.lacks_records();
+        if is_internal(topic) && !is_damaged {
             return Err(ErrorCode::InvalidTopicException);
         }
         let config = partition.config().ok_or(ErrorCode::KafkaStorageError)?;
-        if config.compact && !config.delete {
+        if config.compact && !config.delete && !is_damaged {
             return Err(ErrorCode::PolicyViolation);
         }
         let start = partition.delete_records(offset)?;

@@ -178,9 +178,16 @@ pub(crate) fn find_directory<D: Disk>(
     if !names.contains(&metadata)
         && let Some(partition) = names.iter().find(is_partition)
     {
+        let way_out = match topology.is_standalone {
+            true => format!(
+                "restore that from a backup, and make the others agree with it with `ottla restore --dir {dir}`; or give an empty \
+                 directory"
+            ),
+            // `ottla restore` would make a cluster of its own of it.
+            false => "give an empty directory: the other nodes have what was in it".to_owned(),
+        };
         return Err(StartError::Refused(format!(
-            "log.dirs: {dir} has partitions ({partition}), but not the metadata log {metadata}: restore that from a backup, \
-             and make the others agree with it with `ottla restore --dir {dir}`; or give an empty directory"
+            "log.dirs: {dir} has partitions ({partition}), but not the metadata log {metadata}: {way_out}"
         )));
     }
     Ok(Some(Directory { is_kept: cluster.is_some(), cluster: cluster.or(given), id }))

@@ -56,7 +56,7 @@ pub async fn recover<E: Env>(
     let disk = env.open_disk(dir).map_err(failed("opening log.dirs"))?;
     let (_, believed) = SyncState::open(&disk).map_err(failed("opening the sync state"))?;
     let checkpoints =
-        Checkpoints::read(&disk, !believed, env.boot_id()).map_err(|refused| refused.to_string())?;
+        Checkpoints::read(&disk, !believed, env.boot_id(), true).map_err(|refused| refused.to_string())?;
     let mut recovered = BTreeMap::new();
     for (topic, index) in partitions {
         let dir = directory(topic, *index);

@@ -145,12 +145,19 @@ impl<E: Env> Broker<E> {
         if settings.changes.each_ref() == [all, own] {
             return;
         }
+        let is_first = settings.changes.iter().all(std::collections::BTreeMap::is_empty);
         let next = settings.changed([all.clone(), own.clone()]);
         for (name, value) in
             next.config.all_given().filter(|(name, value)| settings.config.get(name) != Some(value))
         {
             let effect = if config::has_effect(name) { "" } else { ", which has no effect in this release" };
-            tracing::info!("{name} is {value} from now on{effect}");
+            match settings.config.given(name).filter(|_| is_first) {
+                Some(given) => tracing::warn!(
+                    "{name} is {value}, as it was set while a broker ran, and not {given}, as this broker was started with: \
+                     `ottla cluster alter --delete-config {name}` takes that back"
+                ),
+                None => tracing::info!("{name} is {value} from now on{effect}"),
+            }
         }
         for (name, _) in settings.config.all_given().filter(|(name, _)| next.config.given(name).is_none()) {
             let value = next.config.get(name).unwrap_or("none");

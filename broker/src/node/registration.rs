@@ -197,7 +197,9 @@ impl<E: Env> Broker<E> {
         self.replicas.all().into_iter().find_map(|partition| {
             let offline = partition.failing()?;
             let is_due = !offline.may_open || has_others(partition.topic_id, partition.index);
-            is_due.then(|| format!("{}-{}: {}", partition.topic, partition.index, offline.why))
+            let advice =
+                if offline.may_open { "" } else { ". Once the disk is sound, start this broker again" };
+            is_due.then(|| format!("{}-{}: {}{advice}", partition.topic, partition.index, offline.why))
         })
     }
 
@@ -269,6 +271,8 @@ impl<E: Env> Broker<E> {
         let image = self.quorum.image();
         let own = image.broker(self.node);
         let (mut lost, mut absent) = (Vec::new(), BTreeMap::<_, Vec<String>>::new());
+        let is_damaged =
+            |id, index| self.replicas.find_by_id(id, index).is_some_and(|partition| partition.is_damaged());
         for topic in image.topics() {
             let is_stranded = |p: &PartitionImage| {
                 let leads_soon = own.is_some_and(|broker| p.returned(broker).is_some());
@@ -285,6 +289,8 @@ impl<E: Env> Broker<E> {
                         let place = (directory.node, directory.directory.clone());
                         absent.entry(place).or_default().push(name);
                     }
+                    // Its own line tells the way out.
+                    None if is_damaged(topic.id, index as i32) => {}
                     None => lost.push(name),
                 }
             }

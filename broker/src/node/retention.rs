@@ -138,6 +138,10 @@ impl<E: Env> Broker<E> {
             {
                 self.env.sleep(left.min(WATCH_INTERVAL)).await;
                 kept.watch(&self.env, &self.disk).await;
+                // An operator may have lowered the retention of a topic to make room.
+                if self.replicas.flusher.is_full() {
+                    break;
+                }
             }
             let clock = &mut kept.clock;
             if is_new {
@@ -149,18 +153,21 @@ impl<E: Env> Broker<E> {
                 is_new = false;
             }
             let wall = self.env.wall();
-            let observed = clock.observe(self.env.now(), wall, self.clock.skew_ms(&self.env));
+            let skew_ms = self.clock.skew_ms(&self.env);
+            let observed = clock.observe(self.env.now(), wall, skew_ms);
             self.clock.set_doubted(clock.doubted_ms(wall));
             let before = std::mem::replace(&mut belief, observed);
             if std::mem::discriminant(&before) != std::mem::discriminant(&belief) {
                 log_belief(belief, wall, clock.steady());
             }
             let time = match belief {
+                // All nodes have lost power, say, and one of them has a wrong clock since then.
+                _ if skew_ms.is_none() && self.has_others() => None,
                 Belief::Believed | Belief::Jumped | Belief::BehindPeers { .. } => Some(clock.time(wall)),
                 Belief::NotSet | Belief::AheadOfPeers { .. } => None,
             };
             if let Some(time) = time {
-                self.clock.set_expiry(time.earliest());
+                self.clock.set_expiry(time.expiry());
             }
             self.replicas.retain(time).await;
             self.replicas.remove_replaced();

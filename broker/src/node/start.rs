@@ -9,6 +9,7 @@ use std::{
 
 use ottla_core::{
     config::BrokerConfig,
+    controller::restore::PRODUCER_IDS_BETWEEN,
     env::{Disk, Env, OpenMode, disk::replace_file, until},
     group::consumer::Migration,
     log::unsynced::UNSYNCED_FILE,
@@ -195,7 +196,7 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     };
     let (sync_state, believed) =
         SyncState::open(&disk).map_err(|e| StartError::disk("opening the sync state", e))?;
-    let checkpoints = Checkpoints::read(&disk, !believed, env.boot_id())?;
+    let checkpoints = Checkpoints::read(&disk, !believed, env.boot_id(), was_used)?;
     let remove = |file| match disk.remove(file) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
         _ => Ok(()),
@@ -483,6 +484,8 @@ impl<E: Env> Broker<E> {
         if checkpoints.is_copy && !has_others {
             self.groups.settles(true);
             self.env.spawn("correct-offsets", self.groups.clone().correct_offsets());
+            self.transactions.settles(true);
+            self.env.spawn("renew-transactions", self.transactions.clone().renew());
         }
         // Where a copy could not be opened the cache is believed from the next start on, once that copy was fetched anew.
         if self.replicas.all().iter().all(|p| p.offline().is_none()) {
@@ -509,6 +512,8 @@ impl<E: Env> Broker<E> {
         // Metadata that is older than the logs would give ids to new producers that others have used.
         while !self.stopping.is_cancelled() {
             match self.producer_ids.next().await {
+                // A producer that was sent here from another cluster kept its id.
+                Ok(id) if last_producer.is_some_and(|last| PRODUCER_IDS_BETWEEN < last.0 - id.0) => break,
                 Ok(id) if last_producer < Some(id) => break,
                 Ok(_) => {}
                 Err(_) => self.env.sleep(COPY_PAUSE).await,

@@ -274,7 +274,9 @@ impl<E: Env> Quorum<E> {
             let id = self.cluster_id().unwrap_or_else(draw).to_bytes();
             records.push(Record::Cluster(Cluster { id }));
         }
-        records.extend(brokers::defaults(&active.image, self.min_in_sync));
+        // A controller whose settings are silent lowers no protection that another one has given.
+        let min_in_sync = self.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));
+        records.extend(brokers::defaults(&active.image, min_in_sync));
         if !records.is_empty() && self.append(&mut active, &records).is_err() {
             return self.gives_up("the metadata log cannot be written");
         }
@@ -424,8 +426,10 @@ impl<E: Env> Quorum<E> {
         let stranger = self.stranger.lock().expect(NO_PANIC).clone();
         if let (Some(address), Some(cluster)) = (stranger, self.cluster_id()) {
             return format!(
-                "{address} belongs to another cluster than this node, whose log directory is of cluster {cluster}: give the \
-                 address of a node of that cluster, or an empty log directory if nobody needs this one's records"
+                "{address} belongs to another cluster than this node, whose log directory or setting cluster.id is of \
+                 cluster {cluster}: give the address of a node of that cluster. If that one began with empty directories, after a restore say, stop its nodes, \
+                 empty their directories, and name this node in their controller.quorum.bootstrap.servers. If nobody needs this \
+                 directory's records, give an empty one"
             );
         }
         let changed = self.changed_disks.lock().expect(NO_PANIC).clone();
@@ -440,7 +444,10 @@ impl<E: Env> Quorum<E> {
             );
         }
         let awaited = match self.members().voters.is_empty() {
-            true => "all controllers that its settings name, as it knows no cluster yet",
+            true => {
+                "all controllers that its settings name, as it knows no cluster yet (those that are gone are to be taken out of \
+                 controller.quorum.bootstrap.servers)"
+            }
             false => "a majority of the controllers",
         };
         format!("no controller leads the cluster {since}: this node waits for {awaited}. It asks {asked}")

@@ -203,8 +203,9 @@ impl<E: Env> Quorum<E> {
             if let Some(other) = other.filter(|other| !other.is_empty() && *other != own.to_string()) {
                 return Err(StartError::Refused(format!(
                     "log.dirs: the directory belongs to cluster {own}, whose only controller is node {}: it was started alone, or is \
-                     of an earlier cluster. The controller {contact}, which the settings name, belongs to cluster {other}. If nobody \
-                     needs the directory's records, give an empty one",
+                     of an earlier cluster. The controller {contact}, which the settings name, belongs to cluster {other}. If that \
+                     one began with empty directories, after a restore say, stop its nodes, empty their directories, and name this \
+                     node in their controller.quorum.bootstrap.servers. If nobody needs this directory's records, give an empty one",
                     self.node
                 )));
             }
@@ -302,13 +303,14 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Whether something takes connections at an address, and neither answers nor closes them. A process that stands still
-    /// does that: its kernel accepts them. Any other program answers an empty line, or closes.
+    /// does that: its kernel accepts them. Any other program answers a page's request, or closes: it is no greeting of TLS
+    /// and no length that a broker takes.
     async fn is_silent(&self, place: &str) -> bool {
         let connected = until(self.env.sleep(STEP_MAX), self.env.network().connect(place)).await;
         let Some(Ok(stream)) = connected else { return false };
         let heard = async {
             let (mut line, mut answer) = (OutQueue::default(), BytesMut::with_capacity(64));
-            line.push(Chunk::Bytes(Bytes::from_static(b"\r\n\r\n")));
+            line.push(Chunk::Bytes(Bytes::from_static(b"GET / HTTP/1.0\r\n\r\n")));
             stream.send(&mut line).await?;
             stream.recv(&mut answer, 64).await
         };

@@ -178,7 +178,7 @@ pub(crate) struct Quorum<E: Env> {
     session_timeout: Duration,
     /// How often preferred leaders are let lead again; `None` for never.
     rebalance_every: Option<Duration>,
-    min_in_sync: i32,
+    min_in_sync: Option<i32>,
     unclean: bool,
     stopping: CancellationToken,
     /// Cancelled when this node leaves the quorum, for example because its disk has failed.
@@ -316,6 +316,16 @@ impl<E: Env> Quorum<E> {
     pub(crate) fn leader(&self) -> (LeaderEpoch, Option<NodeId>) {
         let (epoch, leader) = self.raft.lock().expect(NO_PANIC).leader();
         (epoch, leader.filter(|leader| *leader != self.node || !self.ended.is_cancelled()))
+    }
+
+    /// The role of this node among the controllers.
+    pub(crate) fn role(&self) -> &'static str {
+        self.raft.lock().expect(NO_PANIC).role()
+    }
+
+    /// The node that this one has voted for in the present epoch, or -1.
+    pub(crate) fn vote(&self) -> i64 {
+        self.raft.lock().expect(NO_PANIC).voted_for().map_or(-1, |node| node.0.into())
     }
 
     /// Whether this node is the active controller.

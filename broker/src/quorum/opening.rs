@@ -83,6 +83,14 @@ pub(crate) async fn open_metadata<E: Env>(
         let restarted = log.restart_at(known.log_start, env.wall());
         restarted.map_err(|e| StartError::disk("beginning the metadata log behind a snapshot", e))?;
     }
+    // Served metadata is on the disks of a majority. A vote without it could elect a controller that lacks it.
+    let served = checkpoints.high_watermark(METADATA_TOPIC, 0);
+    if log.log_end() < served && !checkpoints.is_copy {
+        return Err(lost(&format!(
+            "it ends at offset {}, and this disk had it up to {served}",
+            log.log_end()
+        )));
+    }
     let set = log.sync_set().map_err(|e| StartError::disk("opening the metadata log", e))?;
     let dirs: Vec<&str> = set.dirs.iter().map(String::as_str).collect();
     let synced = flusher.sync_opened(&set.files, &dirs).await;

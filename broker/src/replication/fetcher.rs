@@ -320,7 +320,7 @@ impl<E: Env> Fetcher<E> {
                     );
                     if is_forgotten { Ok(()) } else { Err(e) }
                 })?;
-                session = Session::default();
+                session = Session { followed: session.followed, ..Session::default() };
                 self.tell_all_anew();
                 continue;
             }
@@ -351,11 +351,15 @@ impl<E: Env> Fetcher<E> {
         for key in dirty {
             let wanted = partitions.get(&key).filter(|_| !paused.contains(&key));
             let Some(at) = wanted.and_then(|partition| partition.follows(self.leader)) else {
+                session.followed.remove(&key);
                 if session.told.remove(&key).is_some() {
                     forgotten.entry(key.0).or_default().push(key.1);
                 }
                 continue;
             };
+            if session.followed.insert(key) {
+                partitions[&key].resume_following();
+            }
             let told = Told::of(at);
             if session.told.insert(key, told) == Some(told) {
                 continue;
@@ -590,6 +594,8 @@ struct Session {
     id: i32,
     epoch: i32,
     told: BTreeMap<Key, Told>,
+    /// The partitions that have been fetched all the time since the connection was made.
+    followed: BTreeSet<Key>,
 }
 
 impl Session {

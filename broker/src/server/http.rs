@@ -44,7 +44,7 @@ impl<E: Env> Broker<E> {
     }
 
     async fn serve_http<S: Stream>(&self, stream: S, host: &str) {
-        let answer = service_fn(async |request| Ok::<_, Infallible>(self.answer_http(&request, host)));
+        let answer = service_fn(async |request| Ok::<_, Infallible>(self.answer_http(&request, host).await));
         let connection = hyper::server::conn::http1::Builder::new()
             .keep_alive(false)
             .serve_connection(HttpStream::new(stream), answer);
@@ -85,33 +85,28 @@ impl<E: Env> Broker<E> {
         all.into_iter().flatten().map(|what| format!("but {what}\n")).collect()
     }
 
-    fn answer_http(&self, request: &Request<Incoming>, host: &str) -> Response<Full<Bytes>> {
+    async fn answer_http(&self, request: &Request<Incoming>, host: &str) -> Response<Full<Bytes>> {
         let named = request.headers().get(header::HOST).and_then(|h| h.to_str().ok()).unwrap_or_default();
         if !is_ours(named, host) {
             // A page elsewhere whose name was bent to this address must not read anything here.
-            return text(StatusCode::MISDIRECTED_REQUEST, "this host is not served here\n".into());
+            return text(StatusCode::MISDIRECTED_REQUEST, "this host is not served here\n");
         }
         if request.method() != Method::GET {
-            return text(StatusCode::METHOD_NOT_ALLOWED, "only GET is served here\n".into());
+            return text(StatusCode::METHOD_NOT_ALLOWED, "only GET is served here\n");
         }
         match request.uri().path() {
-            "/healthz" => text(StatusCode::OK, "alive\n".into()),
+            "/healthz" => text(StatusCode::OK, "alive\n"),
             "/readyz" => match self.why_not_ready() {
                 Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, why + "\n"),
                 None => text(StatusCode::OK, format!("ready\n{}", self.amiss())),
             },
             "/metrics" => {
-                let all = self.replicas.all();
-                self.metrics.partitions.set(all.len() as i64);
-                let offline = all.iter().filter(|p| p.is_offline()).count();
-                self.metrics.partitions_offline.set(offline as i64);
-                let mut response = text(StatusCode::OK, self.metrics.text());
-                // The library writes OpenMetrics, in which counters have other names than in Prometheus' older format.
-                let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+                let mut response = text(StatusCode::OK, self.scrape().await);
+                let kind = "text/plain; version=0.0.4; charset=utf-8";
                 response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(kind));
                 response
             }
-            _ => text(StatusCode::NOT_FOUND, "try /metrics, /healthz or /readyz\n".into()),
+            _ => text(StatusCode::NOT_FOUND, "try /metrics, /healthz or /readyz\n"),
         }
     }
 }
@@ -131,8 +126,8 @@ fn is_ours(named: &str, configured: &str) -> bool {
     name.parse::<IpAddr>().is_ok() || name == "localhost" || name == configured
 }
 
-fn text(status: StatusCode, body: String) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(Bytes::from(body)));
+fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(body.into()));
     *response.status_mut() = status;
     let kind = header::HeaderValue::from_static("text/plain; charset=utf-8");
     response.headers_mut().insert(header::CONTENT_TYPE, kind);

@@ -111,13 +111,13 @@ impl<E: Env> Broker<E> {
                 }
             };
             let host = incoming.peer_host();
-            let admission = self.admit(&host, is_for_nodes);
+            let admission = self.admit(&host, &name, is_for_nodes);
             if admission == Admission::Refused {
                 self.refuse(&host, Refusal::TooManyConnections);
                 continue;
             }
             core += 1;
-            let broker = self.clone();
+            let (broker, listener) = (self.clone(), name.clone());
             let token = tracker.token();
             let origin = Origin::new(host.clone(), name.clone(), audience);
             self.env.spawn_on(core, "connection", async move {
@@ -126,7 +126,7 @@ impl<E: Env> Broker<E> {
                     Ok(stream) => Connection::new(broker.clone(), stream, origin, is_extra).run().await,
                     Err(_) => is_extra,
                 };
-                broker.leave(&host, is_extra);
+                broker.leave(&host, &listener, is_extra);
                 drop(token);
             });
         }

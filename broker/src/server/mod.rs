@@ -3,3 +3,4 @@
 pub(crate) mod connection;
 mod http;
 pub(crate) mod listener;
+mod scrape;

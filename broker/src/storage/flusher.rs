@@ -34,7 +34,11 @@ use crate::{
     ground::NO_PANIC,
     storage::{
         backlog::{Backlog, Mark},
-        partition::Partition,
+        partition::{
+            Partition,
+            traffic::{TopicTraffic, Traffic},
+        },
+        pending_syncs::PendingSyncs,
         sync_state::SyncState,
     },
 };
@@ -43,8 +47,6 @@ use crate::{
 const COORDINATORS_BYTES: u64 = 2 * 1024 * 1024;
 /// The room that a full disk must have before records are taken again.
 const ROOM_AGAIN_BYTES: u64 = 1024 * 1024;
-/// After how long a sync that is not answered counts as one that may never be: others lead then.
-const STUCK_AFTER: Duration = Duration::from_secs(10);
 /// The pause before files are opened again for which there was no descriptor.
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(10);
 
@@ -96,10 +98,13 @@ pub(crate) struct Flusher<E: Env> {
     partitions: AtomicUsize,
     /// The process may not have a descriptor for each partition.
     is_short: AtomicBool,
-    /// When each sync began that is under way.
-    syncing: Mutex<BTreeMap<u64, Mono>>,
+    pending: PendingSyncs<E>,
     /// Told when a copy turns out to be damaged while it is served.
     pub(crate) damaged: Arc<Notify>,
+    /// The traffic of all partitions together.
+    pub(crate) traffic: Traffic,
+    /// The same by topic, as of the last look at it.
+    pub(crate) topic_traffic: Mutex<TopicTraffic>,
     /// A sync has failed: none proves anything any more until the process starts again.
     pub(crate) failed: CancellationToken,
 }
@@ -111,27 +116,6 @@ struct Noted {
     written: Unsynced,
     /// The notes of an earlier process, kept until the controller knows which copies they make doubtful.
     inherited: Unsynced,
-}
-
-/// A sync that is under way, until it ends or is given up.
-struct UnderWay<'a> {
-    all: &'a Mutex<BTreeMap<u64, Mono>>,
-    number: u64,
-}
-
-impl<'a> UnderWay<'a> {
-    fn begin(all: &'a Mutex<BTreeMap<u64, Mono>>, now: Mono) -> UnderWay<'a> {
-        let mut syncing = all.lock().expect(NO_PANIC);
-        let number = syncing.last_key_value().map_or(0, |(last, _)| last + 1);
-        syncing.insert(number, now);
-        UnderWay { all, number }
-    }
-}
-
-impl Drop for UnderWay<'_> {
-    fn drop(&mut self) {
-        self.all.lock().expect(NO_PANIC).remove(&self.number);
-    }
 }
 
 /// Drops the queued partitions when the flusher ends: they hold it, and it holds them.
@@ -148,6 +132,7 @@ impl<E: Env> Flusher<E> {
     /// A flusher for `disk`; it works once [`Flusher::run`] is spawned.
     pub(crate) fn new(env: E, disk: E::Disk, sync_state: SyncState<E::Disk>) -> Arc<Flusher<E>> {
         Arc::new(Flusher {
+            pending: PendingSyncs::new(env.clone()),
             env,
             disk,
             sync_state,
@@ -173,8 +158,9 @@ impl<E: Env> Flusher<E> {
             is_full: false.into(),
             partitions: 0.into(),
             is_short: false.into(),
-            syncing: Mutex::default(),
             damaged: Arc::default(),
+            traffic: Traffic::default(),
+            topic_traffic: Mutex::default(),
             failed: CancellationToken::new(),
         })
     }
@@ -240,8 +226,7 @@ impl<E: Env> Flusher<E> {
 
     /// Whether the disk has not answered a sync for long: a volume behind a network can hang without an error.
     pub(crate) fn is_stuck(&self) -> bool {
-        let oldest = self.syncing.lock().expect(NO_PANIC).values().next().copied();
-        oldest.is_some_and(|since| STUCK_AFTER <= self.env.now().since(since))
+        self.pending.is_stuck()
     }
 
     /// Whether the disk was full when somebody looked last.
@@ -434,7 +419,7 @@ impl<E: Env> Flusher<E> {
         dirs.sort_unstable();
         dirs.dedup();
         planted!("flusher/syncs-no-directories", dirs.clear(););
-        let under_way = UnderWay::begin(&self.syncing, self.env.now());
+        let under_way = self.pending.begin(found().map(|set| set.bytes).sum(), files.len() + dirs.len());
         let mut result = self.sync_state.sync(&files, &dirs).await;
         drop(under_way);
         planted!("flusher/believes-failed-syncs", result = Ok(()););
@@ -607,16 +592,21 @@ impl<E: Env> Flusher<E> {
         is_written
     }
 
-    /// Writes the log start offsets down; says whether they are durable.
+    /// Writes the log start offsets down, after the recovery points of logs that start behind theirs; says whether they are
+    /// durable. A log that could not be covered keeps its old one.
     pub(crate) async fn checkpoint_starts(&self) -> bool {
         let _turn = self.turn.lock().await;
-        self.write_starts().await.is_ok()
+        let mut beyond = self.all().unwrap_or_default();
+        beyond.retain(|partition| partition.starts_beyond_checkpoint());
+        let are_covered =
+            beyond.is_empty() || self.cover(&beyond).await && self.write_recovery_points().await.is_ok();
+        are_covered && self.write_starts().await.is_ok()
     }
 
     async fn write_starts(&self) -> io::Result<()> {
         let all = self.all().unwrap_or_default().into_iter();
-        let starts: Vec<_> = all.map(|p| (p.checkpoint_offsets().1, p)).collect();
-        self.write_checkpoint(checkpoint::LOG_START_FILE, |p| p.checkpoint_offsets().1).await?;
+        let starts: Vec<_> = all.map(|p| (p.start_to_keep(), p)).collect();
+        self.write_checkpoint(checkpoint::LOG_START_FILE, Partition::start_to_keep).await?;
         starts.iter().for_each(|(start, partition)| partition.start_kept(*start));
         Ok(())
     }

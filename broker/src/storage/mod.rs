@@ -4,5 +4,6 @@ mod backlog;
 pub(crate) mod flusher;
 pub(crate) mod original;
 pub(crate) mod partition;
+mod pending_syncs;
 pub(crate) mod replicas;
 pub(crate) mod sync_state;

@@ -4,7 +4,10 @@
 //! speak of, and its metadata older than both. The directory's note has the time at which the note's own file was made,
 //! which no copy takes along.
 
-use ottla_core::env::{Disk, File, OpenMode, disk::read_file};
+use ottla_core::{
+    env::{Disk, File, OpenMode, disk::read_file},
+    log::checkpoint::RECOVERY_POINT_FILE,
+};
 
 use crate::ground::{StartError, files::META_FILE};
 
@@ -18,13 +21,22 @@ fn read<D: Disk>(disk: &D) -> std::io::Result<(Option<u64>, Option<u64>)> {
     Ok((noted, disk.open(FILE, OpenMode::Existing)?.made_at()))
 }
 
-/// Whether the directory is a copy that [`mark`] was not called in yet.
+/// Whether the directory is a copy that [`mark`] was not called in yet. Each one that was used has a lock file: where that and
+/// the note are both missing, hidden files were left out of a copy. Without a time of files there are no notes, and a lock that
+/// somebody has removed says nothing.
 ///
 /// # Errors
 /// The disk cannot read.
-pub(crate) fn is_copy<D: Disk>(disk: &D) -> Result<bool, StartError> {
-    let read = read(disk).map_err(|e| StartError::disk(&format!("reading {FILE}"), e))?;
-    Ok(matches!(read, (Some(noted), Some(made_at)) if noted != made_at))
+pub(crate) fn is_copy<D: Disk>(disk: &D, had_lock: bool) -> Result<bool, StartError> {
+    let reading = |e| StartError::disk(&format!("reading {FILE}"), e);
+    Ok(match read(disk).map_err(reading)? {
+        (Some(noted), Some(made_at)) => noted != made_at,
+        (None, None) if !had_lock => {
+            let is_used = disk.open(RECOVERY_POINT_FILE, OpenMode::Existing).is_ok();
+            is_used && disk.open(META_FILE, OpenMode::Existing).is_ok_and(|file| file.made_at().is_some())
+        }
+        _ => false,
+    })
 }
 
 /// Notes that from now on this directory is an original.

@@ -84,7 +84,11 @@ pub async fn member<E: Env>(
             instance: plan.is_static.then(|| format!("i{at}")),
             protocol: plan.protocol,
             pattern: has_pattern.then(|| format!("{topic}|nothing-.*")),
-            assignor: if plan.takes_turns { Assignor::RoundRobin } else { Assignor::Range },
+            assignor: match (plan.cooperates, plan.takes_turns) {
+                (true, _) => Assignor::CooperativeSticky,
+                (false, true) => Assignor::RoundRobin,
+                (false, false) => Assignor::Range,
+            },
             remote_assignor: plan.takes_turns.then(|| "range".to_owned()),
             session_timeout: SESSION,
             rebalance_timeout: REBALANCE,
@@ -112,7 +116,9 @@ pub async fn member<E: Env>(
             }
         };
         let owns = (consumer.generation(), consumer.assignment().clone());
-        if owned != owns {
+        // A member that cooperates keeps its partitions while it joins: in the new generation they may be another's.
+        let is_joining = plan.cooperates && plan.protocol == Protocol::Classic && !consumer.is_in();
+        if owned != owns && !is_joining {
             if !owns.1.is_empty() {
                 note(Told::Owns(owns.0, owns.1.clone()));
             }

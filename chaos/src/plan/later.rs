@@ -7,7 +7,7 @@ use ottla_sim::{
     draw::{Draws, Stream},
 };
 
-use super::{BrokerSetting, Event, Fault, Plan, Setting, Timestamps};
+use super::{BrokerSetting, ClientPlan, Event, Fault, Plan, Setting, Timestamps};
 
 const YEAR_MS: i64 = 365 * 86_400_000;
 
@@ -67,6 +67,8 @@ impl Plan {
         self.draw_topics(&mut draws.stream("topics at once", 0));
         self.draw_clocks(&mut draws.stream("wrong clocks", 0));
         self.draw_transactions(&mut draws.stream("transactions", 0));
+        let cooperates = draws.stream("cooperative members", 0).below(3) == 0;
+        self.members.iter_mut().for_each(|member| member.cooperates = cooperates);
         let of_clusters = if self.nodes < 3 { &[][..] } else { &KINDS_OF_CLUSTERS };
         for &(name, one_in, fault) in KINDS.iter().chain(of_clusters) {
             let mut draw = draws.stream(name, 0);
@@ -156,7 +158,13 @@ impl Plan {
 
     /// In a fifth of the seeds wall clocks are wrong by an hour or by years for a while. Some nodes start with such a clock.
     fn draw_clocks(&mut self, draw: &mut Stream) {
-        let count = if draw.below(5) == 0 { draw.range(1, 3) } else { 0 };
+        let mut count = if draw.below(5) == 0 { draw.range(1, 3) } else { 0 };
+        // Two such clocks add up: then records from the future are old, and members would miss what retention removes.
+        let is_ahead =
+            |client: &ClientPlan| matches!(client.timestamps, Timestamps::Future | Timestamps::Mixed);
+        if !self.members.is_empty() && self.clients.iter().any(is_ahead) {
+            count = count.min(1);
+        }
         for _ in 0..count {
             let (at_ms, node) = (self.moment(draw), self.node(draw));
             let years = YEAR_MS * draw.range(1, 10) as i64;

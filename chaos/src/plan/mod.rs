@@ -161,6 +161,9 @@ pub struct MemberPlan {
     pub has_pattern: bool,
     /// The group shares out in turn, and not by ranges; the coordinator by ranges, and not evenly.
     pub takes_turns: bool,
+    /// Members of a classic group keep what they have as far as the shares are even, also while the group rebalances.
+    #[serde(default)]
+    pub cooperates: bool,
     /// Milliseconds between two heartbeats.
     pub heartbeat_ms: u64,
     /// Milliseconds that it works on what a poll gave, at most.

@@ -28,6 +28,7 @@ use ottla_core::{
     env::Env,
     situations::{self, Reached},
 };
+use ottla_net::messages::ApiKey;
 use ottla_sim::{
     Crash, SimEnv, World, disk::DiskFaults, draw::Stream, media::Disks, net::LinkFaults, world::Counts,
 };
@@ -158,7 +159,7 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
                 softened: run.softened,
                 reached: situations::take(),
                 spent: Spent { total: spent::now() - began, ..run.spent },
-                trace: world.trace_lines(),
+                trace: world.trace_lines().into_iter().map(named).collect(),
             }
         })
     }));
@@ -364,6 +365,18 @@ pub(crate) fn settings(
         ("group.consumer.heartbeat.interval.ms", "1000".to_owned()),
     ]);
     all
+}
+
+/// A line of the trace, with the name of the API that a request is for: the simulated network knows only its key.
+fn named(line: String) -> String {
+    let key = |rest: &str| rest.split(' ').next()?.parse::<i16>().ok();
+    let Some((before, rest)) = line.split_once(": api ") else { return line };
+    match ApiKey::ALL.iter().find(|api| key(rest) == Some(**api as i16)) {
+        Some(api) => {
+            format!("{before}: {}{}", api.spec().name, rest.trim_start_matches(|c: char| c.is_ascii_digit()))
+        }
+        None => line,
+    }
 }
 
 /// How links are while faults go on.

@@ -46,13 +46,20 @@ impl Run<'_> {
                 Timestamps::Absent => client.timestamps == Timestamps::Absent && since < sent,
                 Timestamps::Past | Timestamps::Mixed => false,
             };
-            let offsets = history.records.iter().filter_map(|sent| match sent.outcome {
-                Outcome::Acknowledged(offset) if 0 <= offset && is_young(sent.made, sent.sent) => {
-                    Some(offset)
+            let acknowledged = history.records.iter().filter_map(|sent| match sent.outcome {
+                Outcome::Acknowledged(offset) if 0 <= offset => {
+                    Some((is_young(sent.made, sent.sent), offset))
                 }
                 _ => None,
             });
-            if let Some(first) = offsets.min().filter(|_| !self.misjudged.contains(&history.partition)) {
+            let (young_ones, others): (Vec<_>, Vec<_>) = acknowledged.partition(|(is_young, _)| *is_young);
+            // An unclean election may bring an earlier log back, with older records at the same offsets.
+            let old = others.iter().map(|(_, offset)| *offset).max().filter(|_| self.plan.unclean);
+            let mut offsets = young_ones.into_iter().map(|(_, offset)| offset).collect::<Vec<_>>();
+            offsets.retain(|offset| old.is_none_or(|old| old < *offset));
+            if let Some(first) =
+                offsets.into_iter().min().filter(|_| !self.misjudged.contains(&history.partition))
+            {
                 young.insert(history.partition, first);
             }
         }

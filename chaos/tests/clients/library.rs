@@ -9,9 +9,11 @@ use std::{
 use futures_util::StreamExt;
 use ottla_client::{
     Client, ClientConfig, ClientError, ErrorCode,
+    assignor::Assignor,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
-    group::{Commits, GroupConfig, GroupConsumer, Protocol},
+    group::{Change, Commits, GroupConfig, GroupConsumer, Protocol},
     producer::{Producer, ProducerConfig, ProducerRecord},
+    transaction::TransactionalProducer,
 };
 use ottla_core::env::{Env, until};
 use ottla_sim::{Crash, SimEnv, World, run};
@@ -21,7 +23,7 @@ use crate::nodes::{NODES, cluster, leaders, start, until_so};
 const WITHIN: Duration = Duration::from_secs(30);
 
 /// Runs a program beside a cluster of three: its tasks belong to its own node, and end with that.
-fn program<F: Future<Output = ()> + Send + 'static>(
+pub(crate) fn program<F: Future<Output = ()> + Send + 'static>(
     seed: u64,
     main: impl FnOnce(World, Client<SimEnv>) -> F + Send + 'static,
 ) {
@@ -38,7 +40,7 @@ fn program<F: Future<Output = ()> + Send + 'static>(
 }
 
 /// Stores numbered records, spread over the partitions of `t`.
-async fn store(client: &Client<SimEnv>, numbers: std::ops::Range<usize>) {
+pub(crate) async fn store(client: &Client<SimEnv>, numbers: std::ops::Range<usize>) {
     let producer = Producer::new(client.clone(), ProducerConfig::default());
     let mut receipts = Vec::new();
     for number in numbers {
@@ -62,6 +64,36 @@ fn member(client: &Client<SimEnv>, protocol: Protocol) -> GroupConsumer<SimEnv> 
 async fn turn(member: &mut GroupConsumer<SimEnv>, env: &SimEnv, max: usize) -> Vec<ConsumerRecord> {
     let polled = until(env.sleep(Duration::from_millis(50)), member.poll_up_to(max)).await;
     polled.map_or(Vec::new(), |polled| polled.expect("nothing is wrong"))
+}
+
+/// A consumer that was told to read what is committed gave aborted records that it had fetched before; and a partition that was
+/// paused, given up and taken again gave nothing.
+#[test]
+fn a_consumer_that_changes_its_mind_begins_anew() {
+    program(22, |_, client| async move {
+        let config = ProducerConfig::default();
+        let created = TransactionalProducer::create(client.clone(), "id", config).await;
+        let mut producer = created.expect("there is a coordinator");
+        producer.begin().expect("none is open");
+        for number in 0..5 {
+            let record =
+                ProducerRecord { partition: Some(0), ..ProducerRecord::new("t", number.to_string()) };
+            producer.post(record).await.await.expect("it is written");
+        }
+        producer.abort().await.expect("it is open");
+        let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        consumer.assign("t", 0, Position::Earliest).await.expect("it is there");
+        assert!(consumer.next().await.expect("it can be read").is_some());
+        consumer.read_committed();
+        while !consumer.is_at_end() {
+            assert_eq!(consumer.poll().await.expect("it can be read"), [], "they were aborted");
+        }
+        consumer.pause("t", 0);
+        consumer.unassign();
+        store(&client, 0..20).await;
+        consumer.assign("t", 0, Position::Earliest).await.expect("it is there");
+        while consumer.poll().await.expect("it can be read").is_empty() {}
+    });
 }
 
 /// A poll that was dropped on its way into the group joined again: members that poll beside a timer kept each other out.
@@ -172,6 +204,11 @@ fn what_cannot_be_sent_is_refused_at_once() {
         let large = ProducerRecord::new("t", vec![0; 100_001]);
         let refused = producer.deliver(large).await.expect_err("it never fits");
         assert!(matches!(refused, ClientError::Broker(ErrorCode::MessageTooLarge, _)), "{refused}");
+        let config = ProducerConfig { buffer_bytes: 200 << 20, ..ProducerConfig::default() };
+        let roomy = Producer::create(client.clone(), config).expect("it can be");
+        let larger = ProducerRecord::new("t", vec![0; 101 << 20]);
+        let refused = roomy.deliver(larger).await.expect_err("no broker takes it");
+        assert!(matches!(refused, ClientError::Broker(ErrorCode::MessageTooLarge, _)), "{refused}");
         assert!(env.now().since(began) < Duration::from_secs(1));
         let config = ProducerConfig { acks: 1, idempotent: true, ..ProducerConfig::default() };
         assert!(Producer::create(client.clone(), config).is_err());
@@ -222,6 +259,149 @@ fn records_are_taken_while_brokers_are_away() {
             world.release(node);
         }
         receipt.await.expect("it is stored once they are back");
+    });
+}
+
+/// With the eager protocol a member that comes takes all partitions from everybody for a moment.
+#[test]
+fn cooperative_members_give_up_only_what_goes_to_others() {
+    program(35, |_, client| async move {
+        let env = client.env().clone();
+        store(&client, 0..60).await;
+        let given_up = Arc::new(Mutex::new(Vec::new()));
+        let mut members = Vec::new();
+        for _ in 0..3 {
+            let told = given_up.clone();
+            let config =
+                GroupConfig { assignor: Assignor::CooperativeSticky, ..GroupConfig::new("g", &["t"]) };
+            let listener = move |change: Change<'_>| {
+                if let Change::Revoked(partitions) | Change::Lost(partitions) = change {
+                    told.lock().unwrap().extend(partitions["t"].clone());
+                }
+            };
+            members.push(GroupConsumer::new(client.clone(), config, Box::new(listener)));
+            let held = |member: &GroupConsumer<SimEnv>| member.assignment().get("t").map_or(0, Vec::len);
+            let began = env.now();
+            while !members.iter().all(|member| held(member) == 6 / members.len()) {
+                assert!(
+                    env.now().since(began) < WITHIN,
+                    "{:?}",
+                    members.iter().map(held).collect::<Vec<_>>()
+                );
+                for member in &mut members {
+                    turn(member, &env, usize::MAX).await;
+                }
+            }
+        }
+        // Three went to the second member, and one of each to the third.
+        assert_eq!(given_up.lock().unwrap().len(), 5);
+    });
+}
+
+/// A member and its other task sent heartbeats at once, in different epochs: the member lost its partitions, and read again what it
+/// had not committed.
+#[test]
+fn a_member_that_polls_keeps_its_place_while_others_come_and_go() {
+    program(37, |_, client| async move {
+        let (env, lost) = (client.env().clone(), Arc::new(Mutex::new(0)));
+        let config = GroupConfig { protocol: Protocol::Consumer, ..GroupConfig::new("g", &["t"]) };
+        let told = lost.clone();
+        let listener =
+            move |change: Change<'_>| *told.lock().unwrap() += usize::from(matches!(change, Change::Lost(_)));
+        let mut steady = GroupConsumer::new(client.clone(), config, Box::new(listener));
+        env.spawn("member", async move {
+            loop {
+                steady.poll().await.expect("nothing is wrong");
+            }
+        });
+        for _ in 0..10 {
+            let mut guest = member(&client, Protocol::Consumer);
+            let began = env.now();
+            while env.now().since(began) < Duration::from_secs(7) {
+                guest.poll().await.expect("nothing is wrong");
+            }
+            guest.leave().await.expect("it leaves");
+        }
+        assert_eq!(*lost.lock().unwrap(), 0);
+    });
+}
+
+/// A commit failed at once while its coordinator was away, and the programs that made it ended.
+#[test]
+fn a_commit_waits_for_its_coordinator() {
+    program(38, |world, client| async move {
+        store(&client, 0..50).await;
+        let mut member = member(&client, Protocol::Classic);
+        while member.poll().await.expect("it is in").is_empty() {}
+        for node in NODES {
+            world.crash(node, Crash::Process).await;
+        }
+        let restarted = world.clone();
+        client.env().spawn("operator", async move {
+            restarted.sleep(Duration::from_secs(5)).await;
+            (1..=3).for_each(|node| start(&restarted, node, 2));
+        });
+        member.commit().await.expect("it is tried again");
+    });
+}
+
+#[test]
+fn a_member_reads_other_topics_once_it_subscribes_to_them() {
+    for protocol in [Protocol::Classic, Protocol::Consumer] {
+        program(36, move |_, client| async move {
+            client.create_topic("u", 2, 3, &[]).await.expect("it is made");
+            let (env, mut member) = (client.env().clone(), member(&client, protocol));
+            for topic in ["t", "u", "t"] {
+                member.subscribe(&[topic]);
+                let began = env.now();
+                while !member.is_in() || member.assignment().keys().ne([topic]) {
+                    assert!(env.now().since(began) < WITHIN, "{topic}: {:?}", member.assignment());
+                    member.poll().await.expect("nothing is wrong");
+                }
+            }
+        });
+    }
+}
+
+/// Tasks that waited for room all woke for each batch that was stored, and most of them slept again.
+#[test]
+fn many_tasks_share_a_small_buffer() {
+    program(33, |_, client| async move {
+        let env = client.env().clone();
+        let config = ProducerConfig { buffer_bytes: 200_000, ..ProducerConfig::default() };
+        let producer = Producer::create(client, config).expect("it can be");
+        let began = env.now();
+        let tasks = (0..500).map(|_| async {
+            for _ in 0..4 {
+                producer.deliver(ProducerRecord::new("t", vec![b'x'; 20_000])).await.expect("it is stored");
+            }
+        });
+        futures_util::future::join_all(tasks).await;
+        assert!(env.now().since(began) < Duration::from_secs(10), "{:?}", env.now().since(began));
+    });
+}
+
+/// With acks=0 nobody waits for the broker, and all that was sent stayed in memory.
+#[test]
+fn records_that_nobody_acknowledges_wait_for_room_too() {
+    program(34, |world, client| async move {
+        let env = client.env().clone();
+        let config =
+            ProducerConfig { acks: 0, idempotent: false, buffer_bytes: 1 << 20, ..ProducerConfig::default() };
+        let producer = Producer::create(client, config).expect("it can be");
+        producer.deliver(ProducerRecord::new("t", "before")).await.expect("it is sent");
+        NODES.iter().for_each(|node| world.hold(node));
+        let mut taken = 0;
+        let sending = async {
+            loop {
+                drop(producer.send(ProducerRecord::new("t", vec![b'x'; 10_000])).await.expect("it is taken"));
+                taken += 1;
+            }
+        };
+        assert!(until(env.sleep(Duration::from_secs(3)), sending).await.is_none());
+        assert!((100..2_000).contains(&taken), "{taken} records of 10 kB were taken");
+        NODES.iter().for_each(|node| world.release(node));
+        until(env.sleep(WITHIN), producer.flush()).await.expect("it goes on");
     });
 }
 
@@ -383,12 +563,21 @@ fn a_paused_partition_gives_nothing_until_it_goes_on() {
 fn a_member_without_a_topic_says_why_it_reads_nothing() {
     program(32, |_, client| async move {
         let env = client.env().clone();
-        let mut member = GroupConsumer::join(client, "g", &["missing"]);
+        let mut member = GroupConsumer::join(client.clone(), "g", &["missing"]);
         let began = env.now();
-        while member.trouble().is_none_or(ClientError::is_retriable) {
+        let is_told = |member: &GroupConsumer<SimEnv>| {
+            matches!(member.trouble(), Some(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)))
+        };
+        while !is_told(&member) {
             assert!(env.now().since(began) < Duration::from_secs(10), "{:?}", member.trouble());
             member.poll().await.expect("it is in");
         }
+        // To ask for it has not made it.
+        let mut reader = Consumer::new(client.clone(), ConsumerConfig::default());
+        assert!(reader.assign("missing", 0, Position::Earliest).await.is_err());
+        assert!(client.partitions("missing").await.is_err());
+        let told = client.describe_topics(Some(&["missing"])).await.expect("it answers");
+        assert_eq!(told.topics[0].error_code, ErrorCode::UnknownTopicOrPartition as i16);
     });
 }
 

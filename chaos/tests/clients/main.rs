@@ -4,6 +4,7 @@ mod library;
 mod nodes;
 mod operations;
 mod recreated;
+mod slow;
 mod transactions;
 #[path = "../wire/mod.rs"]
 mod wire;

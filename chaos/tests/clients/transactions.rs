@@ -7,7 +7,7 @@ use ottla_client::{
     Client, ClientConfig,
     consumer::{Consumer, ConsumerConfig, Position},
     producer::{ProducerConfig, ProducerRecord},
-    transaction::TransactionalProducer,
+    transaction::{TransactionError, TransactionalProducer},
 };
 use ottla_core::env::Env;
 use ottla_sim::{Crash, SimEnv, run};
@@ -47,6 +47,39 @@ fn a_transaction_ends_though_its_topic_has_fewer_partitions_now() {
         next.post(record("t", 0, "k", "next")).await.await.expect("it is written");
         next.commit().await.expect("its outcome is known");
         assert_eq!(read(&client, "t", 0).await, ["next"]);
+    });
+}
+
+/// A record that the producer itself refused was missing from a transaction that was committed.
+#[test]
+fn a_transaction_that_lacks_a_record_is_not_committed() {
+    run(4, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let mut producer = producer(&client, "id").await;
+        for refused in [record("t", 99, "k", "no such partition"), record("t", 1, "k", &"x".repeat(40 << 20))]
+        {
+            producer.begin().expect("none is open");
+            drop(producer.post(record("t", 0, "k", "half")).await);
+            drop(producer.post(refused.clone()).await);
+            let ended = producer.commit().await;
+            assert!(matches!(ended, Err(TransactionError::Abort(_))), "{ended:?}");
+            producer.abort().await.expect("it can be aborted");
+            producer.begin().expect("none is open");
+            assert!(matches!(producer.send(refused).await, Err(TransactionError::Abort(_))));
+            producer.abort().await.expect("it can be aborted");
+        }
+        producer.begin().expect("none is open");
+        producer.send(record("t", 0, "k", "whole")).await.expect("it is taken");
+        producer.commit().await.expect("all of it is there");
+        let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        consumer.read_committed();
+        consumer.assign("t", 0, Position::Earliest).await.expect("it is there");
+        let mut committed = Vec::new();
+        while !consumer.is_at_end() {
+            committed.extend(consumer.poll().await.expect("it can be read"));
+        }
+        let values: Vec<Bytes> = committed.into_iter().filter_map(|record| record.value).collect();
+        assert_eq!(values, ["whole"]);
     });
 }
 

@@ -12,11 +12,16 @@ use super::{
 };
 use crate::{
     raft::LogEnd,
-    types::{ClusterId, LeaderEpoch, Uuid},
+    types::{ClusterId, LeaderEpoch, ProducerId, Uuid},
 };
 
 /// Producer ids that were handed out after the metadata was copied, at the most.
-const PRODUCER_IDS_BETWEEN: i64 = 1_000_000;
+pub const PRODUCER_IDS_BETWEEN: i64 = 1_000_000;
+
+/// The first id that the new cluster gives to a producer.
+pub fn restored_producer_id(image: &Image) -> ProducerId {
+    ProducerId(image.next_producer_id() + PRODUCER_IDS_BETWEEN)
+}
 
 /// The log end of each copy of a partition, by topic id, number and node.
 pub type Copies = BTreeMap<(Uuid, i32), BTreeMap<i32, LogEnd>>;
@@ -37,8 +42,8 @@ pub fn restore(
     for record in image.snapshot() {
         let record = match record {
             Record::RegisterBroker(_) | Record::Cluster(_) => continue,
-            Record::ProducerIds(ids) => {
-                Record::ProducerIds(ProducerIds { next: ids.next + PRODUCER_IDS_BETWEEN })
+            Record::ProducerIds(_) => {
+                Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 })
             }
             Record::Partition(partition) => {
                 let held = copies.get(&(uuid(&partition.topic_id), partition.index));

@@ -22,6 +22,21 @@ pub use net::{Chunk, Incoming, Listener, Network, OutQueue, Stream};
 
 use crate::types::{Mono, Timestamp, Uuid};
 
+/// The use that a process makes of its machine, since it began where that is a sum.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Usage {
+    /// Time of all processors.
+    pub cpu: Duration,
+    /// Memory that it holds.
+    pub resident_bytes: u64,
+    /// Descriptors that it has open.
+    pub open_files: u64,
+    /// Bytes that disks have read for it.
+    pub read_bytes: u64,
+    /// Bytes that disks have written for it.
+    pub written_bytes: u64,
+}
+
 /// Time, chance, tasks, disks and the network of one node.
 pub trait Env: Clone + Send + Sync + 'static {
     /// A range of a file that the network can send.
@@ -69,6 +84,11 @@ pub trait Env: Clone + Send + Sync + 'static {
     fn keep_descriptors(&self, files: usize) -> bool {
         let _ = files;
         true
+    }
+
+    /// The use that the process makes of its machine; `None` where nobody knows.
+    fn usage(&self) -> Option<Usage> {
+        None
     }
 
     /// The network.

@@ -389,10 +389,11 @@ impl Shard for GroupCoordinator {
 
     fn loaded(&mut self, now: Now) {
         self.next_check = now.mono + std::time::Duration::from_millis(self.config.check_interval_ms);
-        for (name, stored) in &self.stored {
+        for (name, stored) in &mut self.stored {
             let live = match stored {
                 Stored::Classic(stored) => Live::Classic(Box::new(ClassicGroup::restore(name, stored, now))),
                 Stored::Consumers(stored) => {
+                    stored.mend();
                     Live::Consumers(consumer::Live::restore(stored, &self.config.consumer, now))
                 }
             };

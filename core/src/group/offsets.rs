@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::records::{CommittedOffset, OffsetKey, Record};
-use crate::types::{ProducerId, Timestamp};
+use crate::{
+    log::retention_clock::Expiry,
+    types::{ProducerId, Timestamp},
+};
 
 /// The offsets of all groups, by group, topic and partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -85,12 +88,16 @@ impl Offsets {
         base: Option<Timestamp>,
         keeps: impl Fn(&str) -> bool,
         retention_ms: i64,
-        expiry: Timestamp,
+        expiry: Expiry,
     ) -> Vec<Record> {
         self.tombstones(group, |topic, _, offset| {
-            let since = base.unwrap_or(offset.committed);
-            let ends = offset.expires.map_or(since.0.saturating_add(retention_ms), |expires| expires.0);
-            ends <= expiry.0 && !keeps(topic)
+            let is_over = match offset.expires {
+                Some(expires) => {
+                    expiry.is_over(offset.committed, expires.0.saturating_sub(offset.committed.0))
+                }
+                None => expiry.is_over(base.unwrap_or(offset.committed), retention_ms),
+            };
+            is_over && !keeps(topic)
         })
     }
 }

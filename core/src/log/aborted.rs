@@ -69,7 +69,10 @@ impl AbortedIndex {
         for base in bases {
             let bytes = read_file(disk, &segment::path(dir, *base, ENDING))?.unwrap_or_default();
             for entry in bytes.chunks_exact(ENTRY_BYTES).map(Aborted::read) {
-                if entries.last().is_some_and(|last| entry.last <= last.last) || entry.last < *base {
+                // A marker lies behind the first record. A loss of power may leave zeros: they would abort what the first producer
+                // of all writes.
+                let is_one = entry.first < entry.last && *base <= entry.last;
+                if !is_one || entries.last().is_some_and(|last| entry.last <= last.last) {
                     break;
                 }
                 entries.push(entry);
@@ -210,5 +213,8 @@ mod tests {
         assert_eq!(index.entries, [entries[0], entry(4, 90, 99, 100)]);
         index.begins_at(Offset(50));
         assert_eq!(index.entries, [entry(4, 90, 99, 100)]);
+        let file = disk.open(&segment::path("t-0", Offset(0), ENDING), OpenMode::Create).unwrap();
+        begin_write(&disk, &file, 0, Bytes::from(vec![0; 2 * ENTRY_BYTES])).unwrap();
+        assert_eq!(AbortedIndex::load(&disk, "t-0", &[Offset(0)]).unwrap().entries, []);
     }
 }

@@ -1,9 +1,9 @@
 //! Whether the batches of a range follow each other.
 //!
-//! The checksum of a batch covers neither its base offset nor its length: the leader sets the one, and the other says how
-//! far the checksum reaches. Damage to them would have a reader skip records without a word. The neighbours of a batch
-//! tell what both must be, so a range is checked by its headers before it is sent. There are no gaps between offsets:
-//! compaction leaves empty batches in them.
+//! The checksum of a batch covers neither its length nor its base offset and leader epoch, which the leader sets. Damage to
+//! the first two would have a reader skip records without a word. The neighbours of a batch tell what both must be, so a range
+//! is checked by its headers before it is sent. There are no gaps between offsets: compaction leaves empty batches in them.
+//! With an epoch that is later than the log's, a reader would wait for ever for its leader.
 
 use std::io;
 
@@ -12,7 +12,7 @@ use crate::{
     env::{Disk, File},
     limits::ANSWER_SIZE_MAX_BYTES,
     record::{BatchView, Crc32c, HEADER_BYTES, batch::SUMMED_FROM},
-    types::Offset,
+    types::{LeaderEpoch, Offset},
 };
 
 /// Bytes read at a time while batches are short. With batches of 16 KiB a check takes a quarter of the time that sending
@@ -40,6 +40,8 @@ struct Headers<'a, F> {
     wanted: usize,
     /// Where what may be read ends.
     until: u64,
+    /// The log's latest leader epoch.
+    epoch: LeaderEpoch,
 }
 
 impl<F: File> Headers<'_, F> {
@@ -55,7 +57,9 @@ impl<F: File> Headers<'_, F> {
             self.window_at = position;
         }
         let header = &self.window[(position - self.window_at) as usize..self.window_len];
-        let is_whole = |view: &BatchView<'_>| view.magic() == 2 && 0 <= view.last_offset_delta();
+        let is_whole = |view: &BatchView<'_>| {
+            view.magic() == 2 && 0 <= view.last_offset_delta() && view.leader_epoch() <= self.epoch
+        };
         let Some(view) = BatchView::new(header).filter(|view| is_whole(view) && is_next(view)) else {
             return Ok(None);
         };
@@ -76,9 +80,16 @@ impl<D: Disk> Slice<D> {
             self.file.prefetch(self.at, self.len);
         }
         let window = [0; WINDOW_BYTES];
-        let (window_at, until) = (self.at, self.until);
-        let mut headers =
-            Headers { file: &self.file, window, window_at, window_len: 0, wanted: WINDOW_BYTES, until };
+        let (window_at, until, epoch) = (self.at, self.until, self.epoch);
+        let mut headers = Headers {
+            file: &self.file,
+            window,
+            window_at,
+            window_len: 0,
+            wanted: WINDOW_BYTES,
+            until,
+            epoch,
+        };
         let first = headers.read(self.at, |b| (b.base_offset()..=b.last_offset()).contains(&from))?;
         let mut last = first.filter(|first| first.position + first.size <= self.until).ok_or_else(|| {
             let message = format!("no batch with offset {from} lies at byte {}", self.at);
@@ -177,6 +188,11 @@ impl<D: Disk> Log<D> {
         let at = self.segments.partition_point(|s| s.base <= offset).saturating_sub(1);
         segment::path(&self.dir, self.segments[at].base, "log")
     }
+
+    /// Where the second segment begins, if an offset lies in the first one.
+    pub fn behind_first_segment(&self, offset: Offset) -> Option<Offset> {
+        self.segments.get(1).map(|second| second.base).filter(|second| offset < *second)
+    }
 }
 
 #[cfg(test)]
@@ -252,16 +268,16 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_reader_stops_at_a_batch_whose_offset_or_length_is_damaged() {
+    fn a_reader_stops_at_a_batch_whose_offset_length_or_epoch_is_damaged() {
         for value_bytes in [10, 3_000] {
             let disk = MemDisk::default();
             let log = log_of_batches(&disk, value_bytes, u64::MAX);
             let middle = log.size_bytes() / 2;
             assert_eq!(read(&log), (2 * BATCHES, true));
             let file = disk.open("t-0/00000000000000000000.log", OpenMode::Existing).unwrap();
-            // Base offset, length and magic.
-            for byte in (0..12).chain([16]) {
-                for bit in 0..8 {
+            // Base offset, length, leader epoch without its sign, and magic.
+            for byte in 0..17 {
+                for bit in (0..8).filter(|bit| (byte, *bit) != (12, 7)) {
                     let at = middle + byte;
                     let mut original = [0];
                     file.read_at(at, &mut original).unwrap();

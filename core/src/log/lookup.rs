@@ -27,6 +27,8 @@ pub struct Slice<D: Disk> {
     pub len: u64,
     /// Where in the file what may be read ends: with a whole batch, unlike the range.
     pub(super) until: u64,
+    /// The log's latest leader epoch.
+    pub(super) epoch: LeaderEpoch,
 }
 
 impl<D: Disk> Slice<D> {
@@ -157,6 +159,43 @@ impl<D: Disk> Log<D> {
         }
     }
 
+    /// Closes what the last read has opened, unless it is written to: the process may have few descriptors. A region that was read
+    /// keeps its own until it is sent.
+    pub fn close_read(&self) {
+        let Some((active, sealed)) = self.segments.split_last() else { return };
+        let read = Offset(self.last_read.load(Ordering::Relaxed));
+        if let Ok(at) = sealed.binary_search_by_key(&read, |s| s.base)
+            && sealed[at].end <= self.durable_end
+        {
+            sealed[at].close();
+        }
+        if !self.is_writing() && self.durable_end == self.log_end {
+            active.close();
+        }
+    }
+
+    /// The largest timestamp of the first batch with records that reaches `offset`; `None` if none follows but markers.
+    ///
+    /// # Errors
+    /// The disk cannot read.
+    pub fn time_at(&self, offset: Offset) -> io::Result<Option<i64>> {
+        let from = offset.max(self.log_start);
+        for segment in &self.segments[self.segment_of(from)..] {
+            self.reads(segment);
+            let Some(first) = segment.find(&self.disk, from)? else { continue };
+            let (mut found, mut seen) = (None, 0);
+            segment.walk(&self.disk, first.position, |view, batch| {
+                seen += 1;
+                found = (batch.has_records && !view.is_control()).then_some(batch.max_timestamp);
+                found.is_none() && seen < LOOKUP_BATCHES_MAX
+            })?;
+            if found.is_some() || seen == LOOKUP_BATCHES_MAX {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
     fn segment_of(&self, offset: Offset) -> usize {
         self.segments.partition_point(|s| s.base <= offset).saturating_sub(1)
     }
@@ -197,7 +236,8 @@ impl<D: Disk> Log<D> {
             if len < first.size {
                 len = if at_least_one { first.size } else { 0 };
             }
-            let slice = Slice { file: segment.file(&self.disk)?, at: first.position, len, until: end };
+            let (file, epoch) = (segment.file(&self.disk)?, self.latest_epoch());
+            let slice = Slice { file, at: first.position, len, until: end, epoch };
             return Ok((0 < len).then_some(slice));
         }
         Ok(None)
@@ -277,6 +317,10 @@ impl<D: Disk> Log<D> {
         self.candidate(segment, &batch, timestamp, Offset(0)).map(Some)
     }
 
+    fn latest_epoch(&self) -> LeaderEpoch {
+        self.epochs.latest().unwrap_or(LeaderEpoch(i32::MAX))
+    }
+
     fn candidate(
         &self,
         segment: &Segment<D>,
@@ -285,7 +329,8 @@ impl<D: Disk> Log<D> {
         from: Offset,
     ) -> io::Result<Candidate<D>> {
         let file = segment.file(&self.disk)?;
-        let slice = Slice { file, at: batch.position, len: batch.size, until: batch.position + batch.size };
+        let (at, len, epoch) = (batch.position, batch.size, self.latest_epoch());
+        let slice = Slice { file, at, len, until: at + len, epoch };
         Ok(Candidate { batch: slice, timestamp, from, next: batch.last_offset + 1 })
     }
 }

@@ -28,7 +28,7 @@ pub mod truncate;
 pub mod unsynced;
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     future::Future,
     io,
     pin::Pin,
@@ -44,6 +44,7 @@ use self::{
     aborted::{Aborted, AbortedIndex},
     leader_epochs::LeaderEpochs,
     producer_state::{Ended, IdleProducers, ProducerState},
+    retention_clock::RetentionTime,
     segment::{Placed, RollLimits, Segment},
 };
 use crate::{
@@ -138,8 +139,8 @@ pub struct Log<D: Disk> {
     segments: Vec<Segment<D>>,
     log_start: Offset,
     log_end: Offset,
-    /// Where the log ended when it was opened, or has been cut since.
-    opened_end: Offset,
+    /// Where the log ended when it was opened or went on to follow its leader, or has been cut since.
+    resumed_end: Offset,
     completed_end: Offset,
     durable_end: Offset,
     recovery_point: Offset,
@@ -169,6 +170,9 @@ pub struct Log<D: Disk> {
     beside: Vec<D::File>,
     /// The same, by their paths: a partition that nobody writes to takes no descriptor.
     beside_closed: Vec<String>,
+    /// Bytes of records that were written since the log was opened, and how many of them the last sync has covered.
+    written_bytes: u64,
+    synced_bytes: u64,
     /// How often the log was cut: what was to be synced before a cut says nothing of what lies there after it.
     generation: u64,
     /// How many writes were made again: a sync that began before covers none of them.
@@ -217,7 +221,7 @@ impl<D: Disk> Log<D> {
             segments,
             log_start: start,
             log_end: end,
-            opened_end: end,
+            resumed_end: end,
             completed_end: end,
             durable_end: start,
             recovery_point: start,
@@ -239,6 +243,8 @@ impl<D: Disk> Log<D> {
             entries_dirty: true,
             beside: Vec::new(),
             beside_closed: Vec::new(),
+            written_bytes: 0,
+            synced_bytes: 0,
             generation: 0,
             retries: 0,
             reserved: 0,
@@ -365,9 +371,19 @@ impl<D: Disk> Log<D> {
         self.epochs_dirty |= before != self.epochs.latest();
     }
 
-    /// Forgets producers that were silent for too long.
-    pub fn expire_producers(&mut self, now: Mono, expiration_ms: i64) {
-        self.producers.expire(&mut self.idle_producers, now, expiration_ms);
+    /// Forgets producers that were silent for too long, also while no process had the log open.
+    pub fn expire_producers(&mut self, time: RetentionTime, expiration_ms: i64) {
+        let (segments, disk) = (&self.segments, &self.disk);
+        // Many producers wrote to the same segment last.
+        let mut known: BTreeMap<Offset, i64> = BTreeMap::new();
+        let idle_ms = |last: Offset| {
+            let Some(segment) = segments.get(segments.partition_point(|s| s.end <= last)) else { return 0 };
+            *known.entry(segment.base).or_insert_with(|| {
+                let stored = segment.stored_before(disk).ok().flatten();
+                stored.map_or(0, |at| time.age_ms(time.stored_ms(at.0, false, None)).max(0))
+            })
+        };
+        self.producers.expire(&mut self.idle_producers, time.now(), expiration_ms, idle_ms);
     }
 
     fn active(&mut self) -> &mut Segment<D> {
@@ -401,6 +417,7 @@ impl<D: Disk> Log<D> {
             last_offset: view.last_offset(),
             max_timestamp: view.max_timestamp(),
             leader_epoch: view.leader_epoch(),
+            has_records: 0 < view.record_count(),
         };
         assert!(self.log_end <= placed.base_offset, "LOG-3");
         // Before anything is noted: without a descriptor the log stays as it is.
@@ -424,6 +441,7 @@ impl<D: Disk> Log<D> {
         let active = self.active();
         (active.written_at, active.written_after) = (Some(now), retained_at);
         self.log_end = placed.last_offset + 1;
+        self.written_bytes += placed.size;
         self.staged.push(batch);
         Ok(())
     }

@@ -133,11 +133,12 @@ pub struct ProducerState {
     open: BTreeMap<Offset, ProducerId>,
 }
 
-/// Since when producers have been idle: the last offset of each, and the run of retention that saw it first. No wall clock
+/// Since when producers have been idle: the last offset of each, and the run of retention that saw it first, in milliseconds of
+/// the monotonic clock; below 0 if an earlier process stored it. No wall clock
 /// tells that: clients set the timestamps of records, and those of a copied topic are old when they arrive; and once a broker's
 /// clock that was behind is set right, everybody would seem to have been idle for as long.
 #[derive(Clone, Debug, Default)]
-pub struct IdleProducers(BTreeMap<ProducerId, (Offset, Mono)>);
+pub struct IdleProducers(BTreeMap<ProducerId, (Offset, i64)>);
 
 /// The producer epoch of a batch that has none.
 const NO_EPOCH: i16 = -1;
@@ -298,14 +299,24 @@ impl ProducerState {
         None
     }
 
-    /// Forgets producers that have been idle for `expiration_ms`.
-    pub fn expire(&mut self, idle: &mut IdleProducers, now: Mono, expiration_ms: i64) {
-        let before = std::mem::take(&mut idle.0);
+    /// Forgets producers that have been idle for `expiration_ms`. `idle_ms` tells how long ago an earlier process stored an
+    /// offset; 0 if this one did.
+    pub fn expire(
+        &mut self,
+        idle: &mut IdleProducers,
+        now: Mono,
+        expiration_ms: i64,
+        mut idle_ms: impl FnMut(Offset) -> i64,
+    ) {
+        let (before, now_ms) = (std::mem::take(&mut idle.0), (now.0 / 1_000_000) as i64);
         self.producers.retain(|id, producer| {
             let last = producer.batches().last().map_or(Offset(-1), |batch| batch.last_offset);
-            let since = before.get(id).filter(|(offset, _)| *offset == last).map_or(now, |(_, since)| *since);
-            let is_known =
-                producer.open_since.is_some() || (now.since(since).as_millis() as i64) < expiration_ms;
+            let since = match before.get(id) {
+                Some((offset, since)) if *offset == last => *since,
+                Some(_) => now_ms,
+                None => now_ms - idle_ms(last),
+            };
+            let is_known = producer.open_since.is_some() || now_ms - since < expiration_ms;
             if is_known {
                 idle.0.insert(*id, (last, since));
             }
@@ -471,13 +482,13 @@ mod tests {
         let after = |ms: u64| Mono(ms * 1_000_000);
         // The producer's records are of 1970.
         assert_eq!(offer(&mut state, 0, 0, 1, 0), Ok(None));
-        state.expire(&mut idle, after(0), 100);
-        state.expire(&mut idle, after(99), 100);
+        state.expire(&mut idle, after(0), 100, |_| 0);
+        state.expire(&mut idle, after(99), 100, |_| 0);
         assert_eq!(offer(&mut state, 0, 0, 1, 1), Ok(Some(0)), "a retry");
         assert_eq!(offer(&mut state, 0, 1, 1, 1), Ok(None));
-        state.expire(&mut idle, after(150), 100);
+        state.expire(&mut idle, after(150), 100, |_| 0);
         assert!(!state.is_empty());
-        state.expire(&mut idle, after(250), 100);
+        state.expire(&mut idle, after(250), 100, |_| 0);
         assert!(state.is_empty());
     }
 

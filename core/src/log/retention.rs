@@ -2,7 +2,11 @@
 
 use std::{fmt, io};
 
-use super::{Log, LogConfig, retention_clock::RetentionTime, segment};
+use super::{
+    Log, LogConfig,
+    retention_clock::{RetentionTime, Stamps},
+    segment,
+};
 use crate::{
     env::Disk,
     types::{Mono, Offset, Timestamp},
@@ -111,8 +115,15 @@ impl<D: Disk> Log<D> {
             // If the age cannot be read now, the next run of retention reads it.
             let newest = s.newest_ms(&self.disk).ok()?;
             let is_ours = self.config.log_append_time || s.is_untimed();
-            let in_this_process = s.written_at.is_some();
-            Some(if is_ours { time.stored_ms(newest, in_this_process, s.written_after) } else { newest })
+            if is_ours {
+                // Where the disk does not know when an earlier process wrote, the time counts at which this one began.
+                let in_this_process =
+                    s.written_at.is_some() || s.is_untimed() && s.stored_before(&self.disk).ok()?.is_none();
+                return Some(time.stored_ms(newest, in_this_process, s.written_after));
+            }
+            let written = || s.written_at.or_else(|| s.stored_before(&self.disk).ok()?);
+            let stamps = Stamps { ahead_max_ms: self.config.timestamp_after_max_ms, after: s.written_after };
+            Some(time.believable_ms(newest, written, stamps))
         };
         let age = |s: &segment::Segment<D>| SegmentAge {
             end: s.end,
@@ -277,6 +288,29 @@ mod tests {
             assert_eq!(log.expired(log.log_end(), after(8 * DAY_MS)), None);
             assert!(log.expired(log.log_end(), after(8 * DAY_MS + 1)).is_some());
         }
+    }
+
+    /// The records have the times of a client that runs on the same machine.
+    #[test]
+    fn stamps_of_a_clock_that_was_not_set_make_nothing_old() {
+        let disk = MemDisk::default();
+        let log = log_of(&disk, &[2_000, 3_000], Timestamp(3_000));
+        let end = log.log_end();
+        assert_eq!(log.expired(end, after(7 * DAY_MS)), None);
+        assert!(log.expired(end, after(7 * DAY_MS + 1)).is_some(), "they age all the same");
+        let imported = log_of(&MemDisk::default(), &[2_000, 3_000], TODAY);
+        assert!(imported.expired(imported.log_end(), at(TODAY)).is_some(), "records of long ago are old");
+    }
+
+    #[test]
+    fn stamps_of_a_clock_that_was_ahead_hold_up_nothing_for_as_long() {
+        let next_year = TODAY.0 + 365 * DAY_MS;
+        let mut log = log_of(&MemDisk::default(), &[next_year], TODAY);
+        let end = log.log_end();
+        assert_eq!(log.expired(end, after(8 * DAY_MS)), None, "a topic may hold what is to come");
+        log.config = Arc::new(LogConfig { timestamp_after_max_ms: 3_600_000, ..(*log.config).clone() });
+        assert_eq!(log.expired(end, after(7 * DAY_MS)), None);
+        assert!(log.expired(end, after(7 * DAY_MS + 1)).is_some());
     }
 
     #[test]

@@ -80,6 +80,47 @@ pub struct RetentionClock {
     observed_at: Mono,
 }
 
+/// The time by which what this broker has stamped itself expires: it goes by clocks that do not contradict each other, and
+/// may lag behind.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Expiry {
+    /// Offsets and ids that were to be kept until this time have expired.
+    pub at: Timestamp,
+    /// The same clock when the process began.
+    began: Timestamp,
+    lags: Lags,
+}
+
+impl Expiry {
+    /// The time by a clock that was never wrong. It begins in 1970, before which nothing has expired.
+    pub const fn by(at: Timestamp) -> Expiry {
+        Expiry {
+            at,
+            began: Timestamp(i64::MIN),
+            lags: [Lag { by_ms: 0, from: Timestamp(0), until: Timestamp(0) }; 8],
+        }
+    }
+
+    /// Whether something was stamped so long ago. What a clock has stamped that was never set counts from the beginning of
+    /// this process, unless it is younger.
+    pub fn is_over(&self, stamped: Timestamp, lasts_ms: i64) -> bool {
+        let stored_ms = match stamped < SET_FROM {
+            true => stamped.0.max(self.began.0),
+            false => stamped.0.saturating_add(lag_ms(&self.lags, stamped.0)),
+        };
+        stored_ms.saturating_add(lasts_ms) <= self.at.0
+    }
+}
+
+/// How far the clock was behind when it showed this time, in milliseconds.
+fn lag_ms(lags: &Lags, stamped_ms: i64) -> i64 {
+    let is_in = |lag: &&Lag| {
+        let stamps = lag.from.0 - DIFFERENCE_MAX_MS..=lag.until.0 + DIFFERENCE_MAX_MS;
+        stamps.contains(&stamped_ms)
+    };
+    lags.iter().filter(is_in).map(|lag| lag.by_ms).max().unwrap_or(0)
+}
+
 /// The time of one run of retention.
 #[derive(Clone, Copy, Debug)]
 pub struct RetentionTime {
@@ -239,6 +280,15 @@ impl RetentionClock {
     }
 }
 
+/// The limits of a segment's stamps.
+#[derive(Clone, Copy, Debug)]
+pub struct Stamps {
+    /// How far ahead of the clock a record's may lie, in milliseconds.
+    pub ahead_max_ms: i64,
+    /// The last run of retention before the segment was last written to, if there was one in this process.
+    pub after: Option<Mono>,
+}
+
 impl RetentionTime {
     /// The age of what was stored at `timestamp`, in milliseconds; negative if that lies ahead. Of the clocks the one
     /// counts that `timestamp` is nearest to: it was stamped by that one.
@@ -258,20 +308,38 @@ impl RetentionTime {
     /// such records age from the beginning of this process.
     pub fn stored_ms(self, stamped_ms: i64, in_this_process: bool, after: Option<Mono>) -> i64 {
         if !in_this_process && SET_FROM.0 <= stamped_ms {
-            let is_in = |lag: &&Lag| {
-                let stamps = lag.from.0 - DIFFERENCE_MAX_MS..=lag.until.0 + DIFFERENCE_MAX_MS;
-                stamps.contains(&stamped_ms)
-            };
-            let behind_ms = self.lags.iter().filter(is_in).map(|lag| lag.by_ms).max();
-            return stamped_ms.saturating_add(behind_ms.unwrap_or(0));
+            return stamped_ms.saturating_add(lag_ms(&self.lags, stamped_ms));
         }
-        let elapsed = self.now.since(after.unwrap_or(self.began_at));
-        stamped_ms.max(self.wall.0.saturating_sub(elapsed.as_millis() as i64))
+        stamped_ms.max(self.known_since_ms(after))
     }
 
-    /// The earlier of the two clocks: what has expired by it has expired by both.
-    pub fn earliest(self) -> Timestamp {
-        self.wall.min(self.steady)
+    /// When something was stored at the earliest of which is known that it came in this process, and later than `after`.
+    fn known_since_ms(self, after: Option<Mono>) -> i64 {
+        let elapsed = self.now.since(after.unwrap_or(self.began_at));
+        self.wall.0.saturating_sub(elapsed.as_millis() as i64)
+    }
+
+    /// The same for the newest record of a segment, which the client or this broker has stamped. A segment that was written
+    /// while the clock was not set tells nothing by stamps of that time; nor does a stamp that lies further ahead than a
+    /// record's may: the clock was ahead when it was accepted. Both count from the beginning of this process, or from `after`.
+    pub fn believable_ms(
+        self,
+        newest_ms: i64,
+        written: impl Fn() -> Option<Timestamp>,
+        stamps: Stamps,
+    ) -> i64 {
+        let ahead_ms = self.age_ms(newest_ms).saturating_neg();
+        let is_ahead = stamps.ahead_max_ms.max(DIFFERENCE_MAX_MS) < ahead_ms;
+        let is_of_no_clock = || newest_ms < SET_FROM.0 && written().is_some_and(|at| at < SET_FROM);
+        if is_ahead || is_of_no_clock() { self.known_since_ms(stamps.after) } else { newest_ms }
+    }
+
+    /// The time by which offsets and transactional ids expire: the earlier of the two clocks, so that what has expired by it
+    /// has expired by both.
+    pub fn expiry(self) -> Expiry {
+        let at = self.wall.min(self.steady);
+        let ran_ms = self.now.since(self.began_at).as_millis() as i64;
+        Expiry { at, began: Timestamp(at.0.saturating_sub(ran_ms)), lags: self.lags }
     }
 }
 
@@ -307,7 +375,7 @@ mod tests {
                 assert_eq!(time.age_ms(truth.0 - 3 * DAY_MS), 3 * DAY_MS);
                 assert_eq!(time.age_ms(truth.0 + 1_000), -1_000);
                 assert_eq!(time.age_ms(wall.0 - HOUR_MS), HOUR_MS);
-                assert_eq!(time.earliest(), truth);
+                assert_eq!(time.expiry().at, truth);
             }
             // Set right, it counts again.
             let (now, truth) = after(300 * DAY_MS);
@@ -401,6 +469,20 @@ mod tests {
         assert_eq!(stored_ms(noon.1.0 + 5, true, Some(noon.0)), noon.1.0 + 5, "the clock was right");
         assert_eq!(stored_ms(0, false, None), TODAY.0, "the clock of an earlier process was never set");
         assert_eq!(stored_ms(last_year, false, None), last_year);
+    }
+
+    #[test]
+    fn what_a_wrong_clock_has_stamped_expires_no_earlier() {
+        let mut clock = RetentionClock::new(Mono(0), TODAY);
+        clock.notice_lag(Mono(0), Timestamp(TODAY.0 - YEAR_MS));
+        let (now, wall) = after(DAY_MS);
+        clock.observe(now, wall, None);
+        let expiry = clock.time(wall).expiry();
+        for stamped in [Timestamp(5_000), Timestamp(TODAY.0 - YEAR_MS), TODAY] {
+            assert!(expiry.is_over(stamped, DAY_MS), "{stamped}");
+            assert!(!expiry.is_over(stamped, DAY_MS + 1), "{stamped}");
+        }
+        assert!(expiry.is_over(Timestamp(TODAY.0 - 2 * YEAR_MS), YEAR_MS), "the clock was not so far behind");
     }
 
     #[test]

@@ -27,6 +27,8 @@ pub struct Placed {
     pub max_timestamp: i64,
     /// Epoch of the leader that appended it.
     pub leader_epoch: LeaderEpoch,
+    /// Whether records are left in it: compaction leaves batches that stand for offsets alone.
+    pub has_records: bool,
 }
 
 impl Placed {
@@ -38,6 +40,7 @@ impl Placed {
             last_offset: view.last_offset(),
             max_timestamp: view.max_timestamp(),
             leader_epoch: view.leader_epoch(),
+            has_records: 0 < view.record_count(),
         })
     }
 }
@@ -78,7 +81,7 @@ pub struct Segment<D: Disk> {
     pub readable: u64,
     /// The largest timestamp and the last offset of the batch that has it.
     pub max_timestamp: Option<(i64, Offset)>,
-    /// The largest timestamp of its first batch.
+    /// The largest timestamp of its first batch that has records.
     pub first_timestamp: Option<i64>,
     /// When it was made or opened, by the wall clock.
     pub created: Timestamp,
@@ -230,8 +233,10 @@ impl<D: Disk> Segment<D> {
         if self.max_timestamp.is_none_or(|(max, _)| max < batch.max_timestamp) {
             self.max_timestamp = Some((batch.max_timestamp, batch.last_offset));
         }
-        self.first_timestamp.get_or_insert(batch.max_timestamp);
-        self.has_untimed |= batch.max_timestamp < 0;
+        if batch.has_records {
+            self.first_timestamp.get_or_insert(batch.max_timestamp);
+            self.has_untimed |= batch.max_timestamp < 0;
+        }
         if interval_bytes < self.since_entry_bytes {
             self.offsets.push(OffsetEntry { relative, position: batch.position as u32 });
             self.time_entry_due();
@@ -247,7 +252,7 @@ impl<D: Disk> Segment<D> {
         if self.max_timestamp.is_none_or(|(max, _)| max < batch.max_timestamp) {
             self.max_timestamp = Some((batch.max_timestamp, batch.last_offset));
         }
-        self.has_untimed |= batch.max_timestamp < 0;
+        self.has_untimed |= batch.has_records && batch.max_timestamp < 0;
         self.since_entry_bytes = batch.size;
         self.size = batch.position + batch.size;
         self.end = batch.last_offset + 1;
@@ -263,13 +268,24 @@ impl<D: Disk> Segment<D> {
         if 0 <= stamped && !self.is_untimed() {
             return Ok(stamped);
         }
-        let written_at = match (self.written_at, &*self.held()) {
-            (Some(at), _) => Some(at),
-            (None, Some(file)) => file.modified()?,
-            // Not kept open: nobody reads it.
-            (None, None) => disk.open(&self.path, OpenMode::Existing)?.modified()?,
+        let written_at = match self.written_at {
+            Some(at) => Some(at),
+            None => self.stored_before(disk)?,
         };
         Ok(stamped.max(written_at.unwrap_or(self.created).0))
+    }
+
+    /// When an earlier process wrote its last record; `None` if this one has written to it, or the disk does not know.
+    ///
+    /// # Errors
+    /// The disk cannot tell.
+    pub fn stored_before(&self, disk: &D) -> io::Result<Option<Timestamp>> {
+        match &*self.held() {
+            _ if self.written_at.is_some() => Ok(None),
+            Some(file) => file.modified(),
+            // Not kept open: nobody reads it.
+            None => disk.open(&self.path, OpenMode::Existing)?.modified(),
+        }
     }
 
     /// Whether its own batches are as old as its time index says, which has no checksum.

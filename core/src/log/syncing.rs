@@ -31,6 +31,10 @@ pub struct SyncSet<D: Disk> {
     pub recovery_point: Option<Offset>,
     /// A checkpoint needs further sets: one of all files might need more descriptors than there are.
     pub is_partial: bool,
+    /// How many bytes of records no earlier sync has covered.
+    pub bytes: u64,
+    /// How many had been written in all.
+    pub written: u64,
     /// How often the log had been cut when the set was made.
     pub generation: u64,
     /// How many writes had been made again by then, and where the complete ones ended.
@@ -81,7 +85,20 @@ impl<D: Disk> Log<D> {
         }
         let (end, generation, retries) = (self.log_end, self.generation, (self.retries, self.completed_end));
         let (recovery_point, is_partial, renames) = (None, false, Vec::new());
-        Ok(SyncSet { files, dirs, end, recovery_point, is_partial, generation, retries, renames })
+        let written = self.written_bytes;
+        let bytes = written - self.synced_bytes;
+        Ok(SyncSet {
+            files,
+            dirs,
+            end,
+            recovery_point,
+            is_partial,
+            bytes,
+            written,
+            generation,
+            retries,
+            renames,
+        })
     }
 
     /// Gives the last segment's time index its last entry: nothing more comes. Says whether it got one: the next
@@ -137,6 +154,7 @@ impl<D: Disk> Log<D> {
 
     /// Takes in that a set was synced. One that was made before the log was cut counts for nothing.
     pub fn synced(&mut self, set: &SyncSet<D>) {
+        self.synced_bytes = self.synced_bytes.max(set.written);
         if set.generation != self.generation {
             return;
         }

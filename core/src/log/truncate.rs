@@ -13,6 +13,7 @@ use bytes::Bytes;
 
 use super::{
     LeaderEpochs, Log, SyncSet,
+    aborted::AbortedIndex,
     recovery::OpenError,
     segment::{Segment, remove_segment},
 };
@@ -84,11 +85,16 @@ impl<D: Disk> Log<D> {
         self.place(batch, now).map(Ok)
     }
 
-    /// Where the first transaction begins whose marker fetched batches may lack: it was open when this log was opened. No log is
-    /// compacted behind the start of an open transaction: where its leader's log is, the transaction had ended, and the marker
-    /// may be gone with it. Here it would stay open for ever, or end with its producer's next one.
+    /// Begins to follow again, after a while in which the leader may have removed markers.
+    pub fn resume_following(&mut self) {
+        self.resumed_end = self.log_end;
+    }
+
+    /// Where the first transaction begins whose marker fetched batches may lack: it was open when this log was opened, or when it
+    /// went on to follow. No log is compacted behind the start of an open transaction: where its leader's log is, the transaction
+    /// had ended, and the marker may be gone with it. Here it would stay open for ever, or end with its producer's next one.
     pub fn misses_markers(&self, fetched: &[u8]) -> Option<Offset> {
-        let first = self.producers.first_open().filter(|first| *first < self.opened_end)?;
+        let first = self.producers.first_open().filter(|first| *first < self.resumed_end)?;
         batches(fetched).any(|(_, batch)| is_filler(&batch)).then_some(first)
     }
 
@@ -157,6 +163,8 @@ impl<D: Disk> Log<D> {
         (self.durable_end, self.recovery_point, self.reserved) = (start, start, 0);
         // The removed epochs say nothing of the leader's records below `start`.
         self.epochs = LeaderEpochs::default();
+        // The files of aborted transactions went with the segments.
+        self.aborted = AbortedIndex::default();
         self.cut_down()?;
         self.after_cut()
     }
@@ -166,7 +174,7 @@ impl<D: Disk> Log<D> {
         let end = self.log_end;
         self.generation += 1;
         self.completed_end = end;
-        self.opened_end = self.opened_end.min(end);
+        self.resumed_end = self.resumed_end.min(end);
         self.durable_end = self.durable_end.min(end);
         self.recovery_point = self.recovery_point.min(end);
         self.compacted_to = self.compacted_to.min(end);

@@ -288,6 +288,11 @@ impl Raft {
         (self.state.epoch, leader)
     }
 
+    /// The node that this one has voted for in its epoch.
+    pub fn voted_for(&self) -> Option<NodeId> {
+        self.state.voted_for
+    }
+
     /// The role, as in the table of this module.
     pub fn role(&self) -> &'static str {
         match self.role {

@@ -108,6 +108,24 @@ pub struct Transaction {
     pub version: i16,
 }
 
+impl Transaction {
+    /// The state of an id in a copy of its log. The logs that it writes to may have been copied later, and know later epochs of its
+    /// producer: they would take its next records for old ones. So the producer goes on as `fresh`, and what is open is aborted
+    /// by the last epoch that there is.
+    pub fn renewed(self, fresh: ProducerId) -> Transaction {
+        match self.status {
+            Status::PrepareCommit => Transaction { next: fresh, ..self },
+            Status::Ongoing | Status::PrepareAbort => {
+                Transaction { status: Status::PrepareAbort, epoch: i16::MAX, next: fresh, ..self }
+            }
+            Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
+                let (previous, next) = (NO_PRODUCER, NO_PRODUCER);
+                Transaction { producer: fresh, previous, next, epoch: 0, ..self }
+            }
+        }
+    }
+}
+
 /// Who speaks for a transactional id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Speaker {
@@ -145,6 +163,8 @@ pub enum Request {
     Prepared,
     /// All markers of a transaction are written.
     Complete(Speaker),
+    /// The log is a copy: these ids go on with producers that nobody knows.
+    Renew(BTreeMap<String, ProducerId>),
     /// DescribeTransactions.
     Describe(String),
     /// ListTransactions.
@@ -317,8 +337,14 @@ impl TransactionCoordinator {
 
     /// The state of the id that somebody speaks for.
     fn find(&self, speaker: &Speaker) -> Result<&Transaction, ErrorCode> {
-        let known = self.stored.get(&speaker.id).filter(|known| known.producer == speaker.producer);
-        let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
+        let known = self.stored.get(&speaker.id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
+        if known.status.is_prepared() && (known.next, 0) == (speaker.producer, speaker.epoch) {
+            // The producer has its next identity already, and the transaction before is about to have all markers.
+            return Err(ErrorCode::ConcurrentTransactions);
+        }
+        if known.producer != speaker.producer {
+            return Err(ErrorCode::InvalidProducerIdMapping);
+        }
         let is_current = known.epoch == speaker.epoch;
         planted!("transaction/believes-any-epoch": is_current = true);
         if is_current { Ok(known) } else { Err(ErrorCode::ProducerFenced) }
@@ -472,7 +498,7 @@ impl TransactionCoordinator {
         let (mut looked_at, mut last) = (0, None);
         for (id, known) in following {
             let is_idle = known.status != Status::Ongoing && !known.status.is_prepared();
-            if is_idle && known.updated.0.saturating_add(self.config.expiration_ms) <= now.expiry.0 {
+            if is_idle && now.expiry.is_over(known.updated, self.config.expiration_ms) {
                 out.records.push(Record { id: id.clone(), value: None });
             }
             (looked_at, last) = (looked_at + 1, Some(id));
@@ -534,6 +560,7 @@ impl Shard for TransactionCoordinator {
             | Request::Add(..)
             | Request::End(..)
             | Request::Sweep
+            | Request::Renew(_)
             | Request::Complete(_) => false,
         }
     }
@@ -559,6 +586,15 @@ impl Shard for TransactionCoordinator {
             }
             Request::Complete(speaker) => {
                 self.complete(now, speaker, out);
+                Answer::Done
+            }
+            Request::Renew(producers) => {
+                for (id, fresh) in producers {
+                    if let Some(known) = self.stored.get(&id).cloned() {
+                        self.is_due(&id, None);
+                        out.records.push(Record { id, value: Some(known.renewed(fresh)) });
+                    }
+                }
                 Answer::Done
             }
             Request::Describe(id) => Answer::Described(self.stored.get(&id).cloned().map(Box::new)),

@@ -25,7 +25,7 @@ async fn main() -> Result<(), ClientError> {
     }
 
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    for partition in 0..client.topic(TOPIC).await?.leaders.len() as i32 {
+    for partition in 0..client.partitions(TOPIC).await? {
         consumer.assign(TOPIC, partition, Position::Earliest).await?;
     }
     let mut visits = BTreeMap::<String, u32>::new();

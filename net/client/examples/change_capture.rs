@@ -23,7 +23,7 @@ async fn main() -> Result<(), ClientError> {
     }
 
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    for partition in 0..client.topic(TABLE).await?.leaders.len() as i32 {
+    for partition in 0..client.partitions(TABLE).await? {
         consumer.assign(TABLE, partition, Position::Earliest).await?;
     }
     let mut copy = BTreeMap::new();

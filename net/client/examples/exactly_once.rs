@@ -5,10 +5,26 @@
 
 use ottla_client::{
     Client,
+    consumer::ConsumerRecord,
     group::{Commits, GroupConfig, GroupConsumer},
     producer::{Producer, ProducerConfig, ProducerRecord},
     transaction::{TransactionError, TransactionalProducer},
 };
+
+/// Writes the receipts of payments, and commits them together with how far the payments are read.
+async fn pay(
+    receipts: &mut TransactionalProducer,
+    reader: &GroupConsumer,
+    payments: &[ConsumerRecord],
+) -> Result<(), TransactionError> {
+    for payment in payments {
+        let text = String::from_utf8_lossy(payment.value.as_deref().unwrap_or_default());
+        receipts.send(ProducerRecord::new("receipts", format!("paid: {text}"))).await?;
+    }
+    let read: Commits = payments.iter().map(ConsumerRecord::done).collect();
+    receipts.send_offsets(&reader.membership(), &read).await?;
+    receipts.commit().await
+}
 
 #[tokio::main]
 async fn main() -> Result<(), TransactionError> {
@@ -22,7 +38,7 @@ async fn main() -> Result<(), TransactionError> {
     let mut receipts =
         TransactionalProducer::create(client.clone(), "cashier-1", ProducerConfig::default()).await?;
     let config = GroupConfig { auto_commit: None, ..GroupConfig::new("cashiers", &["payments"]) };
-    let mut reader = GroupConsumer::new(client, config, Box::new(|_| {}));
+    let mut reader = GroupConsumer::with(client, config);
     reader.read_committed();
     let mut done = 0;
     while done < 3 {
@@ -31,16 +47,7 @@ async fn main() -> Result<(), TransactionError> {
             continue;
         }
         receipts.begin()?;
-        let mut read = Commits::new();
-        for payment in &batch {
-            let text = String::from_utf8_lossy(payment.value.as_deref().unwrap_or_default());
-            let receipt = ProducerRecord::new("receipts", format!("paid: {text}"));
-            drop(receipts.post(receipt).await);
-            read.insert((payment.topic.to_string(), payment.partition), payment.offset + 1);
-        }
-        let sent = receipts.send_offsets(&reader.membership(), &read).await;
-        let ended = if sent.is_ok() { receipts.commit().await } else { sent };
-        match ended {
+        match pay(&mut receipts, &reader, &batch).await {
             Ok(()) => done += batch.len(),
             Err(TransactionError::Abort(why)) => {
                 eprintln!("once more: {why}");

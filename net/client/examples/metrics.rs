@@ -28,7 +28,7 @@ async fn main() -> Result<(), ClientError> {
     producer.close().await;
 
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    for partition in 0..client.topic("metrics").await?.leaders.len() as i32 {
+    for partition in 0..client.partitions("metrics").await? {
         consumer.assign("metrics", partition, Position::Timestamp(began)).await?;
     }
     let mut count = 0;

@@ -20,19 +20,22 @@ async fn main() -> Result<(), ClientError> {
     }
 
     let config = GroupConfig { auto_commit: None, ..GroupConfig::new("word-count", &["lines"]) };
-    let mut reader = GroupConsumer::new(client, config, Box::new(|_| {}));
+    let mut reader = GroupConsumer::with(client, config);
     let (mut counts, mut lines) = (BTreeMap::<String, u32>::new(), 0);
     while lines < 2 {
+        let mut updates = Vec::new();
         for line in reader.poll().await? {
             lines += 1;
             for word in String::from_utf8_lossy(&line.value.unwrap_or_default()).split_whitespace() {
                 let count = counts.entry(word.to_owned()).or_default();
                 *count += 1;
                 let update = ProducerRecord::new("counts", count.to_string()).with_key(word.to_owned());
-                drop(producer.post(update).await);
+                updates.push(producer.post(update).await);
             }
         }
-        producer.flush().await;
+        for update in updates {
+            update.await?;
+        }
         reader.commit().await?;
     }
     println!("{counts:?}");

@@ -1,13 +1,19 @@
 //! Brokers' addresses as people write them.
 
+use std::net::{Ipv4Addr, Ipv6Addr};
+
 /// The port that Kafka's brokers listen on, unless somebody says otherwise.
 const PORT: u16 = 9092;
 
 /// An address with a port: Kafka's, if it has none. An IPv6 address gets its brackets.
 pub(crate) fn with_port(address: &str) -> String {
     let address = address.trim();
-    // Settings of Kafka name a listener so.
-    let address = address.split_once("://").map_or(address, |(_, address)| address);
+    // Settings of Kafka name a listener so. Another protocol stays, and is refused: nobody's records go out in plain text by that.
+    let address = match address.split_once("://") {
+        Some((protocol, address)) if protocol.eq_ignore_ascii_case("PLAINTEXT") => address,
+        Some(_) => return address.to_owned(),
+        None => address,
+    };
     match address.matches(':').count() {
         0 => format!("{address}:{PORT}"),
         1 => address.to_owned(),
@@ -20,8 +26,21 @@ pub(crate) fn with_port(address: &str) -> String {
 /// Whether a text is the address of a host, with its port.
 pub(crate) fn is_one(address: &str) -> bool {
     let Some((host, port)) = address.rsplit_once(':') else { return false };
-    let is_host = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || matches!(c, '/' | ';'));
+    let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        Some(host) => host.split('%').next().is_some_and(|host| host.parse::<Ipv6Addr>().is_ok()),
+        // A number alone is a port without its host.
+        None if host.chars().all(|c| c.is_ascii_digit() || c == '.') => host.parse::<Ipv4Addr>().is_ok(),
+        None => !host.contains(|c: char| c.is_whitespace() || matches!(c, '/' | ';' | ':')),
+    };
     is_host && port.parse::<u16>().is_ok_and(|port| port != 0)
+}
+
+/// Why a text is the address of no broker.
+pub(crate) fn refusal(address: &str) -> String {
+    match address.split_once("://") {
+        Some((protocol, _)) => format!("«{address}»: this client speaks PLAINTEXT alone, and not {protocol}"),
+        None => format!("«{address}» is no address of a broker: give host:port"),
+    }
 }
 
 #[cfg(test)]
@@ -40,6 +59,26 @@ mod tests {
             ("[::1]:9093", "[::1]:9093"),
         ] {
             assert_eq!(with_port(given), meant);
+            assert!(is_one(meant), "{meant}");
+        }
+    }
+
+    #[test]
+    fn what_is_no_address_is_refused() {
+        for given in [
+            "9092",
+            "host:1:2",
+            "a b:1",
+            "broker:0",
+            "broker:x",
+            "SSL://broker:9093",
+            ":9092",
+            "127.0.0.1.9092",
+        ] {
+            assert!(!is_one(&with_port(given)), "{given}");
+        }
+        for given in ["http://127.0.0.1:9092", "http://broker"] {
+            assert!(refusal(&with_port(given)).starts_with(&format!("«{given}»")), "{given}");
         }
     }
 }

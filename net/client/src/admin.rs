@@ -31,13 +31,13 @@ use ottla_net::{
                 ListOffsetsRequest, ListOffsetsResponse,
                 request::{ListOffsetsPartition, ListOffsetsTopic},
             },
-            metadata::{MetadataRequest, MetadataResponse, request::MetadataRequestTopic},
+            metadata::{MetadataRequest, MetadataResponse},
         },
     },
     wire::Str,
 };
 
-use crate::{Client, ClientError, check};
+use crate::{Client, ClientError, check, metadata::about};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Kafka's numbers for what settings are of.
@@ -46,6 +46,19 @@ const BROKER: i8 = 4;
 
 impl<E: Env> Client<E> {
     /// Creates a topic; -1 takes the broker's default.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, ErrorCode};
+    /// # async fn deploy(client: &Client) -> Result<(), ClientError> {
+    /// // Each deployment of a shop runs this: 12 partitions, 3 copies, and orders are kept for a week.
+    /// let configs = [("retention.ms".to_owned(), "604800000".to_owned())];
+    /// match client.create_topic("orders", 12, 3, &configs).await {
+    ///     Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) => println!("orders is there already"),
+    ///     created => created?,
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The broker refuses, or cannot be reached.
@@ -73,10 +86,23 @@ impl<E: Env> Client<E> {
             validate_only: false,
         };
         let response: CreateTopicsResponse = self.call(ApiKey::CreateTopics, &request).await?;
+        self.forget(name);
         response.topics.iter().try_for_each(|t| check(t.error_code, t.error_message.as_ref()))
     }
 
     /// Deletes a topic.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, ErrorCode};
+    /// # async fn clean_up(client: &Client) -> Result<(), ClientError> {
+    /// // A branch is merged, and its test environment goes. A topic that was never made is no failure.
+    /// match client.delete_topic("orders-of-branch-117").await {
+    ///     Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {}
+    ///     deleted => deleted?,
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The broker refuses, or cannot be reached.
@@ -94,6 +120,17 @@ impl<E: Env> Client<E> {
 
     /// Raises a topic's number of partitions to `count`.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn widen(client: &Client) -> Result<(), ClientError> {
+    /// // Before a sale 24 workers are to share the orders. New orders of a customer may go to another partition from now on.
+    /// if client.partitions("orders").await? < 24 {
+    ///     client.create_partitions("orders", 24).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The broker refuses, or cannot be reached.
     pub async fn create_partitions(&self, name: &str, count: i32) -> Result<(), ClientError> {
@@ -110,16 +147,41 @@ impl<E: Env> Client<E> {
 
     /// Describes topics, or all of them.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn check_copies(client: &Client) -> Result<(), ClientError> {
+    /// // A broker may be restarted once no partition lacks a copy.
+    /// for topic in client.describe_topics(None).await?.topics {
+    ///     let name = topic.name.unwrap_or_default();
+    ///     for partition in topic.partitions.iter().filter(|p| p.isr_nodes.len() < p.replica_nodes.len()) {
+    ///         println!("{name}-{} has {} copies in sync", partition.partition_index, partition.isr_nodes.len());
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// No broker can be reached.
     pub async fn describe_topics(&self, names: Option<&[&str]>) -> Result<MetadataResponse, ClientError> {
-        let topic = |name: &&str| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
-        let topics = names.map(|names| names.iter().map(topic).collect());
-        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+        let every = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+        let request = names.map_or(every, |names| about(names.iter().copied(), false));
         self.call(ApiKey::Metadata, &request).await
     }
 
     /// The settings of a topic.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn audit(client: &Client) -> Result<(), ClientError> {
+    /// // An auditor asks how long payments are kept.
+    /// let configs = client.topic_configs("payments").await?;
+    /// if let Some(kept) = configs.iter().find(|config| config.name == "retention.ms") {
+    ///     println!("payments are kept for {} ms", kept.value.as_deref().unwrap_or("?"));
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The topic does not exist, or no broker can be reached.
@@ -142,6 +204,17 @@ impl<E: Env> Client<E> {
 
     /// Changes a setting of a topic; `None` makes it the broker's again.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn make_room(client: &Client) -> Result<(), ClientError> {
+    /// // Debug logs fill the disks: an hour of them is enough until the error is found.
+    /// client.alter_topic_config("debug-logs", "retention.ms", Some("3600000")).await?;
+    /// // Later the topic keeps them as long as any other.
+    /// client.alter_topic_config("debug-logs", "retention.ms", None).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The broker refuses, or cannot be reached.
     pub async fn alter_topic_config(
@@ -154,6 +227,17 @@ impl<E: Env> Client<E> {
     }
 
     /// Sets a setting of a running broker, or of all of them, or returns it to what the broker was started with.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn prepare(client: &Client) -> Result<(), ClientError> {
+    /// // Topics without a time of their own keep records for a day, on all brokers.
+    /// client.alter_broker_config(None, "log.retention.ms", Some("86400000")).await?;
+    /// // Broker 3 has a small machine, and takes fewer connections than the others.
+    /// client.alter_broker_config(Some(3), "max.connections", Some("500")).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// There is no such broker or setting, brokers read the setting at the start, or none can be reached.
@@ -191,6 +275,17 @@ impl<E: Env> Client<E> {
     /// The offset for a timestamp, or for one of Kafka's special ones: -1 latest, -2 earliest, -3 largest
     /// timestamp. -1 if there is no such record.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn count(client: &Client, midnight: i64) -> Result<(), ClientError> {
+    /// // A daily report counts the readings since midnight. An offset of -1 means that there is none.
+    /// let first = client.list_offset("readings", 0, midnight).await?;
+    /// let end = client.list_offset("readings", 0, -1).await?;
+    /// println!("{} readings today", if first < 0 { 0 } else { end - first });
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The partition does not exist, or its leader cannot be reached.
     pub async fn list_offset(&self, topic: &str, partition: i32, timestamp: i64) -> Result<i64, ClientError> {
@@ -209,8 +304,30 @@ impl<E: Env> Client<E> {
         self.doubt(topic, answered)
     }
 
+    /// The same for a reader, whose poll may be dropped meanwhile: the next one takes the answer.
+    pub(crate) async fn find_offset(
+        &self,
+        topic: &str,
+        partition: i32,
+        timestamp: i64,
+    ) -> Result<i64, ClientError> {
+        let (client, asked) = (self.clone(), topic.to_owned());
+        let call = || async move { client.list_offset(&asked, partition, timestamp).await };
+        self.0.offsets.ask(self.env(), (topic.to_owned(), partition, timestamp), call).await
+    }
+
     /// Deletes the records below `offset`, or below the high watermark where that is -1; returns where the
     /// partition now starts.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn free(client: &Client, archived: i64) -> Result<(), ClientError> {
+    /// // The archive has all visits below this offset: the brokers' disks need not keep them.
+    /// let start = client.delete_records("visits", 0, archived).await?;
+    /// println!("visits-0 begins at offset {start}");
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The partition refuses, or its leader cannot be reached.

@@ -6,12 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::{Bytes, BytesMut};
 use ottla_net::wire::{DecodeError, Reader, Writer};
 
-use crate::ClientError;
+use crate::{ClientError, sticky};
 
 /// Partitions by topic.
 pub type Partitions = BTreeMap<String, Vec<i32>>;
 
 /// A strategy, by the name that all of Kafka's clients know it by.
+///
+/// ```
+/// # use ottla_client::{assignor::Assignor, group::GroupConfig};
+/// // Workers with large caches give up as few partitions as they can when another one starts.
+/// let config = GroupConfig { assignor: Assignor::CooperativeSticky, ..GroupConfig::new("billing", &["orders"]) };
+/// assert_ne!(config.assignor, Assignor::default());
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Assignor {
     /// Of each topic, each member gets partitions that stand side by side.
@@ -19,28 +26,91 @@ pub enum Assignor {
     Range,
     /// All partitions of all topics, one to each member in turn.
     RoundRobin,
+    /// Members keep what they have as far as the shares are even, and give up only what goes to another (KIP-429). While the group
+    /// rebalances they read nothing.
+    CooperativeSticky,
 }
 
 impl Assignor {
     /// Kafka's name.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, assignor::Assignor};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // The members of a group agree on a strategy that all of them know.
+    /// let group = client.describe_group("billing").await?;
+    /// if !group.members.is_empty() && group.protocol != Assignor::Range.name() {
+    ///     println!("billing shares out its partitions by {}", group.protocol);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn name(self) -> &'static str {
         match self {
             Assignor::Range => "range",
             Assignor::RoundRobin => "roundrobin",
+            Assignor::CooperativeSticky => "cooperative-sticky",
         }
     }
 
     /// The strategy of a name.
+    ///
+    /// ```
+    /// # use ottla_client::assignor::Assignor;
+    /// // An operator chooses the strategy in the settings of a service.
+    /// let chosen = Assignor::by_name("roundrobin");
+    /// assert_eq!(chosen, Some(Assignor::RoundRobin));
+    /// // A word that no client knows is refused when the service starts.
+    /// assert_eq!(Assignor::by_name("fair"), None);
+    /// ```
     pub fn by_name(name: &str) -> Option<Assignor> {
-        [Assignor::Range, Assignor::RoundRobin].into_iter().find(|a| a.name() == name)
+        [Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky]
+            .into_iter()
+            .find(|a| a.name() == name)
+    }
+
+    /// The strategies that a member offers, the one it wants first: so its group changes from one to the other while its members
+    /// are restarted one by one. Members of [`Assignor::CooperativeSticky`] keep what others give up, and offer nothing else.
+    pub(crate) fn offers(self) -> std::slice::Iter<'static, Assignor> {
+        match self {
+            Assignor::Range => [Assignor::Range, Assignor::RoundRobin].iter(),
+            Assignor::RoundRobin => [Assignor::RoundRobin, Assignor::Range].iter(),
+            Assignor::CooperativeSticky => [Assignor::CooperativeSticky].iter(),
+        }
     }
 
     /// Shares out the partitions of `counts` among members with their topics; every member is in the result.
+    ///
+    /// ```
+    /// # use std::collections::{BTreeMap, BTreeSet};
+    /// # use ottla_client::assignor::Assignor;
+    /// // Three partitions of orders and two workers: the second one has less to do.
+    /// let orders = BTreeSet::from(["orders".to_owned()]);
+    /// let workers = BTreeMap::from([("worker-1".to_owned(), orders.clone()), ("worker-2".to_owned(), orders)]);
+    /// let shares = Assignor::Range.assign(&workers, &BTreeMap::from([("orders".to_owned(), 3)]));
+    /// assert_eq!(shares["worker-1"]["orders"], [0, 1]);
+    /// assert_eq!(shares["worker-2"]["orders"], [2]);
+    /// ```
     pub fn assign(
         self,
         members: &BTreeMap<String, BTreeSet<String>>,
         counts: &BTreeMap<String, i32>,
     ) -> BTreeMap<String, Partitions> {
+        let new =
+            |topics: &BTreeSet<String>| Subscription { topics: topics.clone(), ..Subscription::default() };
+        let members = members.iter().map(|(member, topics)| (member.clone(), new(topics))).collect();
+        self.share_out(&members, counts)
+    }
+
+    /// The same among members that may have some already.
+    pub(crate) fn share_out(
+        self,
+        members: &BTreeMap<String, Subscription>,
+        counts: &BTreeMap<String, i32>,
+    ) -> BTreeMap<String, Partitions> {
+        if self == Assignor::CooperativeSticky {
+            return sticky::share_out(members, counts);
+        }
         let mut assigned: BTreeMap<String, Partitions> =
             members.keys().map(|member| (member.clone(), Partitions::new())).collect();
         let mut give = |member: &str, topic: &str, partition: i32| {
@@ -51,7 +121,7 @@ impl Assignor {
         for (topic, count) in counts {
             let takers: Vec<&String> = members
                 .iter()
-                .filter(|(_, topics)| topics.contains(topic))
+                .filter(|(_, member)| member.topics.contains(topic))
                 .map(|(member, _)| member)
                 .collect();
             if takers.is_empty() {
@@ -67,7 +137,7 @@ impl Assignor {
                         next += share;
                     }
                 }
-                Assignor::RoundRobin => {
+                Assignor::RoundRobin | Assignor::CooperativeSticky => {
                     // In turn through all members, passing over those that do not read the topic.
                     let all: Vec<&String> = members.keys().collect();
                     for partition in 0..*count {
@@ -84,7 +154,23 @@ impl Assignor {
     }
 }
 
+/// The metadata with which a member joins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Subscription {
+    pub(crate) topics: BTreeSet<String>,
+    /// The partitions that it has, since this generation.
+    pub(crate) owned: Partitions,
+    pub(crate) generation: i32,
+}
+
 /// A member's topics, as its metadata say them.
+///
+/// ```
+/// # use ottla_client::assignor::{subscribed, subscription};
+/// // A test plays a worker that joins a group for orders and returns.
+/// let metadata = subscription(&["orders".to_owned(), "returns".to_owned()]);
+/// assert!(subscribed(&metadata).is_ok_and(|topics| topics.contains("returns")));
+/// ```
 pub fn subscription(topics: &[String]) -> Bytes {
     let mut out = BytesMut::new();
     let mut w = Writer::new(&mut out, false);
@@ -95,35 +181,105 @@ pub fn subscription(topics: &[String]) -> Bytes {
     out.freeze()
 }
 
+/// The same with what the member has (version 2).
+pub(crate) fn subscription_with(topics: &[String], owned: &Partitions, generation: i32) -> Bytes {
+    let mut out = BytesMut::new();
+    let mut w = Writer::new(&mut out, false);
+    w.i16(2);
+    w.array(topics, |w, topic| w.string(topic));
+    w.nullable_bytes(None);
+    write_partitions(&mut w, owned);
+    w.i32(generation);
+    out.freeze()
+}
+
 /// The topics of a member's metadata, whatever their version adds.
+///
+/// ```
+/// # use ottla_client::{Bytes, ClientError, assignor::{subscribed, subscription}};
+/// # fn main() -> Result<(), ClientError> {
+/// // A monitor shows what each member of a group wants to read.
+/// # let metadata = subscription(&["orders".to_owned()]);
+/// for topic in subscribed(&metadata)? {
+///     println!("worker-1 reads {topic}");
+/// }
+/// // Groups of other programs than consumers have metadata of another kind.
+/// assert_eq!(subscribed(&Bytes::from_static(b"?")), Err(ClientError::Decode));
+/// # Ok(())
+/// # }
+/// ```
 ///
 /// # Errors
 /// The metadata is no consumer's.
 pub fn subscribed(metadata: &Bytes) -> Result<BTreeSet<String>, ClientError> {
-    let read = || -> Result<BTreeSet<String>, DecodeError> {
+    subscribed_with(metadata).map(|subscription| subscription.topics)
+}
+
+/// All that a member's metadata say, whatever their version adds.
+pub(crate) fn subscribed_with(metadata: &Bytes) -> Result<Subscription, ClientError> {
+    let read = || -> Result<Subscription, DecodeError> {
         let mut r = Reader::new(metadata.clone(), false);
-        r.i16()?;
+        let version = r.i16()?;
         let count = r.array_length()?.unwrap_or(0);
-        (0..count).map(|_| r.string().map(|topic| topic.to_string())).collect()
+        let topics =
+            (0..count).map(|_| r.string().map(|topic| topic.to_string())).collect::<Result<_, _>>()?;
+        if version < 1 {
+            return Ok(Subscription { topics, owned: Partitions::new(), generation: -1 });
+        }
+        r.nullable_bytes()?;
+        let owned = read_partitions(&mut r)?;
+        Ok(Subscription { topics, owned, generation: if version < 2 { -1 } else { r.i32()? } })
     };
     read().map_err(|_| ClientError::Decode)
 }
 
-/// Partitions as an assignment carries them.
-pub fn assignment(partitions: &Partitions) -> Bytes {
-    let mut out = BytesMut::new();
-    let mut w = Writer::new(&mut out, false);
-    w.i16(1);
+fn write_partitions(w: &mut Writer<'_>, partitions: &Partitions) {
     w.array_length(Some(partitions.len()));
     for (topic, indexes) in partitions {
         w.string(topic);
         w.array(indexes, |w, index| w.i32(*index));
     }
+}
+
+fn read_partitions(r: &mut Reader) -> Result<Partitions, DecodeError> {
+    let mut partitions = Partitions::new();
+    for _ in 0..r.array_length()?.unwrap_or(0) {
+        let topic = r.string()?.to_string();
+        let count = r.array_length()?.unwrap_or(0);
+        let indexes = (0..count).map(|_| r.i32()).collect::<Result<Vec<_>, _>>()?;
+        partitions.entry(topic).or_default().extend(indexes);
+    }
+    Ok(partitions)
+}
+
+/// Partitions as an assignment carries them.
+///
+/// ```
+/// # use ottla_client::assignor::{Partitions, assigned, assignment};
+/// // A test plays the leader of a group, and gives a worker two partitions of the orders.
+/// let share = Partitions::from([("orders".to_owned(), vec![0, 3])]);
+/// let bytes = assignment(&share);
+/// assert_eq!(assigned(&bytes), Ok(share));
+/// ```
+pub fn assignment(partitions: &Partitions) -> Bytes {
+    let mut out = BytesMut::new();
+    let mut w = Writer::new(&mut out, false);
+    w.i16(1);
+    write_partitions(&mut w, partitions);
     w.nullable_bytes(None);
     out.freeze()
 }
 
 /// The partitions of an assignment; an empty one has none.
+///
+/// ```
+/// # use ottla_client::{Bytes, assignor::{Partitions, assigned, assignment}};
+/// # let bytes = assignment(&Partitions::from([("orders".to_owned(), vec![0, 3])]));
+/// // A monitor shows the partitions that a worker has. One that has just joined has none.
+/// let partitions = assigned(&bytes).unwrap_or_default();
+/// assert_eq!(partitions["orders"], [0, 3]);
+/// assert_eq!(assigned(&Bytes::new()), Ok(Partitions::new()));
+/// ```
 ///
 /// # Errors
 /// The assignment is no consumer's.
@@ -134,14 +290,7 @@ pub fn assigned(assignment: &Bytes) -> Result<Partitions, ClientError> {
     let read = || -> Result<Partitions, DecodeError> {
         let mut r = Reader::new(assignment.clone(), false);
         r.i16()?;
-        let mut partitions = Partitions::new();
-        for _ in 0..r.array_length()?.unwrap_or(0) {
-            let topic = r.string()?.to_string();
-            let count = r.array_length()?.unwrap_or(0);
-            let indexes = (0..count).map(|_| r.i32()).collect::<Result<Vec<_>, _>>()?;
-            partitions.entry(topic).or_default().extend(indexes);
-        }
-        Ok(partitions)
+        read_partitions(&mut r)
     };
     read().map_err(|_| ClientError::Decode)
 }
@@ -181,7 +330,7 @@ mod tests {
             let members: BTreeMap<String, BTreeSet<String>> =
                 wants.iter().enumerate().map(|(m, topics)| (format!("m{m}"), topics.iter().map(topic).collect())).collect();
             let counts: BTreeMap<String, i32> = counts.iter().map(|(t, count)| (topic(t), *count)).collect();
-            for assignor in [Assignor::Range, Assignor::RoundRobin] {
+            for assignor in [Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky] {
                 let shares = assignor.assign(&members, &counts);
                 let mut owners: BTreeMap<(String, i32), usize> = BTreeMap::new();
                 for (member, share) in &shares {
@@ -199,7 +348,11 @@ mod tests {
         }
 
         #[test]
-        fn what_is_said_is_heard(topics: Vec<String>, partitions: BTreeMap<String, Vec<i32>>) {
+        fn what_is_said_is_heard(topics: Vec<String>, partitions: BTreeMap<String, Vec<i32>>, generation: i32) {
+            let said = subscription_with(&topics, &partitions, generation);
+            let topics_heard = topics.iter().cloned().collect();
+            let heard = Subscription { topics: topics_heard, owned: partitions.clone(), generation };
+            prop_assert_eq!(subscribed_with(&said), Ok(heard));
             prop_assert_eq!(subscribed(&subscription(&topics)), Ok(topics.into_iter().collect()));
             prop_assert_eq!(assigned(&assignment(&partitions)), Ok(partitions));
         }

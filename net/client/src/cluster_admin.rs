@@ -36,6 +36,17 @@ const TIMEOUT_MS: i32 = 30_000;
 impl<E: Env> Client<E> {
     /// The brokers of the cluster, fenced ones included.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // A fenced broker is registered, and does not answer the controller: somebody has to look at its machine.
+    /// for broker in client.describe_cluster().await?.brokers.iter().filter(|broker| broker.is_fenced) {
+    ///     println!("broker {} at {} is away", broker.broker_id, broker.host);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// No broker can be reached.
     pub async fn describe_cluster(&self) -> Result<DescribeClusterResponse, ClientError> {
@@ -47,6 +58,20 @@ impl<E: Env> Client<E> {
     }
 
     /// How the quorum of the metadata log stands.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // Before a controller is restarted, the others must have all of the metadata.
+    /// let quorum = client.describe_quorum().await?;
+    /// let metadata = &quorum.topics[0].partitions[0];
+    /// for voter in &metadata.current_voters {
+    ///     let missing = (metadata.high_watermark - voter.log_end_offset).max(0);
+    ///     println!("node {} lacks {missing} records", voter.replica_id);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// No broker can be reached, or nobody leads the quorum.
@@ -67,6 +92,19 @@ impl<E: Env> Client<E> {
 
     /// Lets a node vote that has caught up with the metadata: its id, the id of its log directory, and where its
     /// controller listens, as name, host and port.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn grow(client: &Client) -> Result<(), ClientError> {
+    /// // Node 4 was started, and follows the metadata. The quorum knows the id of its directory.
+    /// let quorum = client.describe_quorum().await?;
+    /// let observers = &quorum.topics[0].partitions[0].observers;
+    /// if let Some(node) = observers.iter().find(|node| node.replica_id == 4) {
+    ///     client.add_voter(4, node.replica_directory_id, ("CONTROLLER", "host-4", 9093)).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The controller cannot be reached, or refuses: its sentence says why.
@@ -91,6 +129,19 @@ impl<E: Env> Client<E> {
 
     /// Lets a voter go.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn shrink(client: &Client) -> Result<(), ClientError> {
+    /// // The machine of node 2 is lost. Another node gets a vote once that of node 2 is gone.
+    /// let quorum = client.describe_quorum().await?;
+    /// let voters = &quorum.topics[0].partitions[0].current_voters;
+    /// if let Some(node) = voters.iter().find(|node| node.replica_id == 2) {
+    ///     client.remove_voter(2, node.replica_directory_id).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The controller cannot be reached, or refuses: its sentence says why.
     pub async fn remove_voter(&self, node: i32, directory: Uuid) -> Result<(), ClientError> {
@@ -102,6 +153,18 @@ impl<E: Env> Client<E> {
 
     /// Forgets a broker that has stopped for good.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn retire(client: &Client) -> Result<(), ClientError> {
+    /// // Broker 1 has given its partitions to others, and was stopped: monitoring need not wait for it.
+    /// let cluster = client.describe_cluster().await?;
+    /// if cluster.brokers.iter().any(|broker| broker.broker_id == 1 && broker.is_fenced) {
+    ///     client.unregister_broker(1).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The controller cannot be reached, or refuses: its sentence says why.
     pub async fn unregister_broker(&self, node: i32) -> Result<(), ClientError> {
@@ -112,6 +175,20 @@ impl<E: Env> Client<E> {
 
     /// Moves partitions to these brokers, the first of which is to lead; `None` gives up the move that a partition is
     /// in.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn replace(client: &Client) -> Result<(), ClientError> {
+    /// // Broker 4 replaces broker 3, and takes its copy of the payments. Brokers 1 and 2 keep theirs.
+    /// let moves = [(("payments".to_owned(), 0), Some(vec![1, 2, 4]))];
+    /// for ((topic, partition), outcome) in client.reassign(&moves).await? {
+    ///     if let Err(why) = outcome {
+    ///         println!("{topic}-{partition} stays where it is: {why}");
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The controller cannot be reached.
@@ -145,6 +222,19 @@ impl<E: Env> Client<E> {
 
     /// The partitions that are being moved.
     ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::{Client, ClientError, Env};
+    /// # async fn wait(client: &Client) -> Result<(), ClientError> {
+    /// // A broker that gives its partitions away must run until the last one is copied.
+    /// while !client.reassignments().await?.is_empty() {
+    ///     client.env().sleep(Duration::from_secs(10)).await;
+    /// }
+    /// println!("the old broker may be stopped");
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The controller cannot be reached.
     pub async fn reassignments(&self) -> Result<Vec<(Place, OngoingPartitionReassignment)>, ClientError> {
@@ -162,6 +252,20 @@ impl<E: Env> Client<E> {
 
     /// Elects leaders: the preferred ones or, `unclean`, any replica that is there, with the loss of what it lacks.
     /// `None` means all partitions.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn balance(client: &Client) -> Result<(), ClientError> {
+    /// // A broker that was restarted leads nothing at first. An election gives it back its share of the work.
+    /// for ((topic, partition), outcome) in client.elect(None, false).await? {
+    ///     match outcome {
+    ///         Ok(()) => println!("{topic}-{partition} has its first broker as the leader"),
+    ///         Err(why) => println!("{topic}-{partition} keeps its leader: {why}"),
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The controller cannot be reached.

@@ -27,10 +27,28 @@ use ottla_net::{
 };
 use tokio::sync::{Notify, oneshot};
 
-use crate::{ClientConfig, ClientError};
+use crate::{
+    ClientConfig, ClientError, TokioEnv,
+    soon::{Soon, soon},
+};
 
-/// A connection to a broker. It lives until it is closed by either side.
-pub struct Connection<E: Env> {
+/// A connection to a broker. It lives until either side closes it, or nobody has it and all answers have come.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError, connection::Connection};
+/// use ottla_client::messages::{ApiKey, generated::metadata::{MetadataRequest, MetadataResponse}};
+/// # async fn probe(client: &Client) -> Result<(), ClientError> {
+/// // After an upgrade of broker 2 a script asks that one, and not any broker as a client does.
+/// let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+/// let told: MetadataResponse = broker.call(ApiKey::Metadata, &MetadataRequest::default()).await?;
+/// println!("broker 2 knows {} others", told.brokers.len().saturating_sub(1));
+/// # Ok(())
+/// # }
+/// ```
+pub struct Connection<E: Env = TokioEnv>(Arc<Line<E>>);
+
+/// The state that a connection shares with the tasks that send and receive.
+struct Line<E: Env> {
     env: E,
     config: ClientConfig,
     versions: Mutex<BTreeMap<i16, (i16, i16)>>,
@@ -50,6 +68,10 @@ pub struct Connection<E: Env> {
 pub(crate) struct Untaken<E: Env>(Option<Arc<Connection<E>>>);
 
 impl<E: Env> Untaken<E> {
+    pub(crate) fn new(connection: Arc<Connection<E>>) -> Untaken<E> {
+        Untaken(Some(connection))
+    }
+
     pub(crate) fn take(mut self) -> Arc<Connection<E>> {
         self.0.take().expect("it is taken once")
     }
@@ -62,7 +84,7 @@ impl<E: Env> Drop for Untaken<E> {
 }
 
 /// A connection that a task opens, whoever waits for it.
-pub(crate) type OpeningSoon<E> = oneshot::Receiver<Result<Untaken<E>, ClientError>>;
+pub(crate) type OpeningSoon<E> = Soon<Untaken<E>>;
 
 struct State {
     next_id: i32,
@@ -74,6 +96,8 @@ struct State {
     waiting: BTreeMap<i32, oneshot::Sender<Bytes>>,
     /// Since when the broker owes the next answer, if it owes one.
     owes_since: Mono,
+    /// Nobody has the connection any more: it is closed once all answers have come.
+    is_left: bool,
     /// Once everything was sent, the connection is closed.
     is_finishing: bool,
     is_closed: bool,
@@ -86,6 +110,17 @@ type StreamOf<E> = <<E as Env>::Network as Network>::Stream;
 
 impl<E: Env> Connection<E> {
     /// Connects, and learns what the broker serves.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, connection::Connection};
+    /// # async fn probe(client: &Client) {
+    /// // A load balancer asks whether this broker takes connections.
+    /// match Connection::open(client.env(), "broker-2:9092", client.config()).await {
+    ///     Ok(broker) => broker.close(),
+    ///     Err(why) => println!("broker 2 gets no more clients: {why}"),
+    /// }
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The broker cannot be reached within the request's time-out, or does not answer.
@@ -106,10 +141,11 @@ impl<E: Env> Connection<E> {
             taken_at: env.now(),
             waiting: BTreeMap::new(),
             owes_since: Mono(0),
+            is_left: false,
             is_finishing: false,
             is_closed: false,
         };
-        let connection = Arc::new(Connection {
+        let line = Arc::new(Line {
             env: env.clone(),
             config: config.clone(),
             versions: Mutex::default(),
@@ -120,28 +156,25 @@ impl<E: Env> Connection<E> {
             closed: Notify::new(),
             sent: Notify::new(),
         });
-        env.spawn("client-send", connection.clone().send_loop(stream.clone()));
-        env.spawn("client-receive", connection.clone().receive_loop(stream));
-        let opened = Untaken(Some(connection.clone()));
+        env.spawn("client-send", line.clone().send_loop(stream.clone()));
+        env.spawn("client-receive", line.clone().receive_loop(stream));
+        let connection = Arc::new(Connection(line));
+        let opened = Untaken::new(connection.clone());
         connection.negotiate().await?;
         Ok(opened.take())
     }
 
     /// Opens one in a task of its own: a caller that is dropped meanwhile finds it later.
     pub(crate) fn open_soon(env: &E, address: String, config: &ClientConfig) -> OpeningSoon<E> {
-        let (sender, opening) = oneshot::channel();
         let (own, config) = (env.clone(), config.clone());
-        env.spawn("client-connect", async move {
-            let opened = Connection::open(&own, &address, &config).await;
-            // If nobody wants it any more, it is closed.
-            drop(sender.send(opened.map(|connection| Untaken(Some(connection)))));
-        });
-        opening
+        soon(env, "client-connect", async move {
+            Connection::open(&own, &address, &config).await.map(Untaken::new)
+        })
     }
 
     /// When bytes arrived last.
     pub(crate) fn heard_at(&self) -> Mono {
-        Mono(self.arrived_at.load(Ordering::Relaxed))
+        Mono(self.0.arrived_at.load(Ordering::Relaxed))
     }
 
     async fn negotiate(&self) -> Result<(), ClientError> {
@@ -155,51 +188,73 @@ impl<E: Env> Connection<E> {
         }
         crate::check(response.error_code, None)?;
         let rows = response.api_keys.iter().map(|k| (k.api_key, (k.min_version, k.max_version)));
-        *self.versions.lock().expect(crate::NO_PANIC) = rows.collect();
+        *self.0.versions.lock().expect(crate::NO_PANIC) = rows.collect();
         let features = response.finalized_features.iter().map(|f| (f.name.to_string(), f.max_version_level));
-        *self.features.lock().expect(crate::NO_PANIC) = features.collect();
+        *self.0.features.lock().expect(crate::NO_PANIC) = features.collect();
         Ok(())
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect(crate::NO_PANIC)
-    }
-
     /// Whether either side has closed it.
+    ///
+    /// ```no_run
+    /// # use std::sync::Arc;
+    /// # use ottla_client::{Client, ClientError, TokioEnv, connection::Connection};
+    /// # async fn keep(client: &Client, broker: &mut Arc<Connection<TokioEnv>>) -> Result<(), ClientError> {
+    /// // A monitor keeps one connection to each broker. A broker that was restarted has closed its own.
+    /// if broker.is_closed() {
+    ///     *broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn is_closed(&self) -> bool {
-        self.state().is_closed
+        self.0.state().is_closed
     }
 
     /// Whether the broker has owed an answer for so long.
     pub(crate) fn is_silent(&self, time: Duration) -> bool {
-        let state = self.state();
-        !state.waiting.is_empty() && time <= self.env.now().since(state.owes_since)
+        let state = self.0.state();
+        !state.waiting.is_empty() && time <= self.0.env.now().since(state.owes_since)
     }
 
     /// Closes it: whoever waits for an answer is told.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, connection::Connection};
+    /// # async fn probe(client: &Client) -> Result<(), ClientError> {
+    /// let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+    /// println!("broker 2 answers");
+    /// // Clones that other tasks have are closed too, and their callers get an error.
+    /// broker.close();
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn close(&self) {
-        let mut state = self.state();
-        state.is_closed = true;
-        // Callers that wait for an answer learn of the end when their senders are dropped.
-        state.waiting.clear();
-        self.wake.notify_one();
-        self.closed.notify_one();
-        self.sent.notify_waiters();
+        self.0.close();
     }
 
     /// Closes the connection once everything was sent that was posted before.
     pub(crate) fn finish(&self) {
-        self.state().is_finishing = true;
-        self.wake.notify_one();
+        self.0.finish();
     }
 
     /// The latest version that both sides know.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{TokioEnv, connection::Connection};
+    /// use ottla_client::messages::ApiKey;
+    /// # fn choose(broker: &Connection<TokioEnv>) {
+    /// // Workers may take the new protocol for groups once the brokers serve it.
+    /// let protocol = if broker.version(ApiKey::ConsumerGroupHeartbeat).is_ok() { "consumer" } else { "classic" };
+    /// println!("group.protocol={protocol}");
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// There is none.
     pub fn version(&self, key: ApiKey) -> Result<i16, ClientError> {
         let ours = key.spec().versions;
-        let theirs = self.versions.lock().expect(crate::NO_PANIC).get(&(key as i16)).copied();
+        let theirs = self.0.versions.lock().expect(crate::NO_PANIC).get(&(key as i16)).copied();
         let (min, max) = theirs.ok_or(ClientError::Unsupported(key))?;
         let version = max.min(ours.1);
         if version < min || version < ours.0 { Err(ClientError::Unsupported(key)) } else { Ok(version) }
@@ -207,10 +262,24 @@ impl<E: Env> Connection<E> {
 
     /// The level of a feature of the cluster; 0 if it has none.
     pub(crate) fn feature(&self, name: &str) -> i16 {
-        self.features.lock().expect(crate::NO_PANIC).get(name).copied().unwrap_or(0)
+        self.0.features.lock().expect(crate::NO_PANIC).get(name).copied().unwrap_or(0)
     }
 
     /// Asks in the latest version.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
+    /// use ottla_client::messages::{ApiKey, generated::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse}};
+    /// # async fn watch(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
+    /// // Each broker knows its own disks alone.
+    /// let request = DescribeLogDirsRequest::default();
+    /// let told: DescribeLogDirsResponse = broker.call(ApiKey::DescribeLogDirs, &request).await?;
+    /// for disk in &told.results {
+    ///     println!("{} has {} bytes left", disk.log_dir, disk.usable_bytes);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// There is no such version, or no answer.
@@ -220,6 +289,18 @@ impl<E: Env> Connection<E> {
 
     /// Asks in one version.
     ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
+    /// use ottla_client::messages::{ApiKey, generated::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse}};
+    /// # async fn find(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
+    /// // Later versions than 3 ask for several groups at once, and answer in another field.
+    /// let request = FindCoordinatorRequest { key: "billing".into(), ..Default::default() };
+    /// let found: FindCoordinatorResponse = broker.call_version(ApiKey::FindCoordinator, 3, &request).await?;
+    /// println!("billing is coordinated by {}:{}", found.host, found.port);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// There is no answer.
     pub async fn call_version<Q: Message, A: Message>(
@@ -228,11 +309,25 @@ impl<E: Env> Connection<E> {
         version: i16,
         request: &Q,
     ) -> Result<A, ClientError> {
-        self.call_within(key, version, request, self.config.request_timeout).await
+        self.call_within(key, version, request, self.0.config.request_timeout).await
     }
 
     /// Asks, and waits for at most `within` once the network has taken the request; then the connection is closed, for answers
     /// come in order.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
+    /// use ottla_client::messages::{ApiKey, generated::metadata::{MetadataRequest, MetadataResponse}};
+    /// # async fn probe(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
+    /// // A broker that needs more than two seconds for its metadata is reported.
+    /// let (version, request) = (broker.version(ApiKey::Metadata)?, MetadataRequest::default());
+    /// let within = Duration::from_secs(2);
+    /// let told: MetadataResponse = broker.call_within(ApiKey::Metadata, version, &request, within).await?;
+    /// println!("{} brokers are up", told.brokers.len());
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// There is no answer in time.
@@ -244,19 +339,19 @@ impl<E: Env> Connection<E> {
         within: Duration,
     ) -> Result<A, ClientError> {
         let mut waiting = self.post(key, version, request, true)?.expect("an answer is expected");
-        let (given, mut since, mut is_sent) = (self.state().given, self.env.now(), false);
+        let (given, mut since, mut is_sent) = (self.0.state().given, self.0.env.now(), false);
         loop {
             if !is_sent {
-                let state = self.state();
+                let state = self.0.state();
                 (since, is_sent) = (since.max(state.taken_at), given <= state.taken);
             }
             let due = since + within;
-            if due <= self.env.now() {
+            if due <= self.0.env.now() {
                 // The answers behind it would be late too.
                 self.close();
                 return Err(ClientError::Timeout);
             }
-            if let Some(answer) = until(self.env.sleep_until(due), &mut waiting).await {
+            if let Some(answer) = until(self.0.env.sleep_until(due), &mut waiting).await {
                 return decode(key, version, answer.map_err(|_| ClientError::Disconnected)?);
             }
         }
@@ -264,6 +359,21 @@ impl<E: Env> Connection<E> {
 
     /// Asks, and waits for at most `within`, but no longer than `silence` after the last byte that arrived: an answer may
     /// take long over a slow link, while nothing at all comes over one that is dead. Then the connection is closed.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
+    /// use ottla_client::messages::{ApiKey, generated::metadata::{MetadataRequest, MetadataResponse}};
+    /// # async fn list(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
+    /// // A ship asks for all topics by satellite: the answer may take five minutes, with no silence longer than ten seconds.
+    /// let api = (ApiKey::Metadata, broker.version(ApiKey::Metadata)?);
+    /// let (silence, within) = (Duration::from_secs(10), Duration::from_secs(300));
+    /// let request = MetadataRequest { topics: None, ..Default::default() };
+    /// let told: MetadataResponse = broker.call_while_heard(api, &request, silence, within).await?;
+    /// println!("{} topics", told.topics.len());
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// There is no answer in time, or a silence.
@@ -275,20 +385,34 @@ impl<E: Env> Connection<E> {
         within: Duration,
     ) -> Result<A, ClientError> {
         let mut waiting = self.post(key, version, request, true)?.expect("an answer is expected");
-        let asked_at = self.env.now();
+        let asked_at = self.0.env.now();
         loop {
             let due = (self.heard_at().max(asked_at) + silence).min(asked_at + within);
-            if due <= self.env.now() {
+            if due <= self.0.env.now() {
                 self.close();
                 return Err(ClientError::Timeout);
             }
-            if let Some(answer) = until(self.env.sleep_until(due), &mut waiting).await {
+            if let Some(answer) = until(self.0.env.sleep_until(due), &mut waiting).await {
                 return decode(key, version, answer.map_err(|_| ClientError::Disconnected)?);
             }
         }
     }
 
     /// Sends a request; the receiver gets the answer's frame, where one is expected.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, Env, TokioEnv, connection::Connection};
+    /// use ottla_client::messages::{ApiKey, generated::metadata::MetadataRequest};
+    /// # async fn measure(env: &TokioEnv, broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
+    /// // A probe measures how long a broker takes, and does not read the answer.
+    /// let (version, began) = (broker.version(ApiKey::Metadata)?, env.now());
+    /// if let Some(answer) = broker.post(ApiKey::Metadata, version, &MetadataRequest::default(), true)? {
+    ///     answer.await.map_err(|_| ClientError::Disconnected)?;
+    ///     println!("the broker took {:?}", env.now().since(began));
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The connection is closed.
@@ -299,7 +423,7 @@ impl<E: Env> Connection<E> {
         request: &Q,
         answered: bool,
     ) -> Result<Option<oneshot::Receiver<Bytes>>, ClientError> {
-        let mut state = self.state();
+        let mut state = self.0.state();
         if state.is_closed {
             return Err(ClientError::Disconnected);
         }
@@ -311,7 +435,7 @@ impl<E: Env> Connection<E> {
             api_key: key as i16,
             api_version: version,
             correlation_id,
-            client_id: Some(Str::from(self.config.client_id.as_str())),
+            client_id: Some(Str::from(self.0.config.client_id.as_str())),
         };
         let flexible = is_flexible(key, version);
         let mut w = Writer::new(&mut state.out, false);
@@ -323,27 +447,39 @@ impl<E: Env> Connection<E> {
         let waiting = answered.then(|| {
             let (sender, receiver) = oneshot::channel();
             if state.waiting.is_empty() {
-                state.owes_since = self.env.now();
+                state.owes_since = self.0.env.now();
             }
             state.waiting.insert(correlation_id, sender);
             receiver
         });
         drop(state);
-        self.wake.notify_one();
+        self.0.wake.notify_one();
         Ok(waiting)
     }
 
     /// Waits until the network has taken everything that was posted before. For requests without an answer.
     ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
+    /// use ottla_client::messages::{ApiKey, generated::produce::ProduceRequest};
+    /// # async fn send(broker: &Connection<TokioEnv>, readings: &ProduceRequest) -> Result<(), ClientError> {
+    /// // A sensor sends its readings with acks=0, and switches its radio off once they are on their way.
+    /// broker.post(ApiKey::Produce, broker.version(ApiKey::Produce)?, readings, false)?;
+    /// broker.written().await?;
+    /// println!("the radio may be switched off");
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The connection was closed before.
     pub async fn written(&self) -> Result<(), ClientError> {
-        let given = self.state().given;
+        let given = self.0.state().given;
         loop {
-            let mut sent = std::pin::pin!(self.sent.notified());
+            let mut sent = std::pin::pin!(self.0.sent.notified());
             sent.as_mut().enable();
             let (taken, is_closed) = {
-                let state = self.state();
+                let state = self.0.state();
                 (state.taken, state.is_closed)
             };
             match (given <= taken, is_closed) {
@@ -352,6 +488,43 @@ impl<E: Env> Connection<E> {
                 (false, false) => sent.await,
             }
         }
+    }
+}
+
+impl<E: Env> Drop for Connection<E> {
+    fn drop(&mut self) {
+        let mut state = self.0.state();
+        state.is_left = true;
+        let owes_nothing = state.waiting.is_empty();
+        drop(state);
+        if owes_nothing {
+            self.0.finish();
+        }
+    }
+}
+
+impl<E: Env> Line<E> {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect(crate::NO_PANIC)
+    }
+
+    fn is_closed(&self) -> bool {
+        self.state().is_closed
+    }
+
+    fn close(&self) {
+        let mut state = self.state();
+        state.is_closed = true;
+        // Callers that wait for an answer learn of the end when their senders are dropped.
+        state.waiting.clear();
+        self.wake.notify_one();
+        self.closed.notify_one();
+        self.sent.notify_waiters();
+    }
+
+    fn finish(&self) {
+        self.state().is_finishing = true;
+        self.wake.notify_one();
     }
 
     async fn send_loop(self: Arc<Self>, stream: Arc<StreamOf<E>>) {
@@ -427,7 +600,11 @@ impl<E: Env> Connection<E> {
                         let mut state = self.state();
                         state.owes_since = self.env.now();
                         let sender = state.waiting.remove(&id);
+                        let is_last = state.is_left && state.waiting.is_empty();
                         drop(state);
+                        if is_last {
+                            self.finish();
+                        }
                         if let Some(sender) = sender {
                             // A caller that no longer waits misses the answer: it came too late.
                             let _ = sender.send(frame.freeze());

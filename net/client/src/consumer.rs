@@ -1,8 +1,11 @@
 //! The simple consumer: assigned partitions, positions that the caller may set, fetch sessions. Every leader of what
 //! is assigned has a connection and a fetch of its own, so that none waits for another.
 
+mod record;
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    fmt,
     future::poll_fn,
     pin::Pin,
     sync::Arc,
@@ -15,8 +18,7 @@ use futures_util::stream::{Stream, unfold};
 use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
-    limits::DECOMPRESSED_SIZE_MAX_BYTES,
-    record::{BatchView, batch, compression, marker::Marker},
+    record::batch,
     types::{Mono, Uuid},
 };
 use ottla_net::{
@@ -25,7 +27,6 @@ use ottla_net::{
         generated::fetch::{
             FetchRequest, FetchResponse,
             request::{FetchPartition, FetchTopic, ForgottenTopic},
-            response::AbortedTransaction,
         },
     },
     wire::Str,
@@ -33,6 +34,8 @@ use ottla_net::{
 
 use tokio::sync::oneshot;
 
+use self::record::{Aborted, read_batch};
+pub use self::record::{ConsumerRecord, Position};
 use crate::{
     Client, ClientError, TokioEnv,
     assignor::Partitions,
@@ -42,6 +45,16 @@ use crate::{
 
 /// How a consumer behaves. By default an answer has a byte or comes after 500 ms, with at most 1 MiB of each partition and 50 MiB
 /// in all, checksums are verified, and a position that is out of range goes to the start.
+///
+/// ```
+/// use std::time::Duration;
+/// use ottla_client::consumer::ConsumerConfig;
+///
+/// // A report has time: the broker answers once 64 KiB are there, or after two seconds.
+/// let max_wait = Duration::from_secs(2);
+/// let config = ConsumerConfig { min_bytes: 64 * 1024, max_wait, ..ConsumerConfig::default() };
+/// assert!(config.min_bytes < config.partition_max_bytes);
+/// ```
 #[derive(Clone, Copy, Debug)]
 pub struct ConsumerConfig {
     /// The broker answers once it has so many bytes, ...
@@ -69,40 +82,6 @@ impl Default for ConsumerConfig {
             check_crcs: true,
         }
     }
-}
-
-/// A record as it was stored.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConsumerRecord {
-    /// The topic.
-    pub topic: Str,
-    /// The partition.
-    pub partition: i32,
-    /// The offset.
-    pub offset: i64,
-    /// The epoch of the leader that appended it.
-    pub leader_epoch: i32,
-    /// Milliseconds since 1970.
-    pub timestamp: i64,
-    /// The key.
-    pub key: Option<Bytes>,
-    /// The value.
-    pub value: Option<Bytes>,
-    /// The headers.
-    pub headers: Vec<(Bytes, Option<Bytes>)>,
-}
-
-/// A position to read from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Position {
-    /// The first record that is kept.
-    Earliest,
-    /// Behind the last record.
-    Latest,
-    /// The given offset.
-    Offset(i64),
-    /// The first record at or after this time, in milliseconds since 1970.
-    Timestamp(i64),
 }
 
 /// A leader that this consumer fetches from: its session there, and the fetch that is under way.
@@ -166,6 +145,22 @@ impl At {
 
 /// A consumer of assigned partitions. Each of its futures may be dropped at any time, as `select!` does: nothing is lost or
 /// read twice by that.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError, consumer::{Consumer, ConsumerConfig, Position}};
+/// # async fn chart(client: Client) -> Result<(), ClientError> {
+/// // A chart shows all temperatures that are kept, and then each new one.
+/// let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+/// for partition in 0..client.partitions("temperatures").await? {
+///     consumer.assign("temperatures", partition, Position::Earliest).await?;
+/// }
+/// loop {
+///     for reading in consumer.poll().await? {
+///         println!("{}: {:?}", reading.timestamp, reading.value);
+///     }
+/// }
+/// # }
+/// ```
 pub struct Consumer<E: Env = TokioEnv> {
     client: Client<E>,
     config: ConsumerConfig,
@@ -188,8 +183,28 @@ pub struct Consumer<E: Env = TokioEnv> {
     gone: BTreeSet<Uuid>,
 }
 
+impl<E: Env> fmt::Debug for Consumer<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let assigned: Vec<&Key> = self.assigned.keys().collect();
+        f.debug_struct("Consumer").field("assigned", &assigned).finish_non_exhaustive()
+    }
+}
+
 impl<E: Env> Consumer<E> {
     /// A consumer on a client.
+    ///
+    /// ```
+    /// # use ottla_client::{Client, ClientError, consumer::{Consumer, ConsumerConfig, Position}};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), ClientError> {
+    /// # let client = Client::to("127.0.0.1:9092")?;
+    /// // An audit keeps in its own database how far it has come, and goes on there.
+    /// let mut audit = Consumer::new(client, ConsumerConfig::default());
+    /// audit.assign("payments", 0, Position::Offset(1042)).await?;
+    /// assert_eq!(audit.position("payments", 0), Some(1042));
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn new(client: Client<E>, config: ConsumerConfig) -> Consumer<E> {
         Consumer {
             backoff: Backoff::new(client.config()),
@@ -208,27 +223,55 @@ impl<E: Env> Consumer<E> {
 
     /// From now on gives only records that count: those of open and aborted transactions are left out
     /// (`isolation.level=read_committed`).
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn balance(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// // A transfer that was aborted changes no balance.
+    /// consumer.read_committed();
+    /// for transfer in consumer.poll().await? {
+    ///     println!("{:?}: {:?}", transfer.key, transfer.value);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn read_committed(&mut self) {
         self.is_committed = true;
-        // What was fetched before may hold others.
+        // What was fetched before may hold others: what was not given yet is read again.
         self.sources.clear();
+        for (topic, partition) in self.assigned.keys().cloned().collect::<Vec<_>>() {
+            if let Some(at) = self.at(&topic, partition) {
+                self.assign_at(&topic, partition, at);
+            }
+        }
     }
 
     /// Adds a partition, or moves in it.
     ///
     /// # Errors
     /// The position cannot be looked up.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
+    /// # async fn today(consumer: &mut Consumer, midnight: i64) -> Result<(), ClientError> {
+    /// // The report covers today's payments, in all three partitions.
+    /// for partition in 0..3 {
+    ///     consumer.assign("payments", partition, Position::Timestamp(midnight)).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn assign(&mut self, topic: &str, partition: i32, from: Position) -> Result<(), ClientError> {
         let position = match from {
             Position::Offset(offset) if offset < 0 => {
                 return Err(ClientError::Misuse(format!("{topic}-{partition} has no offset {offset}")));
             }
             Position::Offset(offset) => offset,
-            Position::Earliest => self.client.list_offset(topic, partition, -2).await?,
-            Position::Latest => self.client.list_offset(topic, partition, -1).await?,
+            Position::Earliest => self.client.find_offset(topic, partition, -2).await?,
+            Position::Latest => self.client.find_offset(topic, partition, -1).await?,
             Position::Timestamp(timestamp) => {
-                match self.client.list_offset(topic, partition, timestamp).await? {
-                    -1 => self.client.list_offset(topic, partition, -1).await?,
+                match self.client.find_offset(topic, partition, timestamp).await? {
+                    -1 => self.client.find_offset(topic, partition, -1).await?,
                     offset => offset,
                 }
             }
@@ -241,6 +284,16 @@ impl<E: Env> Consumer<E> {
     ///
     /// # Errors
     /// The partition is not assigned, or the position cannot be looked up.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
+    /// # async fn count_again(consumer: &mut Consumer, midnight: i64) -> Result<(), ClientError> {
+    /// // The exchange rate of today was wrong: the day's payments are summed up once more.
+    /// consumer.seek("payments", 0, Position::Timestamp(midnight)).await?;
+    /// let payments = consumer.poll().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn seek(&mut self, topic: &str, partition: i32, to: Position) -> Result<(), ClientError> {
         if !self.assigned.contains_key(&(topic.to_owned(), partition)) {
             return Err(ClientError::Misuse(format!(
@@ -251,6 +304,18 @@ impl<E: Env> Consumer<E> {
     }
 
     /// Reads a partition no more until it is [resumed](Consumer::resume) or given up; its position stays.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn work(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// // The mail server is down: mails stay in their topic, and payments go on.
+    /// consumer.pause("mails", 0);
+    /// for payment in consumer.poll().await? {
+    ///     println!("{}: {:?}", payment.topic, payment.value);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn pause(&mut self, topic: &str, partition: i32) {
         // Records that were read and not given are read again.
         if let Some(at) = self.at(topic, partition) {
@@ -260,11 +325,33 @@ impl<E: Env> Consumer<E> {
     }
 
     /// Goes on reading a partition.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn work(consumer: &mut Consumer, is_mail_server_up: bool) -> Result<(), ClientError> {
+    /// if is_mail_server_up {
+    ///     // Mails go on where they were paused.
+    ///     consumer.resume("mails", 0);
+    /// }
+    /// let records = consumer.poll().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn resume(&mut self, topic: &str, partition: i32) {
         self.paused.remove(&(topic.to_owned(), partition));
     }
 
     /// How many records of a partition are still to come, as of the last answer of its leader; `None` before that.
+    ///
+    /// ```no_run
+    /// # use ottla_client::consumer::Consumer;
+    /// # fn report(consumer: &Consumer) {
+    /// // Prometheus collects the number, and an alert is due while it grows.
+    /// if let Some(lag) = consumer.lag("orders", 0) {
+    ///     println!("orders_behind{{partition=\"0\"}} {lag}");
+    /// }
+    /// # }
+    /// ```
     pub fn lag(&self, topic: &str, partition: i32) -> Option<i64> {
         let end = self.ends.get(&(topic.to_owned(), partition))?;
         Some((end - self.position(topic, partition)?).max(0))
@@ -283,10 +370,23 @@ impl<E: Env> Consumer<E> {
     /// # }
     /// ```
     pub fn is_at_end(&self) -> bool {
-        self.assigned.keys().all(|(topic, partition)| self.lag(topic, *partition) == Some(0))
+        let mut read = self.assigned.keys().filter(|key| !self.paused.contains(*key));
+        read.all(|(topic, partition)| self.lag(topic, *partition) == Some(0))
     }
 
     /// All records from here on, as a stream; a failure is an item, and the next one goes on behind it.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::{Consumer, ConsumerRecord}};
+    /// # async fn preview(consumer: &mut Consumer) -> Result<Vec<ConsumerRecord>, ClientError> {
+    /// use futures_util::{StreamExt, TryStreamExt};
+    ///
+    /// // A preview shows the next ten orders that have a key.
+    /// let orders = consumer.stream().try_filter(|order| std::future::ready(order.key.is_some()));
+    /// let preview = orders.take(10).try_collect().await?;
+    /// # Ok(preview)
+    /// # }
+    /// ```
     pub fn stream(&mut self) -> impl Stream<Item = Result<ConsumerRecord, ClientError>> + Send + '_ {
         unfold(self, |consumer| async {
             loop {
@@ -306,8 +406,19 @@ impl<E: Env> Consumer<E> {
     }
 
     /// Gives up all partitions, and records that nobody has taken.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
+    /// # async fn choose(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// // The user of a dashboard turns from orders to returns.
+    /// consumer.unassign();
+    /// consumer.assign("returns", 0, Position::Latest).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn unassign(&mut self) {
         self.assigned.clear();
+        self.paused.clear();
         self.ready.clear();
         self.sources.clear();
         self.ends.clear();
@@ -319,6 +430,20 @@ impl<E: Env> Consumer<E> {
     }
 
     /// Gives up a partition, and its records that nobody has taken.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn archive(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// println!("{} readings are archived", consumer.poll().await?.len());
+    /// // A partition that is archived up to its end is done; the others go on.
+    /// for partition in 0..3 {
+    ///     if consumer.lag("temperatures", partition) == Some(0) {
+    ///         consumer.unassign_one("temperatures", partition);
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn unassign_one(&mut self, topic: &str, partition: i32) {
         let key = (topic.to_owned(), partition);
         self.assigned.remove(&key);
@@ -328,6 +453,19 @@ impl<E: Env> Consumer<E> {
     }
 
     /// The offset of the next record that a partition will give.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn count(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// // The topic has one partition.
+    /// let payments = consumer.poll().await?;
+    /// // The count and the position are saved together: after a crash no payment is missing or counted twice.
+    /// if let Some(next) = consumer.position("payments", 0) {
+    ///     println!("UPDATE counts SET payments = payments + {}, next = {next}", payments.len());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn position(&self, topic: &str, partition: i32) -> Option<i64> {
         self.at(topic, partition).map(|at| at.offset)
     }
@@ -344,6 +482,17 @@ impl<E: Env> Consumer<E> {
     ///
     /// # Errors
     /// The broker cannot be reached, or a partition cannot be read.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn watch(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// match consumer.next().await? {
+    ///     Some(alarm) => println!("alarm: {:?}", alarm.value),
+    ///     None => println!("all quiet"),
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn next(&mut self) -> Result<Option<ConsumerRecord>, ClientError> {
         if self.ready.is_empty() {
             self.fetch().await?;
@@ -355,6 +504,16 @@ impl<E: Env> Consumer<E> {
     ///
     /// # Errors
     /// As [`Consumer::next`].
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn copy(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// // A database takes many rows at once faster than one after the other.
+    /// let orders = consumer.poll().await?;
+    /// println!("INSERT of {} rows", orders.len());
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn poll(&mut self) -> Result<Vec<ConsumerRecord>, ClientError> {
         self.poll_up_to(usize::MAX).await
     }
@@ -363,6 +522,17 @@ impl<E: Env> Consumer<E> {
     ///
     /// # Errors
     /// As [`Consumer::next`].
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Consumer};
+    /// # async fn print(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// // The printer takes five labels at a time.
+    /// for order in consumer.poll_up_to(5).await? {
+    ///     println!("label for {:?}", order.key);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn poll_up_to(&mut self, max: usize) -> Result<Vec<ConsumerRecord>, ClientError> {
         if self.ready.is_empty() {
             self.fetch().await?;
@@ -380,12 +550,10 @@ impl<E: Env> Consumer<E> {
         let fetched = self.fetch_now().await;
         match &fetched {
             Ok(()) => self.backoff.reset(),
-            // The first failure is told at once, and so is what another try does not mend.
-            Err(e) if e.is_retriable() && !self.backoff.is_first() => {
-                let pause = self.backoff.pause(self.client.env().random_u64());
-                self.client.env().sleep(pause).await;
+            Err(e) => {
+                self.client.note_retry(e);
+                self.backoff.before_telling(self.client.env()).await;
             }
-            Err(_) => drop(self.backoff.pause(0)),
         }
         fetched
     }
@@ -451,10 +619,18 @@ impl<E: Env> Consumer<E> {
                         continue;
                     }
                     if at.is_of_earlier(id) {
-                        self.gone.insert(at.topic_id);
                         // All records of the new topic are later than those that were read.
-                        *at = At::new(self.client.list_offset(&key.0, key.1, -2).await?, -1);
-                        is_new = true;
+                        match self.client.find_offset(&key.0, key.1, -2).await {
+                            Ok(start) => {
+                                self.gone.insert(at.topic_id);
+                                *at = At::new(start, -1);
+                                is_new = true;
+                            }
+                            Err(e) => {
+                                nobody = Some(e);
+                                continue;
+                            }
+                        }
                     }
                     by_leader.entry(leader).or_default().push(key.clone());
                 }
@@ -615,8 +791,8 @@ impl<E: Env> Consumer<E> {
                     ErrorCode::None => {}
                     ErrorCode::OffsetOutOfRange => {
                         self.client.forget(&key.0);
-                        let start = self.client.list_offset(&key.0, key.1, -2).await?;
-                        let end = self.client.list_offset(&key.0, key.1, -1).await?;
+                        let start = self.client.find_offset(&key.0, key.1, -2).await?;
+                        let end = self.client.find_offset(&key.0, key.1, -1).await?;
                         let is_there =
                             self.assigned.get(&key).is_some_and(|at| (start..=end).contains(&at.offset));
                         // Another broker may lead by now, whose log has the position.
@@ -633,7 +809,9 @@ impl<E: Env> Consumer<E> {
                     }
                 }
                 let Some(at) = self.assigned.get_mut(&key) else { continue };
-                self.ends.insert(key.clone(), p.high_watermark);
+                // Brokers before Kafka 0.11 know no transactions, and tell no end of them.
+                let is_told = self.is_committed && 0 <= p.last_stable_offset;
+                self.ends.insert(key.clone(), if is_told { p.last_stable_offset } else { p.high_watermark });
                 at.is_of(topic_id);
                 let records = p.records.unwrap_or_default();
                 let mut aborted = Aborted::new(p.aborted_transactions.unwrap_or_default());
@@ -685,85 +863,4 @@ impl<E: Env> Source<E> {
         };
         self.session_id = session_id;
     }
-}
-
-/// The aborted transactions of an answer: those to come, and the producers whose records do not count now.
-struct Aborted {
-    to_come: Vec<AbortedTransaction>,
-    open: BTreeSet<i64>,
-}
-
-impl Aborted {
-    fn new(mut to_come: Vec<AbortedTransaction>) -> Aborted {
-        to_come.sort_unstable_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
-        Aborted { to_come, open: BTreeSet::new() }
-    }
-
-    /// Whether the records of the next batch belong to an aborted transaction.
-    fn has(&mut self, batch: &BatchView<'_>) -> bool {
-        while let Some(begun) = self.to_come.pop_if(|next| next.first_offset <= batch.last_offset().0) {
-            self.open.insert(begun.producer_id);
-        }
-        let Some(producer) = batch.producer_id() else { return false };
-        match Marker::of(batch) {
-            Some(marker) => {
-                if !marker.is_committed {
-                    self.open.remove(&producer.0);
-                }
-                false
-            }
-            None => batch.is_transactional() && self.open.contains(&producer.0),
-        }
-    }
-}
-
-fn read_batch(
-    topic: &Str,
-    partition: i32,
-    view: &BatchView<'_>,
-    bytes: &Bytes,
-    check_crcs: bool,
-    at: &mut At,
-    ready: &mut VecDeque<ConsumerRecord>,
-) -> Result<(), ClientError> {
-    if check_crcs && !view.is_intact() {
-        return Err(ClientError::Broker(
-            ErrorCode::CorruptMessage,
-            format!("{topic}-{partition} at offset {}", view.base_offset()),
-        ));
-    }
-    let codec = view.codec().ok_or(ClientError::Decode)?;
-    let payload = bytes.slice(ottla_core::record::HEADER_BYTES..);
-    let plain = match compression::decompress(codec, &payload, DECOMPRESSED_SIZE_MAX_BYTES)
-        .map_err(|_| ClientError::Decode)?
-    {
-        std::borrow::Cow::Borrowed(_) => payload.clone(),
-        std::borrow::Cow::Owned(plain) => Bytes::from(plain),
-    };
-    let append_time = view.attributes() & batch::attributes::LOG_APPEND_TIME != 0;
-    for record in batch::records(&plain).filter(|_| !view.is_control()) {
-        let offset = view.base_offset().0 + record.offset_delta;
-        if offset < at.offset {
-            continue;
-        }
-        let own = |field: Option<&[u8]>| field.map(|f| plain.slice_ref(f));
-        let timestamp = if append_time {
-            view.max_timestamp()
-        } else {
-            view.base_timestamp().saturating_add(record.timestamp_delta)
-        };
-        ready.push_back(ConsumerRecord {
-            topic: topic.clone(),
-            partition,
-            offset,
-            leader_epoch: view.leader_epoch().0,
-            timestamp,
-            key: own(record.key),
-            value: own(record.value),
-            headers: record.headers().map(|(k, v)| (plain.slice_ref(k), own(v))).collect(),
-        });
-    }
-    at.offset = at.offset.max(view.last_offset().0 + 1);
-    at.epoch = at.epoch.max(view.leader_epoch().0);
-    Ok(())
 }

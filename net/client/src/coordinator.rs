@@ -20,7 +20,8 @@ use tokio::sync::oneshot;
 
 use crate::{
     Client, ClientError, check,
-    connection::{Connection, OpeningSoon, decode},
+    connection::{Connection, OpeningSoon, Untaken, decode},
+    soon::{answer, soon},
 };
 
 /// What a coordinator serves, by Kafka's numbers.
@@ -80,7 +81,7 @@ pub(crate) struct Coordinator<E: Env> {
     kind: Kind,
     key: String,
     connection: Option<Arc<Connection<E>>>,
-    /// A connection that is being opened: a caller that is dropped does not begin it anew.
+    /// A connection that is being opened, once the coordinator is found: a caller that is dropped does not begin it anew.
     opening: Option<OpeningSoon<E>>,
     waiting: Option<Waiting>,
 }
@@ -132,6 +133,16 @@ impl<E: Env> Coordinator<E> {
         let result = self.try_ask_once(api, request, within).await;
         self.waiting = None;
         self.judge(result, code)
+    }
+
+    /// Whether it has a coordinator to ask.
+    pub(crate) fn is_found(&self) -> bool {
+        self.connection.is_some()
+    }
+
+    /// Forgets the answer that a dropped call has left: the next one asks for something else.
+    pub(crate) fn forget_answer(&mut self) {
+        self.waiting = None;
     }
 
     /// Gives up a call whose answer takes long: what follows on its connection would wait for it.
@@ -195,14 +206,16 @@ impl<E: Env> Coordinator<E> {
         let connection = match known {
             Some(connection) => connection,
             None => {
-                if self.opening.is_none() {
-                    let address = self.client.find_coordinator_of(self.kind, &self.key).await?;
-                    let (env, config) = (self.client.env(), self.client.config());
-                    self.opening = Some(Connection::open_soon(env, address, config));
-                }
-                let opened = self.opening.as_mut().expect("it was just there").await;
+                let opening = self.opening.get_or_insert_with(|| {
+                    let (client, kind, key) = (self.client.clone(), self.kind, self.key.clone());
+                    soon(self.client.env(), "client-coordinator", async move {
+                        let address = client.find_coordinator_of(kind, &key).await?;
+                        Connection::open(client.env(), &address, client.config()).await.map(Untaken::new)
+                    })
+                });
+                let opened = answer(opening).await;
                 self.opening = None;
-                opened.unwrap_or(Err(ClientError::Disconnected))?.take()
+                opened?.take()
             }
         };
         self.connection = Some(connection.clone());

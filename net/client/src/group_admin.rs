@@ -37,6 +37,18 @@ use crate::{
 pub type Offsets = BTreeMap<(String, i32), i64>;
 
 /// A group of either protocol.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError};
+/// # async fn watch(client: &Client) -> Result<(), ClientError> {
+/// // An alert for a service that should always run.
+/// let group = client.describe_group("billing").await?;
+/// if group.members.is_empty() {
+///     println!("nobody writes bills: the group is {}", group.state);
+/// }
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
     /// `classic` or `consumer`.
@@ -50,6 +62,19 @@ pub struct GroupDescription {
 }
 
 /// A member of a group.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError, group_admin::GroupMember};
+/// # async fn find(client: &Client) -> Result<(), ClientError> {
+/// // Bills of partition 3 are late. An operator looks for the process that reads its orders.
+/// let group = client.describe_group("billing").await?;
+/// let reads = |member: &&GroupMember| member.assigned.get("orders").is_some_and(|own| own.contains(&3));
+/// if let Some(member) = group.members.iter().find(reads) {
+///     println!("{} at {}", member.client_id, member.client_host);
+/// }
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMember {
     /// The member's id.
@@ -67,6 +92,19 @@ pub struct GroupMember {
 impl<E: Env> Client<E> {
     /// All groups of the cluster.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn tidy(client: &Client) -> Result<(), ClientError> {
+    /// // Tests leave groups behind in which nobody is any more.
+    /// for group in client.list_groups().await? {
+    ///     if group.group_id.starts_with("test-") && group.group_state == "Empty" {
+    ///         client.delete_group(&group.group_id).await?;
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// A broker cannot be reached, or loads groups at this moment.
     pub async fn list_groups(&self) -> Result<Vec<ListedGroup>, ClientError> {
@@ -81,6 +119,18 @@ impl<E: Env> Client<E> {
     }
 
     /// A group and its members.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, ErrorCode};
+    /// # async fn show(client: &Client) -> Result<(), ClientError> {
+    /// match client.describe_group("billing").await {
+    ///     Ok(group) => println!("{} workers share the orders", group.members.len()),
+    ///     Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => println!("billing was never started here"),
+    ///     Err(why) => return Err(why),
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The group does not exist, or its coordinator cannot be reached.
@@ -126,6 +176,18 @@ impl<E: Env> Client<E> {
 
     /// Deletes a group without members, and its offsets.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, ErrorCode};
+    /// # async fn retire(client: &Client) -> Result<(), ClientError> {
+    /// // The old billing service was replaced. If one of its processes still runs, its offsets stay.
+    /// match client.delete_group("billing-v1").await {
+    ///     Err(ClientError::Broker(ErrorCode::NonEmptyGroup, _)) => println!("billing-v1 still runs: stop it first"),
+    ///     deleted => deleted?,
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The group has members or does not exist, or its coordinator cannot be reached.
     pub async fn delete_group(&self, group: &str) -> Result<(), ClientError> {
@@ -137,6 +199,17 @@ impl<E: Env> Client<E> {
     }
 
     /// Returns the offsets that a group has committed.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn note(client: &Client) -> Result<(), ClientError> {
+    /// // Before a risky release a script notes how far the bills are written, so that the group can be set back to there.
+    /// for ((topic, partition), offset) in client.committed("billing").await? {
+    ///     println!("{topic},{partition},{offset}");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The group's coordinator cannot be reached.
@@ -156,6 +229,18 @@ impl<E: Env> Client<E> {
     ///
     /// [`GroupConsumer::lag`]: crate::group::GroupConsumer::lag
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // Orders pile up when bills take too long: above 10,000 another worker is needed.
+    /// let waiting: i64 = client.lag("billing").await?.values().sum();
+    /// if 10_000 < waiting {
+    ///     println!("{waiting} orders wait for their bills");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// A partition has no leader, or a broker cannot be reached.
     pub async fn lag(&self, group: &str) -> Result<Offsets, ClientError> {
@@ -167,6 +252,22 @@ impl<E: Env> Client<E> {
     }
 
     /// Commits offsets for a group that nobody is in.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, group_admin::Offsets};
+    /// # async fn repeat(client: &Client, midnight: i64) -> Result<(), ClientError> {
+    /// // All bills since midnight are wrong. The workers were stopped, and are to begin there again.
+    /// let mut offsets = Offsets::new();
+    /// for partition in 0..client.partitions("orders").await? {
+    ///     let first = client.list_offset("orders", partition, midnight).await?;
+    ///     if 0 <= first {
+    ///         offsets.insert(("orders".to_owned(), partition), first);
+    ///     }
+    /// }
+    /// client.commit_for("billing", &offsets).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The group has members, a partition does not exist, or the coordinator cannot be reached.

@@ -1,30 +1,9 @@
-//! A Kafka client in Rust, without C: producer, consumer, groups and administration, for Ottla and Apache Kafka.
+//! A Kafka client in Rust, without librdkafka: producer, consumer, groups and administration, for Ottla and Apache Kafka. Of C it
+//! needs a compiler alone, which builds zstd.
 //!
 //! A program that runs on tokio needs this crate alone:
 //!
-//! ```no_run
-//! use ottla_client::{
-//!     Client, ClientError,
-//!     consumer::{Consumer, ConsumerConfig, Position},
-//!     producer::{Producer, ProducerConfig, ProducerRecord},
-//! };
-//!
-//! # #[tokio::main(flavor = "current_thread")]
-//! async fn main() -> Result<(), ClientError> {
-//!     let client = Client::to("127.0.0.1:9092")?;
-//!     let producer = Producer::create(client.clone(), ProducerConfig::default())?;
-//!     producer.deliver(ProducerRecord::new("greetings", "hello").with_key("Ada")).await?;
-//!
-//!     let mut consumer = Consumer::new(client, ConsumerConfig::default());
-//!     consumer.assign("greetings", 0, Position::Earliest).await?;
-//!     while !consumer.is_at_end() {
-//!         for record in consumer.poll().await? {
-//!             println!("{}: {:?}", record.offset, record.value);
-//!         }
-//!     }
-//!     Ok(())
-//! }
-//! ```
+#![doc = concat!("```no_run\n", include_str!("../examples/greetings.rs"), "```\n")]
 //!
 //! | to | use |
 //! |---|---|
@@ -34,8 +13,8 @@
 //! | let records count together or not at all | [`transaction::TransactionalProducer`] |
 //! | create topics, look at groups and the cluster | the methods of [`Client`] |
 //!
-//! `net/client/examples` has a program for each use of a log. All types take the environment as a parameter, which is tokio's
-//! unless somebody says otherwise: the same program runs in Ottla's simulator.
+//! `net/client/examples` has a program for each use of a log, and a service that ends well. All types take the environment as a
+//! parameter, which is tokio's unless somebody says otherwise: the same program runs in Ottla's simulator.
 
 mod address;
 pub mod admin;
@@ -47,37 +26,62 @@ pub mod consumer;
 mod coordinator;
 pub mod group;
 pub mod group_admin;
+mod metadata;
 pub mod partitioner;
 pub mod producer;
+mod soon;
+mod sticky;
 pub mod transaction;
 pub mod transaction_admin;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
-    sync::{Arc, Mutex, MutexGuard, Weak},
+    sync::{
+        Arc, Mutex, MutexGuard, Weak,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
 pub use bytes::Bytes;
 use futures_util::future::select_ok;
 use ottla_core::env::until;
-use ottla_core::types::{Mono, Uuid};
-pub use ottla_core::{env::Env, errors::ErrorCode, record::Codec};
-pub use ottla_net::env::TokioEnv;
+use ottla_core::types::Mono;
+pub use ottla_core::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
+/// The requests and answers of Kafka's protocol, for [`connection::Connection`] and [`Client::call`].
+pub use ottla_net::messages;
+pub use ottla_net::{env::TokioEnv, wire::Str};
 use ottla_net::{
     messages::{
         ApiKey,
-        generated::metadata::{MetadataRequest, MetadataResponse, request::MetadataRequestTopic},
+        generated::metadata::{MetadataRequest, MetadataResponse},
     },
-    wire::{Message, Str},
+    wire::Message,
 };
+
+pub use metadata::TopicInfo;
 
 use backoff::Backoff;
 use connection::{Connection, OpeningSoon, Untaken};
+use metadata::{Cluster, about};
+use soon::Left;
 use tokio::sync::oneshot;
 
 /// Why a call failed.
+///
+/// ```
+/// # use ottla_client::{ClientError, ErrorCode};
+/// // A shop answers a customer whose order was not confirmed.
+/// let answer = |why: &ClientError| match why {
+///     ClientError::Broker(ErrorCode::MessageTooLarge, _) => "the order has too many lines",
+///     ClientError::Connect(_) => "the shop is closed for a moment",
+///     // The order may be stored: a customer who sends it again may pay twice.
+///     ClientError::Disconnected | ClientError::Timeout => "look at your orders before you try again",
+///     _ => "please call us",
+/// };
+/// assert_eq!(answer(&ClientError::Timeout), "look at your orders before you try again");
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientError {
     /// No broker could be reached.
@@ -98,6 +102,14 @@ pub enum ClientError {
 
 impl ClientError {
     /// Whether the same call may succeed later.
+    ///
+    /// ```
+    /// # use ottla_client::{ClientError, ErrorCode};
+    /// // A nightly job tells its scheduler whether to start it again: 75 stands for a failure that may pass.
+    /// let exit_code = |why: &ClientError| if why.is_retriable() { 75 } else { 1 };
+    /// assert_eq!(exit_code(&ClientError::Connect("broker-1:9092: connection refused".into())), 75);
+    /// assert_eq!(exit_code(&ClientError::Broker(ErrorCode::TopicAlreadyExists, "orders".into())), 1);
+    /// ```
     pub fn is_retriable(&self) -> bool {
         match self {
             ClientError::Connect(_) | ClientError::Disconnected | ClientError::Timeout => true,
@@ -138,7 +150,7 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::NonEmptyGroup => "the group has members: stop its consumers first",
         ErrorCode::GroupIdNotFound => "there is no such group",
         ErrorCode::CoordinatorLoadInProgress => {
-            "the group's coordinator is still reading its log: try again soon"
+            "the group's coordinator is still reading its log, or too few replicas of that are in sync: try again soon"
         }
         ErrorCode::CoordinatorNotAvailable => "the group has no coordinator now: try again soon",
         _ => return None,
@@ -146,6 +158,18 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
 }
 
 /// Fails with the broker's code unless that is none.
+///
+/// ```
+/// # use ottla_client::{ClientError, check};
+/// # use ottla_client::messages::generated::metadata::{MetadataResponse, response::MetadataResponseTopic};
+/// // A service looks for its topics before it starts. An answer has a code for each of them.
+/// let all_there = |described: &MetadataResponse| -> Result<(), ClientError> {
+///     described.topics.iter().try_for_each(|topic| check(topic.error_code, topic.name.as_ref()))
+/// };
+/// # let missing = MetadataResponseTopic { error_code: 3, name: Some("payments".into()), ..Default::default() };
+/// # let described = MetadataResponse { topics: vec![missing], ..Default::default() };
+/// assert_eq!(all_there(&described).unwrap_err().to_string(), "payments [UNKNOWN_TOPIC_OR_PARTITION (3)]");
+/// ```
 ///
 /// # Errors
 /// The code and the message.
@@ -157,6 +181,23 @@ pub fn check(code: i16, message: Option<&Str>) -> Result<(), ClientError> {
 }
 
 /// How a client behaves.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use ottla_client::{Client, ClientConfig, ClientError};
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), ClientError> {
+/// // A customer at the checkout does not wait half a minute for an answer.
+/// let config = ClientConfig {
+///     client_id: "checkout".into(),
+///     request_timeout: Duration::from_secs(5),
+///     ..ClientConfig::new("broker-1,broker-2")
+/// };
+/// let client = Client::with(config)?;
+/// assert_eq!(client.config().client_id, "checkout");
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
     /// `host:port` of some brokers.
@@ -173,6 +214,13 @@ pub struct ClientConfig {
 
 impl ClientConfig {
     /// A client of the brokers at `bootstrap`, comma-separated. A port that is missing is 9092.
+    ///
+    /// ```
+    /// # use ottla_client::ClientConfig;
+    /// // An operator names two brokers of the cluster, in case one is away when the service starts.
+    /// let config = ClientConfig::new("broker-1, broker-2:9093");
+    /// assert_eq!(config.bootstrap, ["broker-1:9092", "broker-2:9093"]);
+    /// ```
     pub fn new(bootstrap: &str) -> ClientConfig {
         ClientConfig {
             bootstrap: bootstrap
@@ -188,46 +236,74 @@ impl ClientConfig {
     }
 }
 
-/// A topic as the cluster described it last.
-#[derive(Clone, Debug, Default)]
-pub struct TopicInfo {
-    /// The topic's id.
-    pub id: Uuid,
-    /// Leader and leader epoch of each partition.
-    pub leaders: Vec<(i32, i32)>,
-}
-
-#[derive(Default)]
-struct Cluster {
-    brokers: BTreeMap<i32, String>,
-    topics: BTreeMap<String, TopicInfo>,
-    /// Topics of which something is not so any more: they are asked for before they are used, and what is known of
-    /// them is what an answer must not go back behind.
-    doubtful: BTreeSet<String>,
-    /// When brokers told of each topic last.
-    heard_at: BTreeMap<String, Mono>,
-}
-
-/// Metadata of a topic is asked for again after so long (`metadata.max.age.ms`).
-const METADATA_MAX_AGE: Duration = Duration::from_secs(300);
-
 /// A client of a cluster. Cloning is cheap. Its connections end with the last clone.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError, group::GroupConsumer, producer::{Producer, ProducerConfig, ProducerRecord}};
+/// # async fn bill() -> Result<(), ClientError> {
+/// // One client serves all that a program reads and writes.
+/// let client = Client::to("broker-1,broker-2")?;
+/// let bills = Producer::create(client.clone(), ProducerConfig::default())?;
+/// let mut orders = GroupConsumer::join(client, "billing", &["orders"]);
+/// for order in orders.poll().await? {
+///     bills.deliver(ProducerRecord::new("bills", order.value.unwrap_or_default())).await?;
+/// }
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Client<E: Env = TokioEnv>(Arc<Inner<E>>);
+
+impl<E: Env> fmt::Debug for Client<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("bootstrap", &self.0.config.bootstrap).finish_non_exhaustive()
+    }
+}
 
 impl Client<TokioEnv> {
     /// A client of the brokers at `bootstrap`, comma-separated, in a program that runs on tokio. It connects when it is first
     /// used.
     ///
+    /// ```
+    /// # use ottla_client::{Client, ClientError};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), ClientError> {
+    /// let client = Client::to("broker-1,broker-2")?;
+    /// // A wrong address in the settings of a service shows when it starts, and not with the first order.
+    /// let refused = Client::to("SSL://broker-1:9093").err();
+    /// assert!(matches!(refused, Some(ClientError::Misuse(_))));
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// An address is none, or the program does not run on tokio.
     pub fn to(bootstrap: &str) -> Result<Client, ClientError> {
-        let config = ClientConfig::new(bootstrap);
+        Client::with(ClientConfig::new(bootstrap))
+    }
+
+    /// The same with a configuration.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use ottla_client::{Client, ClientConfig, ClientError};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), ClientError> {
+    /// let request_timeout = Duration::from_secs(5);
+    /// let client = Client::with(ClientConfig { request_timeout, ..ClientConfig::new("broker-1,broker-2") })?;
+    /// # assert_eq!(client.config().request_timeout, request_timeout);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// An address is none, or the program does not run on tokio.
+    pub fn with(config: ClientConfig) -> Result<Client, ClientError> {
         if config.bootstrap.is_empty() {
             return Err(ClientError::Misuse("no address of a broker is given: host:port".into()));
         }
         if let Some(wrong) = config.bootstrap.iter().find(|given| !address::is_one(given)) {
-            return Err(ClientError::Misuse(format!("«{wrong}» is no address of a broker: give host:port")));
+            return Err(ClientError::Misuse(address::refusal(wrong)));
         }
         let env = TokioEnv::current().ok_or_else(|| {
             ClientError::Misuse("a client needs tokio's runtime: call it below #[tokio::main]".into())
@@ -243,6 +319,11 @@ struct Inner<E: Env> {
     connections: Mutex<BTreeMap<String, Arc<Connection<E>>>>,
     /// Those who wait for a connection to an address: one task opens it for all of them.
     waiting: Mutex<BTreeMap<String, Vec<Waiter<E>>>>,
+    /// How often something was tried again.
+    retries: AtomicU64,
+    /// Questions for metadata, and for offsets by topic, partition and timestamp.
+    metadata: Left<MetadataRequest, MetadataResponse>,
+    offsets: Left<(String, i32, i64), i64>,
 }
 
 /// Somebody who waits for a connection.
@@ -258,6 +339,21 @@ impl<E: Env> Drop for Inner<E> {
 const NO_PANIC: &str = "no task panics under the lock";
 /// How long a broker has for a connection before another one is tried beside it.
 const NEXT_AFTER: Duration = Duration::from_secs(2);
+
+/// Why no broker can be reached: each address has its reason.
+fn together(failed: Vec<ClientError>) -> ClientError {
+    let whys: BTreeSet<String> = failed
+        .into_iter()
+        .map(|e| match e {
+            ClientError::Connect(why) => why,
+            e => e.to_string(),
+        })
+        .collect();
+    match whys.is_empty() {
+        true => ClientError::Connect("no address is given".into()),
+        false => ClientError::Connect(Vec::from_iter(whys).join("; ")),
+    }
+}
 
 /// Tells those who wait for a connection what became of it, unless their client is gone.
 async fn tell<E: Env>(client: Weak<Inner<E>>, address: String, opening: OpeningSoon<E>) {
@@ -276,17 +372,74 @@ async fn tell<E: Env>(client: Weak<Inner<E>>, address: String, opening: OpeningS
 
 impl<E: Env> Client<E> {
     /// A client; it connects when it is first used.
+    ///
+    /// ```
+    /// # use ottla_client::{Client, ClientConfig, Env, TokioEnv};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() {
+    /// // The billing service runs on tokio, and its tests run in a simulated network.
+    /// fn connect<E: Env>(env: E) -> Client<E> {
+    ///     Client::new(env, ClientConfig { client_id: "billing".into(), ..ClientConfig::new("broker-1") })
+    /// }
+    /// let client = connect(TokioEnv::current().expect("the service runs on tokio"));
+    /// assert_eq!(client.config().client_id, "billing");
+    /// # }
+    /// ```
     pub fn new(env: E, config: ClientConfig) -> Client<E> {
         let (cluster, connections, waiting) = (Mutex::default(), Mutex::default(), Mutex::default());
-        Client(Arc::new(Inner { env, config, cluster, connections, waiting }))
+        let (metadata, offsets) = (Left::default(), Left::default());
+        let retries = AtomicU64::new(0);
+        Client(Arc::new(Inner { env, config, cluster, connections, waiting, retries, metadata, offsets }))
     }
 
     /// The environment.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, consumer::{Consumer, Position}};
+    /// # async fn draw(client: &Client, consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// use ottla_client::Env;
+    /// // A chart of the last hour begins with the readings that are an hour old.
+    /// let an_hour_ago = client.env().wall().0 - 3_600_000;
+    /// consumer.assign("readings", 0, Position::Timestamp(an_hour_ago)).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn env(&self) -> &E {
         &self.0.env
     }
 
+    /// How often producers, consumers and other calls of this client have tried something again since it was made. The reason of
+    /// each is logged at the level `debug`.
+    ///
+    /// ```
+    /// # use ottla_client::Client;
+    /// fn report(client: &Client) {
+    ///     println!("ottla_client_retries_total {}", client.retries());
+    /// }
+    /// ```
+    pub fn retries(&self) -> u64 {
+        self.0.retries.load(Ordering::Relaxed)
+    }
+
+    /// Counts a failure that is tried again.
+    pub(crate) fn note_retry(&self, why: &ClientError) {
+        self.0.retries.fetch_add(1, Ordering::Relaxed);
+        tracing::debug!("tried again: {why}");
+    }
+
     /// The configuration.
+    ///
+    /// ```
+    /// # use ottla_client::{Client, ClientError};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), ClientError> {
+    /// # let client = Client::to("broker-1,broker-2")?;
+    /// // The first line of a service's log names the cluster that it writes to.
+    /// let line = format!("orders go to {}", client.config().bootstrap.join(" or "));
+    /// assert_eq!(line, "orders go to broker-1:9092 or broker-2:9092");
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn config(&self) -> &ClientConfig {
         &self.0.config
     }
@@ -339,19 +492,33 @@ impl<E: Env> Client<E> {
                 _ => 1,
             });
         }
-        let (mut last, mut late) = (ClientError::Connect("no address is given".into()), Vec::new());
+        let (mut failed, mut late) = (Vec::new(), Vec::new());
         for address in &addresses {
             // A broker that hangs takes connections, and answers nothing.
             match until(self.0.env.sleep(NEXT_AFTER), self.connect(address)).await {
                 Some(Ok(connection)) => return Ok(connection),
-                Some(Err(e)) => last = e,
+                Some(Err(e)) => failed.push(e),
                 None => late.push(Box::pin(self.connect(address))),
             }
         }
-        if late.is_empty() { Err(last) } else { select_ok(late).await.map(|(first, _)| first) }
+        if late.is_empty() { Err(together(failed)) } else { select_ok(late).await.map(|(first, _)| first) }
     }
 
     /// Asks any broker.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, check};
+    /// use ottla_client::messages::{ApiKey, generated::update_features::*};
+    /// # async fn upgrade(client: &Client) -> Result<(), ClientError> {
+    /// // All brokers run a new release now: the cluster may use its kind of transactions.
+    /// let level =
+    ///     request::FeatureUpdateKey { feature: "transaction.version".into(), max_version_level: 2, ..Default::default() };
+    /// let request = UpdateFeaturesRequest { feature_updates: vec![level], ..Default::default() };
+    /// let answer: UpdateFeaturesResponse = client.call(ApiKey::UpdateFeatures, &request).await?;
+    /// check(answer.error_code, answer.error_message.as_ref())?;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// None can be reached, or the call fails.
@@ -367,8 +534,20 @@ impl<E: Env> Client<E> {
 
     /// Aborts the open transaction of a transactional id, and ends its producer: it can write no more.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn retire(client: &Client) -> Result<(), ClientError> {
+    /// // A cash desk was switched off amid a payment, and readers of receipts wait for the end of its transaction.
+    /// let cashier = client.describe_transaction("cashier-7").await?;
+    /// if cashier.transaction_state == "Ongoing" {
+    ///     client.terminate_transaction("cashier-7").await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
-    /// The coordinator does not answer in time.
+    /// The coordinator does not answer in time. An id that nobody has used is no error: it is made.
     pub async fn terminate_transaction(&self, id: &str) -> Result<(), ClientError> {
         transaction::terminate(self, id).await
     }
@@ -394,31 +573,6 @@ impl<E: Env> Client<E> {
             self.forget(topic);
         }
         Ok((connected?, info))
-    }
-
-    /// The leader of a partition; it is asked for if none is known, or only one of an epoch before `since`, which counts
-    /// for the topic of that id alone, or for any if that is zero.
-    pub(crate) async fn leader_of(
-        &self,
-        topic: &str,
-        partition: i32,
-        since: (Uuid, i32),
-    ) -> Result<i32, ClientError> {
-        let find = |client: &Self| {
-            let cluster = client.cluster();
-            let info = cluster.topics.get(topic).filter(|_| !cluster.doubtful.contains(topic))?;
-            let (leader, epoch) = *info.leaders.get(usize::try_from(partition).ok()?)?;
-            let is_of = since.0 == Uuid::ZERO || since.0 == info.id;
-            // Brokers before Kafka 2.1 tell no epochs.
-            let is_earlier = is_of && (0..since.1).contains(&epoch);
-            Some(Some(leader).filter(|_| 0 <= leader && !is_earlier))
-        };
-        if find(self).flatten().is_none() {
-            self.ask_for(&[topic], false).await?;
-        }
-        let failed = |code| ClientError::Broker(code, format!("{topic}-{partition}"));
-        let found = find(self).ok_or_else(|| failed(ErrorCode::UnknownTopicOrPartition))?;
-        found.ok_or_else(|| failed(ErrorCode::LeaderNotAvailable))
     }
 
     /// Connects to an address that brokers have told. Where that is none of those that were given, the message says so.
@@ -448,8 +602,7 @@ impl<E: Env> Client<E> {
         key: ApiKey,
         request: &Q,
     ) -> Result<Vec<A>, ClientError> {
-        let metadata = self.describe_topics(Some(&[])).await?;
-        self.take_in(&metadata);
+        let metadata = self.ask_metadata(about([].into_iter(), false)).await?;
         let mut answers = Vec::new();
         for broker in &metadata.brokers {
             let address = format!("{}:{}", broker.host, broker.port);
@@ -458,178 +611,18 @@ impl<E: Env> Client<E> {
         Ok(answers)
     }
 
-    /// Marks the metadata of a topic as outdated: a leader has refused or is gone, or the topic was changed.
-    pub(crate) fn forget(&self, topic: &str) {
-        self.cluster().doubtful.insert(topic.to_owned());
-    }
-
-    /// The leader and the leader epoch of a partition, as far as they are known.
-    pub(crate) fn leadership(&self, topic: &str, partition: i32) -> Option<(i32, i32)> {
-        let cluster = self.cluster();
-        cluster.topics.get(topic)?.leaders.get(usize::try_from(partition).ok()?).copied()
-    }
-
-    /// A broker that does not lead a partition told who does, and where that one listens (KIP-951).
-    pub(crate) fn told_leader(&self, topic: &str, partition: i32, leader: i32, epoch: i32, address: String) {
-        let mut cluster = self.cluster();
-        let index = usize::try_from(partition).unwrap_or(usize::MAX);
-        let known = cluster.topics.get_mut(topic).and_then(|topic| topic.leaders.get_mut(index));
-        if let Some(known) = known.filter(|known| 0 <= leader && known.1 < epoch) {
-            *known = (leader, epoch);
-            cluster.brokers.insert(leader, address);
-        }
-    }
-
-    /// The leader of a partition, which was the one of `before`, has refused or is gone: says whether another is known by
-    /// now, or is once somebody is asked. Then there is nothing to wait for.
-    pub(crate) async fn has_new_leader(
-        &self,
-        topic: &str,
-        partition: i32,
-        before: Option<(i32, i32)>,
-    ) -> bool {
-        let is_new = || {
-            let now = self.leadership(topic, partition);
-            now.is_some_and(|(leader, epoch)| 0 <= leader && before.is_some_and(|known| known.1 < epoch))
-        };
-        if is_new() {
-            return true;
-        }
-        self.forget(topic);
-        self.ask_for(&[topic], false).await.is_ok() && is_new()
-    }
-
-    /// After a failure that another try may mend, who leads is to be found out anew.
-    pub(crate) fn doubt<T>(&self, topic: &str, result: Result<T, ClientError>) -> Result<T, ClientError> {
-        if result.as_ref().is_err_and(ClientError::is_retriable) {
-            self.forget(topic);
-        }
-        result
-    }
-
-    /// The id of a topic, as far as it is known.
-    pub(crate) fn topic_id(&self, topic: &str) -> Option<Uuid> {
-        self.cluster().topics.get(topic).map(|info| info.id)
-    }
-
-    /// How many partitions a topic has, as far as that is known: it never has fewer later.
-    pub(crate) fn partition_count(&self, topic: &str) -> Option<usize> {
-        let (now, mut cluster) = (self.0.env.now(), self.cluster());
-        let count = cluster.topics.get(topic).map(|info| info.leaders.len()).filter(|count| 0 < *count);
-        // It may have more by now: whoever looks for a leader next asks anew.
-        if cluster.heard_at.get(topic).is_some_and(|at| METADATA_MAX_AGE <= now.since(*at)) {
-            cluster.doubtful.insert(topic.to_owned());
-        }
-        count
-    }
-
-    /// Returns the metadata of a topic, if it is known and not doubtful.
-    fn known(&self, topic: &str) -> Option<TopicInfo> {
-        let cluster = self.cluster();
-        cluster.topics.get(topic).filter(|_| !cluster.doubtful.contains(topic)).cloned()
-    }
-
-    /// Returns the metadata of a topic, and asks a broker if none is known; the broker may create the topic.
-    ///
-    /// # Errors
-    /// No broker can be reached, or the topic does not exist.
-    pub async fn topic(&self, topic: &str) -> Result<TopicInfo, ClientError> {
-        self.find_topic(topic, true).await
-    }
-
-    /// The same for somebody who reads: a topic that was deleted must not come back by that.
-    pub(crate) async fn look_up(&self, topic: &str) -> Result<TopicInfo, ClientError> {
-        self.find_topic(topic, false).await
-    }
-
-    async fn find_topic(&self, topic: &str, creates: bool) -> Result<TopicInfo, ClientError> {
-        if self.known(topic).is_none() {
-            self.ask_for(&[topic], creates).await?;
-        }
-        self.known(topic)
-            .ok_or_else(|| ClientError::Broker(ErrorCode::UnknownTopicOrPartition, topic.to_owned()))
-    }
-
-    /// Asks for topics anew; the broker may create those that do not exist.
-    ///
-    /// # Errors
-    /// No broker can be reached, or a topic does not exist.
-    pub async fn refresh(&self, topics: &[&str]) -> Result<MetadataResponse, ClientError> {
-        self.ask_for(topics, true).await
-    }
-
-    pub(crate) async fn ask_for(
-        &self,
-        topics: &[&str],
-        creates: bool,
-    ) -> Result<MetadataResponse, ClientError> {
-        let names = topics
-            .iter()
-            .map(|name| MetadataRequestTopic { name: Some(Str::from(*name)), topic_id: Uuid::ZERO });
-        let request = MetadataRequest {
-            topics: Some(names.collect()),
-            allow_auto_topic_creation: creates,
-            ..Default::default()
-        };
-        let response: MetadataResponse = self.call(ApiKey::Metadata, &request).await?;
-        self.take_in(&response);
-        match response.topics.iter().find(|t| t.error_code != 0) {
-            Some(topic) => check(topic.error_code, topic.name.as_ref()).map(|()| response.clone()),
-            None => Ok(response),
-        }
-    }
-
-    /// The name of a topic, asked for if it is not known; `None` if there is none of that id.
-    ///
-    /// # Errors
-    /// No broker can be reached.
-    pub async fn topic_name(&self, id: Uuid) -> Result<Option<String>, ClientError> {
-        let find = |client: &Self| {
-            let cluster = client.cluster();
-            let found = cluster.topics.iter().find(|(_, topic)| topic.id == id);
-            found.map(|(name, _)| name.clone())
-        };
-        if let Some(name) = find(self) {
-            return Ok(Some(name));
-        }
-        let topics = Some(vec![MetadataRequestTopic { name: None, topic_id: id }]);
-        let request = MetadataRequest { topics, ..Default::default() };
-        let response: MetadataResponse = self.call(ApiKey::Metadata, &request).await?;
-        self.take_in(&response);
-        Ok(find(self))
-    }
-
-    fn take_in(&self, response: &MetadataResponse) {
-        let (now, mut cluster) = (self.0.env.now(), self.cluster());
-        cluster.brokers =
-            response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect();
-        for topic in &response.topics {
-            let Some(name) = &topic.name else { continue };
-            cluster.doubtful.remove(&**name);
-            cluster.heard_at.insert(name.to_string(), now);
-            if topic.error_code != 0 {
-                cluster.topics.remove(&**name);
-                continue;
-            }
-            let mut leaders = vec![(-1, -1); topic.partitions.len()];
-            for p in &topic.partitions {
-                if let Some(slot) = usize::try_from(p.partition_index).ok().and_then(|i| leaders.get_mut(i)) {
-                    *slot = (p.leader_id, p.leader_epoch);
-                }
-            }
-            // A broker that is behind must not bring an earlier leader back.
-            if let Some(known) = cluster.topics.get(&**name).filter(|known| known.id == topic.topic_id) {
-                for (slot, known) in leaders.iter_mut().zip(&known.leaders) {
-                    if slot.1 < known.1 {
-                        *slot = *known;
-                    }
-                }
-            }
-            cluster.topics.insert(name.to_string(), TopicInfo { id: topic.topic_id, leaders });
-        }
-    }
-
     /// Tries a call again while it fails with what may pass, for so long.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn start(client: &Client) -> Result<(), ClientError> {
+    /// // A deployment starts brokers and services together: the first tries find nobody.
+    /// let cluster = client.retry_for(Duration::from_secs(60), || client.describe_cluster()).await?;
+    /// println!("{} brokers are there", cluster.brokers.len());
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The last failure.
@@ -642,6 +635,19 @@ impl<E: Env> Client<E> {
 
     /// Tries a call again while it fails with what may pass, until `deadline`.
     ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::{Client, ClientError, Env};
+    /// # async fn deploy(client: &Client) -> Result<(), ClientError> {
+    /// // One minute is for all topics together. A setting that is made twice does no harm.
+    /// let deadline = client.env().now() + Duration::from_secs(60);
+    /// for topic in ["orders", "payments"] {
+    ///     client.retry(deadline, || client.alter_topic_config(topic, "retention.ms", Some("604800000"))).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// The last failure.
     pub async fn retry<T, F>(&self, deadline: Mono, mut call: impl FnMut() -> F) -> Result<T, ClientError>
@@ -652,6 +658,7 @@ impl<E: Env> Client<E> {
         loop {
             match call().await {
                 Err(e) if e.is_retriable() && self.0.env.now() < deadline => {
+                    self.note_retry(&e);
                     backoff.wait(&self.0.env, deadline).await;
                 }
                 result => return result,

@@ -2,6 +2,13 @@
 //! key, one partition until its batch is full (KIP-480).
 
 /// MurmurHash2 with Java client's seed.
+///
+/// ```
+/// # use ottla_client::partitioner::murmur2;
+/// // Sixteen caches share the customers by the hash that a Java service computes too.
+/// let cache = murmur2(b"customer-42") % 16;
+/// assert_eq!(cache, 9);
+/// ```
 pub fn murmur2(key: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;
     let mut hash = 0x9747_b28c ^ key.len() as u32;
@@ -22,6 +29,13 @@ pub fn murmur2(key: &[u8]) -> u32 {
 }
 
 /// The partition of a key.
+///
+/// ```
+/// # use ottla_client::partitioner::partition_of;
+/// // Support looks for the orders of one customer. One of the twelve partitions has all of them.
+/// let partition = partition_of(b"customer-42", 12);
+/// assert_eq!(partition, 9);
+/// ```
 ///
 /// # Panics
 /// There are no partitions.

@@ -20,14 +20,16 @@
 //! that was given up may or may not be stored; the producer then takes a new id, because the sequence of
 //! the old one is in doubt.
 
+mod record;
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    pin::Pin,
+    fmt,
     sync::{Arc, Mutex, MutexGuard},
-    task::{Context, Poll, ready},
     time::Duration,
 };
 
+pub use self::record::{Delivery, DeliveryReport, ProducerRecord, Receipt};
 use bytes::Bytes;
 use ottla_core::{
     env::{Env, until},
@@ -62,6 +64,16 @@ use crate::{
 /// How a producer behaves. By default records are stored once, in order, on all replicas (acks -1, idempotent), in batches of at
 /// most 64 KiB that wait for 5 ms, uncompressed; a record is tried for 120 s, 10 s of them for a topic that nobody knows, and
 /// 32 MiB wait at most.
+///
+/// ```
+/// use std::time::Duration;
+/// use ottla_client::{Codec, producer::ProducerConfig};
+///
+/// // Page views are small and many: larger batches, compressed, cost less. Each view is still stored once.
+/// let linger = Duration::from_millis(50);
+/// let config = ProducerConfig { codec: Codec::Zstd, linger, ..ProducerConfig::default() };
+/// assert!(config.idempotent);
+/// ```
 #[derive(Clone, Copy, Debug)]
 pub struct ProducerConfig {
     /// 0, 1, or -1 for all.
@@ -92,72 +104,6 @@ impl Default for ProducerConfig {
             delivery_timeout: Duration::from_secs(120),
             buffer_bytes: 32 * 1024 * 1024,
         }
-    }
-}
-
-/// A record to send.
-#[derive(Clone, Debug, Default)]
-pub struct ProducerRecord {
-    /// The topic.
-    pub topic: String,
-    /// The partition; by the key if absent.
-    pub partition: Option<i32>,
-    /// Milliseconds since 1970; now if absent.
-    pub timestamp: Option<i64>,
-    /// The key.
-    pub key: Option<Bytes>,
-    /// The value.
-    pub value: Option<Bytes>,
-    /// The headers.
-    pub headers: Vec<(Bytes, Option<Bytes>)>,
-}
-
-impl ProducerRecord {
-    /// A record without a key, whose time is now.
-    pub fn new(topic: &str, value: impl Into<Bytes>) -> ProducerRecord {
-        ProducerRecord { topic: topic.to_owned(), value: Some(value.into()), ..ProducerRecord::default() }
-    }
-
-    /// The same with a key: records of one key are stored in one partition, in their order.
-    #[must_use]
-    pub fn with_key(self, key: impl Into<Bytes>) -> ProducerRecord {
-        ProducerRecord { key: Some(key.into()), ..self }
-    }
-}
-
-/// Where a record was stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Delivery {
-    /// The partition.
-    pub partition: i32,
-    /// The offset, -1 where acks is 0.
-    pub offset: i64,
-}
-
-/// Resolves when a record is stored or given up.
-pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
-
-/// Resolves when a record is stored or given up; the record is sent whether somebody waits for it or not.
-#[must_use = "it says whether the record was stored"]
-pub struct Receipt(Result<DeliveryReport, ClientError>);
-
-impl Receipt {
-    /// Of a record that was not taken.
-    pub(crate) fn failed(why: ClientError) -> Receipt {
-        Receipt(Err(why))
-    }
-}
-
-impl Future for Receipt {
-    type Output = Result<Delivery, ClientError>;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let report = match &mut self.0 {
-            Ok(report) => ready!(Pin::new(report).poll(cx)),
-            Err(e) => return Poll::Ready(Err(e.clone())),
-        };
-        // The runtime may end before the record was settled.
-        Poll::Ready(report.unwrap_or(Err(ClientError::Disconnected)))
     }
 }
 
@@ -198,8 +144,27 @@ struct State {
     is_closed: bool,
 }
 
+/// Whether a try has certainly stored nothing: it never left this process, or was refused before it was appended. A broker that
+/// leads no more may have appended it.
+fn is_in_no_log(e: &ClientError) -> bool {
+    matches!(e, ClientError::Connect(_) | ClientError::Broker(ErrorCode::NotEnoughReplicas, _))
+}
+
 /// A producer. Cloning is cheap; clones share batches and sequence numbers. Records that were taken when the last clone is
 /// dropped are still sent, for as long as the program runs.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError, producer::{Producer, ProducerConfig, ProducerRecord}};
+/// # async fn serve() -> Result<(), ClientError> {
+/// let producer = Producer::create(Client::to("127.0.0.1:9092")?, ProducerConfig::default())?;
+/// // Each request to a web site has a task and a clone: the page views of all share batches.
+/// for page in ["/home", "/flights"] {
+///     let producer = producer.clone();
+///     tokio::spawn(async move { producer.deliver(ProducerRecord::new("page-views", page)).await });
+/// }
+/// # Ok(())
+/// # }
+/// ```
 pub struct Producer<E: Env = TokioEnv>(Arc<Handle<E>>);
 
 impl<E: Env> Clone for Producer<E> {
@@ -247,8 +212,26 @@ const RECORD_MAX_BYTES: usize = REQUEST_SIZE_MAX_BYTES - 64 * 1024;
 /// How long a record waits for a topic that nobody knows: somebody may be creating it.
 const TOPIC_WITHIN: Duration = Duration::from_secs(10);
 
+impl<E: Env> fmt::Debug for Producer<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Producer").field("config", &self.0.0.config).finish_non_exhaustive()
+    }
+}
+
 impl<E: Env> Producer<E> {
     /// A producer on a client.
+    ///
+    /// ```
+    /// # use ottla_client::{Client, producer::{Producer, ProducerConfig}};
+    /// struct Shop {
+    ///     orders: Producer,
+    /// }
+    ///
+    /// // The defaults go together: the shop opens without a check that could fail.
+    /// fn open(client: Client) -> Shop {
+    ///     Shop { orders: Producer::new(client, ProducerConfig::default()) }
+    /// }
+    /// ```
     pub fn new(client: Client<E>, config: ProducerConfig) -> Producer<E> {
         Producer::build(client, config, None)
     }
@@ -268,6 +251,19 @@ impl<E: Env> Producer<E> {
     ///
     /// # Errors
     /// There is no such number of acks, or idempotence is wanted without the acknowledgement of all replicas.
+    ///
+    /// ```
+    /// # use ottla_client::{Client, ClientError, producer::{Producer, ProducerConfig}};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), ClientError> {
+    /// # let client = Client::to("127.0.0.1:9092")?;
+    /// // Settings that do not go together are found when the service starts, not with its first payment.
+    /// let config = ProducerConfig { acks: 1, idempotent: true, ..ProducerConfig::default() };
+    /// let refused = Producer::create(client, config).err();
+    /// assert!(matches!(refused, Some(ClientError::Misuse(_))));
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn create(client: Client<E>, config: ProducerConfig) -> Result<Producer<E>, ClientError> {
         let why = match config.acks {
             -1..=1 if config.idempotent && config.acks != -1 => {
@@ -284,6 +280,20 @@ impl<E: Env> Producer<E> {
     ///
     /// # Errors
     /// The topic or the partition does not exist, the record is larger than the buffer, or no broker can be reached.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
+    /// # async fn view(producer: &Producer) -> Result<(), ClientError> {
+    /// // A missing topic is an error here. The visitor does not wait for the broker: a task logs what is lost later.
+    /// let report = producer.send(ProducerRecord::new("page-views", "/flights")).await?;
+    /// tokio::spawn(async move {
+    ///     if let Ok(Err(why)) = report.await {
+    ///         eprintln!("a page view is lost: {why}");
+    ///     }
+    /// });
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn send(&self, record: ProducerRecord) -> Result<DeliveryReport, ClientError> {
         let inner = &self.0.0;
         let env = inner.client.env();
@@ -338,6 +348,18 @@ impl<E: Env> Producer<E> {
     }
 
     /// Takes a record as [`Producer::send`] does; whatever fails is told by the receipt.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
+    /// # async fn sell(producer: &Producer) -> Result<(), ClientError> {
+    /// // The order and the invoice are under way at the same time.
+    /// let order = producer.post(ProducerRecord::new("orders", "2 books")).await;
+    /// let invoice = producer.post(ProducerRecord::new("invoices", "2 books: 24.00")).await;
+    /// order.await?;
+    /// invoice.await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn post(&self, record: ProducerRecord) -> Receipt {
         Receipt(self.send(record).await)
     }
@@ -346,18 +368,50 @@ impl<E: Env> Producer<E> {
     ///
     /// # Errors
     /// The record cannot be sent, or was given up: then it may be stored or not, unless a broker has refused it.
+    ///
+    /// ```no_run
+    /// # use ottla_client::producer::{Producer, ProducerRecord};
+    /// # async fn pay(producer: &Producer) {
+    /// match producer.deliver(ProducerRecord::new("payments", "24.00").with_key("order-12")).await {
+    ///     Ok(_) => println!("Thank you for your payment."),
+    ///     // The payment may be stored all the same: nobody should pay twice.
+    ///     Err(why) => println!("Please look at your order before you pay again: {why}"),
+    /// }
+    /// # }
+    /// ```
     pub async fn deliver(&self, record: ProducerRecord) -> Result<Delivery, ClientError> {
         self.post(record).await.await
     }
 
     /// The reason why records are not stored yet, if a try has failed and another one follows. An example is that too few
     /// replicas are in sync.
+    ///
+    /// ```no_run
+    /// # use ottla_client::producer::Producer;
+    /// # fn health(payments: &Producer) {
+    /// // The health page of a shop says why payments take long, while none has failed yet.
+    /// match payments.hindrance() {
+    ///     Some(why) => println!("payments wait: {why}"),
+    ///     None => println!("payments: ok"),
+    /// }
+    /// # }
+    /// ```
     pub fn hindrance(&self) -> Option<ClientError> {
         let state = self.0.0.state();
         state.queues.values().flat_map(BTreeMap::values).find_map(|queue| queue.hindrance.clone())
     }
 
     /// Waits until every record that was taken before is stored or given up.
+    ///
+    /// ```no_run
+    /// # use ottla_client::producer::{Producer, ProducerRecord};
+    /// # async fn measure(producer: &Producer) {
+    /// drop(producer.post(ProducerRecord::new("temperatures", "20.1")).await);
+    /// drop(producer.post(ProducerRecord::new("humidities", "45")).await);
+    /// // The sensor's radio sleeps until the next measurement: nothing may wait in a batch meanwhile.
+    /// producer.flush().await;
+    /// # }
+    /// ```
     pub async fn flush(&self) {
         let inner = &self.0.0;
         let below = {
@@ -380,6 +434,15 @@ impl<E: Env> Producer<E> {
     }
 
     /// Takes no more records, also from clones, and waits until all are stored or given up.
+    ///
+    /// ```no_run
+    /// # use ottla_client::producer::{Producer, ProducerRecord};
+    /// # async fn stop(producer: Producer) {
+    /// drop(producer.post(ProducerRecord::new("page-views", "/flights")).await);
+    /// // The web server stops: the end of `main` would lose the last page views.
+    /// producer.close().await;
+    /// # }
+    /// ```
     pub async fn close(&self) {
         self.0.0.state().is_closed = true;
         self.flush().await;
@@ -574,6 +637,7 @@ impl<E: Env> Inner<E> {
                 match self.new_identity().await {
                     Ok(id) => *identity = Identity { id: Some(id), next_sequence: 0 },
                     Err(e) if e.is_retriable() => {
+                        self.client.note_retry(&e);
                         self.state().queue(topic, partition).hindrance = Some(e.clone());
                         last = e;
                         backoff.wait(env, deadline).await;
@@ -594,9 +658,8 @@ impl<E: Env> Inner<E> {
                     return Ok(base);
                 }
                 Err(e) if e.is_retriable() => {
-                    tracing::debug!("records for {topic}-{partition} are sent again: {e}");
-                    // What never left this process is in nobody's log.
-                    sent |= !matches!(e, ClientError::Connect(_));
+                    self.client.note_retry(&e);
+                    sent |= !is_in_no_log(&e);
                     self.state().queue(topic, partition).hindrance = Some(e.clone());
                     last = e;
                     if !self.client.has_new_leader(topic, partition, leadership).await {

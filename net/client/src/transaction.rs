@@ -11,8 +11,8 @@
 //! let client = Client::to("127.0.0.1:9092")?;
 //! let mut producer = TransactionalProducer::create(client, "transfers", ProducerConfig::default()).await?;
 //! producer.begin()?;
-//! producer.post(ProducerRecord::new("debits", "Ada: 10")).await;
-//! producer.post(ProducerRecord::new("credits", "Bob: 10")).await;
+//! producer.send(ProducerRecord::new("debits", "Ada: 10")).await?;
+//! producer.send(ProducerRecord::new("credits", "Bob: 10")).await?;
 //! match producer.commit().await {
 //!     // Both records count, and only now: readers of what is committed see them.
 //!     Ok(()) => {}
@@ -70,12 +70,26 @@ const OFFSETS: UpTo = UpTo(ApiKey::TxnOffsetCommit, 5);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why a transaction did not go on, and what helps.
+///
+/// ```no_run
+/// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
+/// # async fn end(transfers: &mut TransactionalProducer) -> Result<(), TransactionError> {
+/// match transfers.commit().await {
+///     Err(TransactionError::Abort(why)) => {
+///         eprintln!("no money has moved, and the customer may try again: {why}");
+///         transfers.abort().await
+///     }
+///     // The transfer counts, or the service needs another producer.
+///     ended => ended,
+/// }
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransactionError {
     /// The transaction can only be aborted; the producer goes on with the next one.
     Abort(ClientError),
     /// The producer is over: another one has its transactional id, or nobody knows what became of the transaction. A new
-    /// producer of the same id begins once that is decided.
+    /// producer of the same id begins once that is decided. [`ClientError::Misuse`] alone ends nothing: the call did nothing.
     End(ClientError),
 }
 
@@ -83,6 +97,17 @@ impl TransactionError {
     /// Whether others have ended the producer: a later one has its transactional id, or its coordinator has aborted its
     /// transaction, which took too long or was aborted by an operator. Where it happens again and again, two instances of a
     /// program have the same id.
+    ///
+    /// ```
+    /// # use ottla_client::{ClientError, ErrorCode, transaction::TransactionError};
+    /// // A metric counts these ends. Where it grows and grows, two instances of the service have the same id.
+    /// let mut fenced = 0;
+    /// let why = TransactionError::End(ClientError::Broker(ErrorCode::ProducerFenced, String::new()));
+    /// if why.is_fenced() {
+    ///     fenced += 1;
+    /// }
+    /// assert_eq!(fenced, 1);
+    /// ```
     pub fn is_fenced(&self) -> bool {
         use ErrorCode::{InvalidProducerEpoch, InvalidTxnState, ProducerFenced};
         let TransactionError::End(ClientError::Broker(code, _)) = self else { return false };
@@ -100,6 +125,7 @@ impl fmt::Display for TransactionError {
                 )
             }
             TransactionError::Abort(why) => write!(f, "the transaction is to be aborted: {why}"),
+            TransactionError::End(ClientError::Misuse(why)) => f.write_str(why),
             TransactionError::End(why) => write!(f, "the producer is over, make a new one: {why}"),
         }
     }
@@ -153,6 +179,20 @@ impl Identified {
 }
 
 /// A producer whose records count by transactions.
+///
+/// ```no_run
+/// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
+/// # async fn sell(sales: &mut TransactionalProducer) -> Result<(), TransactionError> {
+/// // A customer gets a bill for each order, and for nothing else.
+/// sales.begin()?;
+/// let order = sales.post(ProducerRecord::new("orders", "2 books")).await;
+/// let bill = sales.post(ProducerRecord::new("bills", "24.00")).await;
+/// match (order.await, bill.await) {
+///     (Ok(_), Ok(_)) => sales.commit().await,
+///     _ => sales.abort().await,
+/// }
+/// # }
+/// ```
 pub struct TransactionalProducer<E: Env = TokioEnv> {
     client: Client<E>,
     producer: Producer<E>,
@@ -163,11 +203,28 @@ pub struct TransactionalProducer<E: Env = TokioEnv> {
     is_open: bool,
 }
 
+impl<E: Env> fmt::Debug for TransactionalProducer<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let id = &self.identified.id;
+        f.debug_struct("TransactionalProducer").field("id", id).finish_non_exhaustive()
+    }
+}
+
 impl<E: Env> TransactionalProducer<E> {
     /// A producer of this transactional id. What others of the same id have left open is aborted, and they can write no more.
     ///
     /// # Errors
     /// The configuration forbids transactions, the cluster has none or those of an older protocol, or no coordinator answers.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, producer::ProducerConfig, transaction::TransactionalProducer};
+    /// # async fn start(client: Client, instance: u32) -> Result<(), ClientError> {
+    /// // Each instance of the service has an id of its own, and the same one after a restart.
+    /// let id = format!("billing-{instance}");
+    /// let bills = TransactionalProducer::create(client, &id, ProducerConfig::default()).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn create(
         client: Client<E>,
         id: &str,
@@ -181,6 +238,18 @@ impl<E: Env> TransactionalProducer<E> {
     ///
     /// # Errors
     /// As [`create`](TransactionalProducer::create), or the brokers allow less.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::{Client, ClientError, producer::ProducerConfig, transaction::TransactionalProducer};
+    /// # async fn start(client: Client) -> Result<(), ClientError> {
+    /// // The import of a price list is one transaction, and takes some minutes.
+    /// let timeout = Duration::from_secs(600);
+    /// let config = ProducerConfig::default();
+    /// let prices = TransactionalProducer::create_with_timeout(client, "price-import", config, timeout).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn create_with_timeout(
         client: Client<E>,
         id: &str,
@@ -212,6 +281,22 @@ impl<E: Env> TransactionalProducer<E> {
     ///
     /// # Errors
     /// One is open.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, transaction::{TransactionError, TransactionalProducer}};
+    /// # async fn write_bill(_: &TransactionalProducer, _: &str) -> Result<(), ClientError> { Ok(()) }
+    /// # async fn write_bills(bills: &mut TransactionalProducer) -> Result<(), TransactionError> {
+    /// // Each customer's bill is a transaction: one that fails takes no others with it.
+    /// for customer in ["Ada", "Bob"] {
+    ///     bills.begin()?;
+    ///     match write_bill(bills, customer).await {
+    ///         Ok(()) => bills.commit().await?,
+    ///         Err(_) => bills.abort().await?,
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn begin(&mut self) -> Result<(), ClientError> {
         if self.is_open {
             return Err(ClientError::Misuse("a transaction is open: commit or abort it first".into()));
@@ -227,13 +312,54 @@ impl<E: Env> TransactionalProducer<E> {
         }
     }
 
-    /// Takes a record of the open transaction. The receipt need not be awaited: a transaction of which a record was given up
+    /// Takes a record of the open transaction. Nobody needs to wait until it is stored: a transaction of which a record was given up
     /// cannot be committed.
-    pub async fn post(&self, record: ProducerRecord) -> Receipt {
-        match self.needs_transaction() {
-            Ok(()) => self.producer.post(record).await,
-            Err(why) => Receipt::failed(why),
+    ///
+    /// ```no_run
+    /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
+    /// # async fn transfer(transfers: &mut TransactionalProducer) -> Result<(), TransactionError> {
+    /// // Money that leaves an account arrives in another one.
+    /// transfers.begin()?;
+    /// transfers.send(ProducerRecord::new("debits", "Ada: 10")).await?;
+    /// transfers.send(ProducerRecord::new("credits", "Bob: 10")).await?;
+    /// transfers.commit().await
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The record is refused, or no transaction is open.
+    pub async fn send(&self, record: ProducerRecord) -> Result<(), TransactionError> {
+        match self.post(record).await.refusal() {
+            Some(why) => Err(judged(why)),
+            None => Ok(()),
         }
+    }
+
+    /// The same with a receipt, which tells where the record is stored. A transaction of which a record was refused cannot be
+    /// committed either.
+    ///
+    /// ```no_run
+    /// # use futures_util::future::try_join_all;
+    /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
+    /// # async fn order(orders: &mut TransactionalProducer, items: Vec<String>) -> Result<(), TransactionError> {
+    /// // Readers see an order with all its items, or nothing of it.
+    /// let mut receipts = Vec::new();
+    /// for item in items {
+    ///     receipts.push(orders.post(ProducerRecord::new("items", item).with_key("order-12")).await);
+    /// }
+    /// match try_join_all(receipts).await {
+    ///     Ok(_) => orders.commit().await,
+    ///     Err(_) => orders.abort().await,
+    /// }
+    /// # }
+    /// ```
+    pub async fn post(&self, record: ProducerRecord) -> Receipt {
+        if let Err(why) = self.needs_transaction() {
+            return Receipt::failed(why);
+        }
+        let receipt = self.producer.post(record).await;
+        receipt.refusal().iter().for_each(|why| self.identified.fails(why));
+        receipt
     }
 
     /// Commits offsets of a group with the transaction: those of the next records to be read. `member` says who has read them
@@ -241,6 +367,22 @@ impl<E: Env> TransactionalProducer<E> {
     ///
     /// # Errors
     /// The offsets cannot be committed.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{group::{Commits, GroupConsumer}, producer::ProducerRecord};
+    /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
+    /// # async fn bill(orders: &mut GroupConsumer, bills: &mut TransactionalProducer) -> Result<(), TransactionError> {
+    /// // Each order gets one bill, also after a crash: the next run begins with the first order that has none.
+    /// for order in orders.poll().await? {
+    ///     bills.begin()?;
+    ///     bills.post(ProducerRecord::new("bills", order.value.unwrap_or_default())).await.await?;
+    ///     let read = Commits::from([((order.topic.to_string(), order.partition), order.offset + 1)]);
+    ///     bills.send_offsets(&orders.membership(), &read).await?;
+    ///     bills.commit().await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn send_offsets(
         &mut self,
         member: &Membership,
@@ -295,6 +437,16 @@ impl<E: Env> TransactionalProducer<E> {
     ///
     /// # Errors
     /// [`TransactionError::Abort`] if a record was given up; [`TransactionError::End`] if the outcome is not known.
+    ///
+    /// ```no_run
+    /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
+    /// # async fn sell(sales: &mut TransactionalProducer) -> Result<(), TransactionError> {
+    /// // The customer hears of the order once it counts.
+    /// sales.commit().await?;
+    /// println!("Your order is on its way.");
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.needs_transaction()?;
         self.producer.flush().await;
@@ -308,6 +460,18 @@ impl<E: Env> TransactionalProducer<E> {
     ///
     /// # Errors
     /// The producer is over; its transaction is aborted all the same, by the next one of its id or by time.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
+    /// # async fn sell(sales: &mut TransactionalProducer, stock: u32) -> Result<(), TransactionError> {
+    /// let order = sales.post(ProducerRecord::new("orders", "2 books")).await;
+    /// if stock < 2 {
+    ///     // The books were sold meanwhile: the order never was.
+    ///     return sales.abort().await;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn abort(&mut self) -> Result<(), TransactionError> {
         self.needs_transaction()?;
         // Records that come later would be refused.
@@ -332,6 +496,9 @@ impl<E: Env> TransactionalProducer<E> {
                 why => why,
             })?;
             self.identified.goes_on_as((ProducerId(ended.producer_id), ended.producer_epoch));
+        } else {
+            // The coordinator does not know of the transaction: it had no record, or one that was refused.
+            self.identified.goes_on_as((producer, epoch));
         }
         self.is_open = false;
         Ok(())

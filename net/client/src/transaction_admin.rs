@@ -1,6 +1,6 @@
 //! Transactions as an operator sees them: which are there, and what holds up readers (KIP-664).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{env::Env, errors::ErrorCode};
 use ottla_net::{
@@ -34,6 +34,17 @@ use crate::{
 const DESCRIBE: UpTo = UpTo(ApiKey::DescribeTransactions, 0);
 
 /// An open transaction of a partition that no coordinator will end: readers of what is committed get nothing behind it.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError, transaction_admin::Hanging};
+/// # async fn watch(client: &Client) -> Result<(), ClientError> {
+/// // Receipts arrive no more, though payments are made. An operator looks for the offset at which readers stand still.
+/// for Hanging { topic, partition, from, producer, .. } in client.hanging_transactions("receipts", 0).await? {
+///     println!("{topic}-{partition} stands still at offset {from}, because of producer {producer}");
+/// }
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hanging {
     /// The topic.
@@ -53,6 +64,19 @@ pub struct Hanging {
 impl<E: Env> Client<E> {
     /// The transactional ids of all coordinators.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // Before a maintenance all cashiers should have ended their transactions.
+    /// for listed in client.list_transactions().await? {
+    ///     if listed.transaction_state == "Ongoing" {
+    ///         println!("{} is at work", listed.transactional_id);
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// A broker cannot be reached, or still reads its log.
     pub async fn list_transactions(&self) -> Result<Vec<Listed>, ClientError> {
@@ -70,6 +94,18 @@ impl<E: Env> Client<E> {
 
     /// The state of a transactional id.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, Env};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // A cashier seems to hang. The time since its transaction began tells more.
+    /// let cashier = client.describe_transaction("cashier-1").await?;
+    /// if cashier.transaction_state == "Ongoing" {
+    ///     println!("for {} ms", client.env().wall().0 - cashier.transaction_start_time_ms);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// There is no such id, or its coordinator cannot be reached.
     pub async fn describe_transaction(&self, id: &str) -> Result<TransactionState, ClientError> {
@@ -85,6 +121,19 @@ impl<E: Env> Client<E> {
     }
 
     /// The producers that have written to a partition.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // Readers of committed receipts get none behind the first open transaction.
+    /// for producer in client.describe_producers("receipts", 0).await? {
+    ///     if 0 <= producer.current_txn_start_offset {
+    ///         println!("producer {} since offset {}", producer.producer_id, producer.current_txn_start_offset);
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The partition has no leader now, or does not exist.
@@ -105,6 +154,18 @@ impl<E: Env> Client<E> {
 
     /// The open transactions of a partition that no coordinator knows.
     ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn watch(client: &Client) -> Result<(), ClientError> {
+    /// // An hourly check: such a transaction holds up the readers of receipts until an operator aborts it.
+    /// for partition in 0..client.partitions("receipts").await? {
+    ///     let hanging = client.hanging_transactions("receipts", partition).await?;
+    ///     println!("receipts-{partition}: {} transactions hang", hanging.len());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
     /// A broker cannot be reached.
     pub async fn hanging_transactions(
@@ -118,7 +179,7 @@ impl<E: Env> Client<E> {
             return Ok(Vec::new());
         }
         let ids: BTreeSet<i64> = open.iter().map(|producer| producer.producer_id).collect();
-        let mut known = BTreeSet::new();
+        let mut known = BTreeMap::new();
         for listed in self.list_transactions().await? {
             let is_open = matches!(&*listed.transaction_state, "Ongoing" | "PrepareCommit" | "PrepareAbort");
             if !is_open || !ids.contains(&listed.producer_id) {
@@ -130,10 +191,14 @@ impl<E: Env> Client<E> {
                 state => state?,
             };
             if state.topics.iter().any(|t| *t.topic == *topic && t.partitions.contains(&partition)) {
-                known.insert(listed.producer_id);
+                known.insert(listed.producer_id, state.producer_epoch);
             }
         }
-        let hanging = open.into_iter().filter(|producer| !known.contains(&producer.producer_id));
+        // A copy of the partition may be younger than that of the coordinator's log, and know later epochs.
+        let ends = |p: &ProducerState| {
+            known.get(&p.producer_id).is_some_and(|epoch| p.producer_epoch <= i32::from(*epoch))
+        };
+        let hanging = open.into_iter().filter(|producer| !ends(producer));
         let hanging = hanging.map(|producer| Hanging {
             topic: topic.to_owned(),
             partition,
@@ -146,6 +211,17 @@ impl<E: Env> Client<E> {
     }
 
     /// Aborts an open transaction in its partition.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn free(client: &Client) -> Result<(), ClientError> {
+    /// // Readers of receipts stand still. The records of these transactions never count.
+    /// for hanging in client.hanging_transactions("receipts", 0).await? {
+    ///     client.abort_hanging(&hanging).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// The partition's leader refuses: a coordinator may have ended the transaction.

@@ -188,7 +188,10 @@ impl TokioDisk {
         let kept = (reserve.clone(), home.clone());
         let top = root.clone();
         let work = move || flush(&requests, &top, &kept);
-        thread::Builder::new().name("ottla-flusher".into()).spawn(work)?;
+        let no_thread = |e: io::Error| {
+            io::Error::new(e.kind(), format!("no thread can start (ulimit -u, TasksMax): {e}"))
+        };
+        thread::Builder::new().name("ottla-flusher".into()).spawn(work).map_err(no_thread)?;
         let room = Arc::new(Room::new(&root));
         let file_max_bytes = getrlimit(Resource::Fsize).current.unwrap_or(u64::MAX);
         Ok(TokioDisk { root, flusher, home, reserve, room, remover: Remover::default(), file_max_bytes })

@@ -12,6 +12,7 @@ mod home;
 mod network;
 mod removal;
 mod room;
+mod usage;
 
 use std::{
     future::Future,
@@ -24,7 +25,7 @@ use std::{
 pub use disk::{TokioDisk, TokioFile, TokioRegion, TokioTicket};
 pub use network::{TokioIncoming, TokioListener, TokioNetwork, TokioStream};
 use ottla_core::{
-    env::Env,
+    env::{Env, Usage},
     types::{Mono, Timestamp, Uuid},
 };
 use tokio::{runtime::Handle, sync::oneshot};
@@ -62,7 +63,7 @@ impl TokioEnv {
         let mut handles = vec![own.handle().clone()];
         let mut stops = Vec::new();
         for core in 1..cores.max(1) {
-            if !are_threads_left(THREADS_OF_A_CORE) {
+            if !are_threads_left(THREADS_OF_A_CORE + THREADS_BESIDE) {
                 tracing::warn!(
                     "this process may have no more threads (ulimit -u, TasksMax): it uses {core} cores of {cores}"
                 );
@@ -100,6 +101,8 @@ impl TokioEnv {
 
 /// A core's own thread, and one that looks up names.
 const THREADS_OF_A_CORE: usize = 2;
+/// The process starts these later: one that syncs files, and one that removes them.
+const THREADS_BESIDE: usize = 2;
 
 /// Whether the process may have so many more threads now.
 fn are_threads_left(count: usize) -> bool {
@@ -180,6 +183,10 @@ impl Env for TokioEnv {
 
     fn keep_descriptors(&self, files: usize) -> bool {
         self.reserve.keep(files)
+    }
+
+    fn usage(&self) -> Option<Usage> {
+        Some(usage::usage())
     }
 
     fn open_disk(&self, dir: &str) -> io::Result<TokioDisk> {

@@ -74,7 +74,7 @@ enum ClusterCommand {
         connect: Connect,
         /// The node.
         node: i32,
-        /// Does not ask if the broker has the only copy of a partition.
+        /// Does not ask if the broker has the only copy of a partition. Without a terminal nobody is asked.
         #[arg(long)]
         yes: bool,
     },

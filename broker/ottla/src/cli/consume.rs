@@ -137,10 +137,11 @@ pub(super) async fn main(env: TokioEnv, arguments: ConsumeArguments, output: Out
     let (led, mut away): (Vec<Place>, Vec<Place>) =
         all.into_iter().filter(is_wanted).partition(|place| place.is_led);
     for Place { partition, .. } in led {
-        let end = offset_at(&client, topic, partition, -1).await?;
+        let end = offset_at(&client, topic, partition, -1).await.map_err(|e| missing(topic, e))?;
         // Other partitions may be as long as that.
         let is_short = matches!(from, Position::Offset(offset) if end < offset);
-        consumer.assign(topic, partition, if is_short { Position::Offset(end) } else { from }).await?;
+        let from = if is_short { Position::Offset(end) } else { from };
+        consumer.assign(topic, partition, from).await.map_err(|e| missing(topic, e))?;
         ends.insert(partition, end);
     }
     if let (Position::Offset(offset), Some((partition, farthest))) =

@@ -12,8 +12,15 @@ use std::{
     time::Duration,
 };
 
-use tracing::Subscriber;
-use tracing_subscriber::{EnvFilter, fmt::MakeWriter, util::SubscriberInitExt};
+use tracing::{Level, Subscriber};
+use tracing_subscriber::{
+    Layer, Registry,
+    filter::Targets,
+    fmt::{self, MakeWriter},
+    layer::SubscriberExt,
+    reload,
+    util::SubscriberInitExt,
+};
 
 use super::Output;
 
@@ -88,27 +95,31 @@ pub(super) struct Levels {
     pub(super) change: Change,
 }
 
+/// The filter of some directives; `None` if one of them cannot be read.
+fn filter(directives: &str) -> Option<Targets> {
+    let directives: Vec<&str> = directives.split(',').map(str::trim).filter(|one| !one.is_empty()).collect();
+    directives.join(",").parse().ok().filter(|_| !directives.is_empty())
+}
+
 /// A subscriber that formats events for `writer`, and what changes its filter.
-fn subscriber<W>(format: Output, filter: EnvFilter, writer: W) -> (Box<dyn Subscriber + Send + Sync>, Change)
+fn subscriber<W>(format: Output, filtered: Targets, writer: W) -> (Box<dyn Subscriber + Send + Sync>, Change)
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
+    let (filtered, handle) = reload::Layer::new(filtered);
     // The subscriber would report a failed write with `eprintln!`, which panics where the reader is gone.
-    let builder = tracing_subscriber::fmt().log_internal_errors(false);
-    let builder = builder.with_env_filter(filter).with_writer(writer);
-    // The subscriber lives as long as the process.
-    match format {
-        Output::Json => {
-            let builder = builder.json().with_filter_reloading();
-            let filter = builder.reload_handle();
-            (Box::new(builder.finish()), Box::new(move |wanted| drop(filter.reload(EnvFilter::new(wanted)))))
+    let lines = fmt::layer().log_internal_errors(false).with_writer(writer);
+    let lines = match format {
+        Output::Json => lines.json().boxed(),
+        Output::Text => lines.with_ansi(io::stderr().is_terminal()).boxed(),
+    };
+    let change = move |wanted: &str| {
+        if let Some(wanted) = filter(wanted) {
+            // The subscriber lives as long as the process.
+            let _ = handle.reload(wanted);
         }
-        Output::Text => {
-            let builder = builder.with_ansi(io::stderr().is_terminal()).with_filter_reloading();
-            let filter = builder.reload_handle();
-            (Box::new(builder.finish()), Box::new(move |wanted| drop(filter.reload(EnvFilter::new(wanted)))))
-        }
-    }
+    };
+    (Box::new(Registry::default().with(filtered).with(lines)), Box::new(change))
 }
 
 /// Writes a line. A broker whose reader is gone serves all the same.
@@ -127,10 +138,9 @@ impl Log {
         let thread = thread::Builder::new().name("ottla-log".into()).spawn(move || own.run(format));
         thread.expect("the machine gives the first thread");
         // An empty variable is none: it would silence errors too.
-        let wanted = std::env::var("RUST_LOG").ok().filter(|wanted| !wanted.trim().is_empty());
-        let first = wanted.filter(|wanted| EnvFilter::try_new(wanted).is_ok());
-        let first = first.unwrap_or_else(|| "warn,ottla=info".to_owned());
-        let (subscriber, change) = subscriber(format, EnvFilter::new(&first), log.clone());
+        let wanted = std::env::var("RUST_LOG").ok().filter(|wanted| filter(wanted).is_some());
+        let first = wanted.unwrap_or_else(|| "warn,ottla=info".to_owned());
+        let (subscriber, change) = subscriber(format, filter(&first).expect("it was read"), log.clone());
         subscriber.init();
         (log, Levels { first, change })
     }
@@ -156,7 +166,8 @@ impl Log {
             match self.next() {
                 Entry::Line(to, line) => write(to, &line),
                 Entry::Dropped(count) => {
-                    let (direct, _) = subscriber(format, EnvFilter::new("warn"), io::stderr);
+                    let warnings = Targets::new().with_default(Level::WARN);
+                    let (direct, _) = subscriber(format, warnings, io::stderr);
                     tracing::subscriber::with_default(direct, || {
                         tracing::warn!("{count} lines are missing here: the reader of this log stood still");
                     });

@@ -3,6 +3,8 @@
 mod bench;
 mod cluster;
 mod consume;
+mod doctor;
+mod generate;
 mod group;
 mod log;
 mod placement;
@@ -12,6 +14,7 @@ mod quorum;
 mod restore;
 mod serve;
 mod status;
+mod supervisor;
 mod topic;
 mod txn;
 
@@ -73,8 +76,14 @@ enum Command {
     Elect(placement::ElectArguments),
     /// Makes copies of log directories the beginning of another cluster.
     Restore(restore::RestoreArguments),
+    /// Prints files for other programs: Prometheus, Grafana, systemd, shells and man.
+    Generate(generate::GenerateArguments),
     /// Measures a broker.
     Bench(bench::BenchArguments),
+    /// Says in a sentence whether a cluster is well, or what to do; fails if it is not.
+    Health(status::HealthArguments),
+    /// Checks whether this machine suits a broker, and says what to change.
+    Doctor(doctor::DoctorArguments),
 }
 
 impl Command {
@@ -91,7 +100,8 @@ impl Command {
             Command::Reassign(arguments) => Some(&mut arguments.connect),
             Command::Elect(arguments) => Some(&mut arguments.connect),
             Command::Bench(arguments) => Some(&mut arguments.connect),
-            Command::Serve(_) | Command::Restore(_) => None,
+            Command::Health(arguments) => Some(&mut arguments.connect),
+            Command::Serve(_) | Command::Restore(_) | Command::Generate(_) | Command::Doctor(_) => None,
         }
     }
 }
@@ -279,7 +289,14 @@ pub(crate) fn main() -> ExitCode {
         Command::Restore(arguments) => {
             TokioEnv::run(1, async |env| restore::main(env, arguments, output).await)
         }
+        Command::Generate(arguments) => {
+            generate::text(&arguments).and_then(|text| Ok(io::stdout().write_all(&text)?))
+        }
         Command::Bench(arguments) => TokioEnv::run(1, async |env| bench::main(env, arguments, output).await),
+        Command::Health(arguments) => {
+            TokioEnv::run(1, async |env| status::health(&env, &arguments, output).await)
+        }
+        Command::Doctor(arguments) => TokioEnv::run(1, async |env| doctor::main(&env, &arguments, output)),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

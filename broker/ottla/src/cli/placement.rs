@@ -4,7 +4,7 @@ use std::io::{IsTerminal as _, Write as _, stdin, stdout};
 
 use clap::{Args, Subcommand};
 use ottla_client::{
-    Client,
+    Client, ClientError, ErrorCode,
     cluster_admin::{Outcome, Place},
 };
 use ottla_net::env::TokioEnv;
@@ -50,7 +50,7 @@ pub(super) struct ElectArguments {
     /// Lets any replica lead where none that has everything is there: what it lacks is lost.
     #[arg(long)]
     unclean: bool,
-    /// Does not ask before any replica may lead in all partitions.
+    /// Does not ask before any replica may lead in all partitions. Without a terminal nobody is asked.
     #[arg(long)]
     yes: bool,
     /// The partitions; all if absent.
@@ -218,6 +218,8 @@ fn tell(outcomes: &[Outcome], output: Output, success: &str) -> Result<(), Failu
             }
         }
     }
-    let refused = outcomes.iter().filter(|(_, outcome)| outcome.is_err()).count();
+    // A partition whose preferred replica leads is as it was wanted.
+    let is_needed = |e: &&ClientError| !matches!(e, ClientError::Broker(ErrorCode::ElectionNotNeeded, _));
+    let refused = outcomes.iter().filter_map(|(_, outcome)| outcome.as_ref().err()).filter(is_needed).count();
     if refused == 0 { Ok(()) } else { Err(format!("{refused} of {} were refused", outcomes.len()).into()) }
 }

@@ -1,23 +1,31 @@
 //! `ottla quorum`: who votes about the metadata, who leads, and how far each has come; and voters that come and go.
 
 use std::{
-    io::{Write as _, stdout},
+    io::{Write as _, stderr, stdout},
     time::Duration,
 };
 
 use clap::{Args, Subcommand};
-use ottla_client::Client;
+use ottla_client::{Client, ClientConfig};
 use ottla_core::{env::Env as _, types::Uuid};
 use ottla_net::{
     env::TokioEnv,
-    messages::generated::describe_quorum::{
-        DescribeQuorumResponse,
-        response::{PartitionData, ReplicaState},
+    messages::{
+        ApiKey,
+        generated::{
+            describe_configs::{
+                DescribeConfigsRequest, DescribeConfigsResponse, request::DescribeConfigsResource,
+            },
+            describe_quorum::{
+                DescribeQuorumResponse,
+                response::{PartitionData, ReplicaState},
+            },
+        },
     },
 };
 use serde_json::json;
 
-use super::{Connect, Failure, Output};
+use super::{Connect, Failure, Output, status::address};
 
 #[derive(Args)]
 pub(super) struct QuorumArguments {
@@ -59,6 +67,30 @@ fn parse_id(text: &str) -> Result<Uuid, String> {
 fn partition(quorum: &DescribeQuorumResponse) -> Result<&PartitionData, Failure> {
     let told = quorum.topics.first().and_then(|t| t.partitions.first());
     Ok(told.ok_or("the broker did not answer for the quorum")?)
+}
+
+/// The number of brokers among the kinds of settings.
+const BROKER: i8 = 4;
+const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
+
+/// Whether a node runs that asks for a vote by itself.
+async fn joins_again(client: &Client<Env>, node: i32) -> bool {
+    let brokers = client.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
+    let Some(broker) = brokers.iter().find(|broker| broker.broker_id == node && !broker.is_fenced) else {
+        return false;
+    };
+    // Each tells of its own settings alone.
+    let config = ClientConfig::new(&address(broker));
+    let own = Client::new(client.env().clone(), ClientConfig { request_timeout: STARTED_WITHIN, ..config });
+    let resource = DescribeConfigsResource {
+        resource_type: BROKER,
+        resource_name: node.to_string().as_str().into(),
+        configuration_keys: Some(vec![AUTO_JOIN.into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let told: Result<DescribeConfigsResponse, _> = own.call(ApiKey::DescribeConfigs, &request).await;
+    let configs = told.into_iter().flat_map(|told| told.results).flat_map(|result| result.configs);
+    configs.into_iter().any(|config| config.value.as_deref() == Some("true"))
 }
 
 /// How long a node that is to vote has until it fetches the metadata.
@@ -117,6 +149,13 @@ async fn change(client: &Client<Env>, command: QuorumCommand) -> Result<(), Fail
             };
             client.remove_voter(node, directory).await?;
             writeln!(stdout(), "node {node} votes no more")?;
+            if joins_again(client, node).await {
+                let _ = writeln!(
+                    stderr(),
+                    "node {node} runs with {AUTO_JOIN}=true, and asks for a vote again within seconds: stop it, or start \
+                     it without"
+                );
+            }
         }
     }
     Ok(())

@@ -65,7 +65,8 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
             writeln!(
                 stdout(),
                 "cluster {cluster} of nodes {}: {topics} topics, {partitions} partitions\n\
-                 Start all of its nodes, with settings that name each other and no node of the old cluster.\n\
+                 Start all of its nodes, with settings that name each other and no node of the old cluster. New nodes must\n\
+                 name one of these in controller.quorum.bootstrap.servers: else they begin an empty cluster of their own.\n\
                  Some of them need the role controller (process.roles).",
                 nodes.join(", ")
             )?;

@@ -8,6 +8,7 @@ use std::{
     net::ToSocketAddrs,
     panic::PanicHookInfo,
     process::ExitCode,
+    sync::Arc,
 };
 
 use clap::Args;
@@ -28,10 +29,12 @@ use tokio_util::sync::CancellationToken;
 use super::{
     EXIT_USAGE, Output,
     log::{Levels, Log, To},
+    supervisor::Supervisor,
 };
 
+/// Where settings come from.
 #[derive(Args, Default)]
-pub(super) struct ServeArguments {
+pub(super) struct SettingsArguments {
     /// A properties file with Kafka's settings.
     #[arg(long)]
     config: Option<String>,
@@ -41,6 +44,12 @@ pub(super) struct ServeArguments {
     /// A setting, as name=value; wins over environment and file.
     #[arg(long = "set", alias = "override", value_name = "NAME=VALUE")]
     settings: Vec<String>,
+}
+
+#[derive(Args, Default)]
+pub(super) struct ServeArguments {
+    #[command(flatten)]
+    settings: SettingsArguments,
     /// Checks the settings, prints those that were given, and ends. It looks at no directory: a start may still refuse that.
     #[arg(long)]
     check: bool,
@@ -49,8 +58,14 @@ pub(super) struct ServeArguments {
     ends_with: Option<i32>,
 }
 
-/// Collects the settings, with warnings about the file's. Every mistake in them has a sentence of its own.
-fn settings(arguments: &ServeArguments) -> Result<(BrokerConfig, Vec<String>), Vec<String>> {
+impl SettingsArguments {
+    /// Collects the settings, with warnings about the file's. Every mistake in them has a sentence of its own.
+    pub(super) fn read(&self) -> Result<(BrokerConfig, Vec<String>), Vec<String>> {
+        settings(self)
+    }
+}
+
+fn settings(arguments: &SettingsArguments) -> Result<(BrokerConfig, Vec<String>), Vec<String>> {
     let read = |name| fs::read(name).map_err(|e| vec![format!("--config {name}: {e}")]);
     let name = arguments.config.as_deref().or(arguments.file.as_deref());
     let bytes = name.map(read).transpose()?;
@@ -103,7 +118,7 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         Output::Text => log.say(To::Error, format!("ottla: {why}\n")),
         Output::Json => tracing::error!("{why}"),
     };
-    let (config, warnings) = match settings(arguments) {
+    let (config, warnings) = match arguments.settings.read() {
         Ok(read) => read,
         Err(mistakes) => {
             mistakes.iter().for_each(|mistake| fail(mistake));
@@ -261,6 +276,16 @@ async fn serve(
             );
         }
     });
+    let supervisor = Arc::new(Supervisor::found());
+    if let Some(every) = supervisor.hears_every {
+        let (clock, supervisor) = (env.clone(), supervisor.clone());
+        env.spawn("watchdog", async move {
+            loop {
+                supervisor.tell("WATCHDOG=1");
+                clock.sleep(every).await;
+            }
+        });
+    }
     // The terminal was closed.
     let mut hangup = if ignores_hangup() { None } else { Some(stop_signal(SignalKind::hangup())?) };
     let code = Cell::new(ExitCode::SUCCESS);
@@ -274,12 +299,15 @@ async fn serve(
                 None => std::future::pending().await,
             }
         };
-        let others = until(hung_up, interrupt.recv());
+        let mut signal = "SIGTERM";
         let others = async {
-            others.await;
+            signal = if until(hung_up, interrupt.recv()).await.is_some() { "SIGINT" } else { "SIGHUP" };
         };
         until(others, terminate.recv()).await;
+        tracing::info!("{signal}: stopping");
+        supervisor.tell("STOPPING=1\nSTATUS=hands over what it leads");
     };
+    supervisor.tell("STATUS=starts; a node waits for a majority of its controllers");
     // In a cluster it waits for a majority, however long: it can be told not to.
     let stop = CancellationToken::new();
     let tells = async {
@@ -308,6 +336,7 @@ async fn serve(
         format!("ottla serves the brokers as a controller on {address}, data in {dir}{formatted}\n")
     };
     log.say(To::Output, serves);
+    supervisor.tell(&format!("READY=1\nSTATUS=serves on {}", running.addresses.join(", ")));
     tracing::info!("ready: clients and nodes are served on {}", running.addresses.join(", "));
     let broker = running.broker.clone();
     broker.log_by(levels.first, levels.change);

@@ -95,6 +95,34 @@ pub(super) async fn main(env: &TokioEnv, arguments: &StatusArguments, output: Ou
     }
 }
 
+#[derive(Args)]
+pub(super) struct HealthArguments {
+    #[command(flatten)]
+    pub(super) connect: Connect,
+}
+
+/// Says in a sentence how the cluster is.
+pub(super) async fn health(
+    env: &TokioEnv,
+    arguments: &HealthArguments,
+    output: Output,
+) -> Result<(), Failure> {
+    let (status, unled) = Status::ask(&arguments.connect.client(env).await?).await?;
+    if let Some(why) = unled.or_else(|| status.gravest()) {
+        return Err(why.into());
+    }
+    let (brokers, partitions) = (status.brokers.len(), status.partitions);
+    let count = |n: usize, what: &str| if n == 1 { format!("1 {what}") } else { format!("{n} {what}s") };
+    let well = format!("all is well: {}, {}", count(brokers, "broker"), count(partitions, "partition"));
+    match output {
+        Output::Text => writeln!(stdout(), "{well}")?,
+        Output::Json => {
+            writeln!(stdout(), "{}", json!({ "well": true, "brokers": brokers, "partitions": partitions }))?
+        }
+    }
+    Ok(())
+}
+
 /// A broker of the cluster.
 #[derive(Default)]
 struct BrokerStatus {
@@ -118,6 +146,10 @@ pub(super) struct Status {
     under_replicated: usize,
     /// Partitions that their leaders cannot read or write.
     offline: usize,
+    /// Partitions with damaged copies, on brokers that run.
+    damaged: usize,
+    /// Partitions of the cluster's own topics that have one replica.
+    single: usize,
     /// Partitions that refuse records of acks=all: fewer replicas are in sync than min.insync.replicas.
     below_min_in_sync: usize,
     /// Brokers whose disk is full.
@@ -183,10 +215,14 @@ impl Status {
 
     fn count(&mut self, metadata: &MetadataResponse) {
         self.topics = metadata.topics.len();
+        let internal = metadata.topics.iter().filter(|topic| topic.is_internal).flat_map(|t| &t.partitions);
+        self.single = internal.filter(|p| p.replica_nodes.len() == 1).count();
         for p in metadata.topics.iter().flat_map(|t| &t.partitions) {
             self.partitions += 1;
             self.without_leader += usize::from(p.leader_id < 0);
             self.under_replicated += usize::from(p.isr_nodes.len() < p.replica_nodes.len());
+            let is_damaged = |node| self.brokers.get(node).is_some_and(|broker| !broker.is_fenced);
+            self.damaged += usize::from(p.offline_replicas.iter().any(is_damaged));
             for node in &p.replica_nodes {
                 let Some(broker) = self.brokers.get_mut(node) else { continue };
                 broker.holds += 1;
@@ -217,6 +253,56 @@ impl Status {
             && self.amiss().is_empty()
     }
 
+    /// The gravest trouble, and what to do; `None` if all is well.
+    fn gravest(&self) -> Option<String> {
+        let amiss = self.amiss();
+        let because = |what: String| match amiss.first() {
+            Some(why) => format!("{what}: {why}"),
+            None => format!("{what}: the brokers are catching up, look again soon"),
+        };
+        if 0 < self.without_leader {
+            let what = format!(
+                "{} partitions have no leader, and can be neither read nor written",
+                self.without_leader
+            );
+            // That a partition refuses records says nothing of those without a leader.
+            let refusing = self.refusing();
+            let why = amiss.iter().find(|why| Some(*why) != refusing.as_ref());
+            return Some(why.map_or_else(
+                || format!("{what}: see «A partition has no leader» in docs/operations.md if they stay so"),
+                |why| format!("{what}: {why}"),
+            ));
+        }
+        if 0 < self.under_replicated && self.offline + self.below_min_in_sync == 0 {
+            return Some(because(format!("{} partitions lack replicas", self.under_replicated)));
+        }
+        amiss.into_iter().next().or_else(|| self.risk())
+    }
+
+    /// The next failure that would stop all brokers, if one would.
+    fn risk(&self) -> Option<String> {
+        let what = match self.voters {
+            _ if self.brokers.len() < 3 => return None,
+            1 => format!("controller {} has the only vote: without it nobody leads", self.controller),
+            2 => "two controllers vote, and both are needed: without one of them nobody leads".to_owned(),
+            _ if 0 < self.single => {
+                return Some(format!(
+                    "{} partitions of the cluster's own topics have one copy: without its broker, groups and transactions stand still. \
+                     `ottla reassign move` gives them more (see «Start a cluster» in docs/operations.md)",
+                    self.single
+                ));
+            }
+            _ => return None,
+        };
+        Some(format!("{what}. `ottla quorum add` gives others one"))
+    }
+
+    fn refusing(&self) -> Option<String> {
+        let count = self.below_min_in_sync;
+        let why = "fewer replicas are in sync than min.insync.replicas";
+        (0 < count).then(|| format!("{count} partitions refuse records of acks=all: {why}"))
+    }
+
     /// A sentence for each thing that the counts of partitions do not tell.
     fn amiss(&self) -> Vec<String> {
         let mut amiss = Vec::new();
@@ -224,12 +310,13 @@ impl Status {
             amiss
                 .push(format!("{} partitions are offline: the logs of their leaders tell why", self.offline));
         }
-        if 0 < self.below_min_in_sync {
+        if 0 < self.damaged {
             amiss.push(format!(
-                "{} partitions refuse records of acks=all: fewer replicas are in sync than min.insync.replicas",
-                self.below_min_in_sync
+                "{} partitions have damaged copies: see «A partition is damaged» in docs/operations.md if they stay so",
+                self.damaged
             ));
         }
+        amiss.extend(self.refusing());
         for (node, _) in self.brokers.iter().filter(|(_, broker)| broker.is_fenced) {
             amiss.push(format!(
                 "broker {node} is fenced: it has stopped, cannot be reached, or its disk fails. Its own log tells more"
@@ -289,13 +376,9 @@ impl Status {
             "{} topics, {} partitions, {} without a leader, {} under-replicated",
             self.topics, self.partitions, self.without_leader, self.under_replicated
         );
-        if self.voters == 1 && 2 < self.brokers.len() {
-            let _ = writeln!(
-                text,
-                "controller {controller} has the only vote: without it nobody leads. `ottla quorum add` gives others one"
-            );
-        }
-        if 2 <= self.voters && self.voters.is_multiple_of(2) {
+        if let Some(risk) = self.risk() {
+            let _ = writeln!(text, "{risk}");
+        } else if 2 <= self.voters && self.voters.is_multiple_of(2) {
             let (voters, fewer) = (self.voters, self.voters - 1);
             let _ = writeln!(text, "{voters} voting controllers tolerate no more failures than {fewer}");
         }
@@ -316,10 +399,15 @@ impl Status {
     }
 }
 
-fn broker(b: &DescribeClusterBroker) -> (i32, BrokerStatus) {
+/// Where a broker listens, as a client is told it.
+pub(super) fn address(b: &DescribeClusterBroker) -> String {
     let host = if b.host.contains(':') { format!("[{}]", b.host) } else { b.host.to_string() };
+    format!("{host}:{}", b.port)
+}
+
+fn broker(b: &DescribeClusterBroker) -> (i32, BrokerStatus) {
     let status = BrokerStatus {
-        address: format!("{host}:{}", b.port),
+        address: address(b),
         rack: b.rack.as_ref().map(ToString::to_string).unwrap_or_default(),
         is_fenced: b.is_fenced,
         ..BrokerStatus::default()

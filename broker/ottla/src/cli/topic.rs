@@ -58,6 +58,20 @@ enum TopicCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Removes the oldest records of a partition.
+    Trim {
+        /// The topic's name.
+        name: String,
+        /// The partition.
+        #[arg(long, short, default_value_t = 0)]
+        partition: i32,
+        /// The offset of the first record that stays.
+        #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
+        before: i64,
+        /// Removes records of a topic of the cluster's own without a question.
+        #[arg(long)]
+        yes: bool,
+    },
     /// Lists the topics.
     List,
     /// Describes a topic: partitions, leaders, offsets, settings that are not at their default.
@@ -106,8 +120,8 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             let forgets = |(setting, value): &(String, String)| {
                 setting == "cleanup.policy" && value.split(',').any(|policy| policy.trim() == "delete")
             };
-            // Programs that call this have asked already.
-            if !yes && stdin().is_terminal() && configs.iter().any(forgets) {
+            let forgets_by_default = deleted.iter().any(|setting| setting == "cleanup.policy");
+            if !yes && (forgets_by_default || configs.iter().any(forgets)) {
                 confirm_internal(&name, "let it forget what is old", &format!("{name} was not altered"))?;
             }
             if partitions.is_none() && configs.is_empty() && deleted.is_empty() {
@@ -129,6 +143,13 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
                 client.create_partitions(&name, count).await.map_err(|e| missing(&name, e))?;
             }
             done(output, "altered", &name)?;
+        }
+        TopicCommand::Trim { name, partition, before, yes } => {
+            if !yes {
+                confirm_internal(&name, "remove records of it", &format!("{name} was not trimmed"))?;
+            }
+            client.delete_records(&name, partition, before).await.map_err(|e| missing(&name, e))?;
+            done(output, "trimmed", &name)?;
         }
         TopicCommand::List => list(&client, output).await?,
         TopicCommand::Describe { name } => describe(&client, &name, output).await?,
@@ -192,6 +213,10 @@ pub(super) fn missing(name: &str, e: ClientError) -> String {
         ClientError::Broker(ErrorCode::InvalidTopicException, _) => {
             format!("'{name}' cannot name a topic: use letters, digits, '.', '_' and '-', at most 249")
         }
+        ClientError::Broker(ErrorCode::CorruptMessage, _) => format!(
+            "{e}: {name} has damaged bytes. If another replica is in sync, the broker fetches a good copy: try again in some \
+             minutes. Else its log tells what can be done"
+        ),
         e => e.to_string(),
     }
 }

@@ -90,7 +90,14 @@ pub(crate) async fn write(client: &Client<TokioEnv>, round: &str, replicas: i16)
     let start = client.list_offset(CODECS, 1, -2).await?;
     client.delete_records(CODECS, 1, start + 2).await?;
     let bytes = (2_000_000 + start).to_string();
-    client.alter_topic_config(CODECS, "max.message.bytes", Some(&bytes)).await
+    client.alter_topic_config(CODECS, "max.message.bytes", Some(&bytes)).await?;
+    // Any broker may be asked for it later, and each hears of it in its turn.
+    let mut told = 0;
+    while told < 30 {
+        let is_told = client.topic_configs(CODECS).await?.iter().any(|c| c.value.as_deref() == Some(&bytes));
+        told = if is_told { told + 1 } else { 0 };
+    }
+    Ok(())
 }
 
 /// Reads a topic as the member of a group, and commits how far it came.

@@ -43,6 +43,8 @@ const REPEATS_NOTED: u32 = 4;
 
 /// After so many partitions others may use the core: an index that is not in the page cache is read from the disk.
 const LOOKS_AT_ONCE: usize = 32;
+/// Partitions of one answer that keep a file open until it is sent, where the process may open fewer files than it has partitions.
+const FILES_AT_ONCE: usize = 32;
 
 /// One look at all partitions of a fetch.
 struct Round {
@@ -184,6 +186,7 @@ impl<E: Env> Broker<E> {
         let mut round = Round { bytes: 0, failed: false, present: 0 };
         let is_stable = request.isolation_level == 1;
         let is_deposed = replica.is_none() && self.channel.reach.is_deposed();
+        let (has_few_files, mut files) = (self.replicas.flusher.is_short(), 0);
         answers.clear();
         for (at, p) in partitions.iter().enumerate() {
             if (at + 1).is_multiple_of(LOOKS_AT_ONCE) {
@@ -195,7 +198,9 @@ impl<E: Env> Broker<E> {
                 None => Answer::error(self.replicas.absence_by_id(p.key.topic_id, p.key.index)),
                 Some(partition) => {
                     round.present += 1;
-                    let left = limit.min(p.max_bytes.into());
+                    // The others come with the next fetches.
+                    let most = if has_few_files && FILES_AT_ONCE <= files { 0 } else { i64::MAX };
+                    let left = limit.min(p.max_bytes.into()).min(most);
                     let read = match is_deposed {
                         true => Err(ErrorCode::NotLeaderOrFollower),
                         false => read(partition, p, left, round.bytes == 0, replica, is_stable),
@@ -207,6 +212,7 @@ impl<E: Env> Broker<E> {
                 }
             };
             round.bytes += answer.len();
+            files += usize::from(0 < answer.len());
             let leader = self.other_leader(&p.key, answer.error);
             answers.push(Answer { leader, partition, ..answer });
         }
@@ -257,6 +263,12 @@ impl<E: Env> Broker<E> {
         reply: &mut Reply<E>,
     ) {
         let follower = replica.filter(|replica| replica.is_trusted);
+        if replica.is_none() {
+            for answer in &buffers.answers {
+                let Some(partition) = &answer.partition else { continue };
+                partition.was_read(answer.error.is_none().then_some(answer.len()));
+            }
+        }
         if buffers.request.isolation_level == 1 {
             let read = buffers.answers.iter_mut().filter(|a| a.error.is_none() && a.diverging.is_none());
             read.for_each(|a| a.aborted_null = false);
@@ -388,7 +400,7 @@ fn read<E: Env>(
 ) -> Result<Answer<E>, ErrorCode> {
     let positions = partition.positions()?;
     // Any negative epoch is none.
-    check_epoch(p.leader_epoch.max(-1), &positions)?;
+    check_epoch(p.leader_epoch.max(-1), positions.epoch)?;
     match replica {
         Some(replica) if replica.is_trusted => {
             return read_as_follower(partition, p, max_bytes.max(0) as u64, first, replica);

@@ -8,13 +8,16 @@ use std::{collections::BTreeMap, future::poll_fn};
 use bytes::BytesMut;
 use ottla_core::{
     config::BrokerConfig,
-    controller::{Image, TopicImage, restore::Copies},
+    controller::{
+        Image, TopicImage,
+        restore::{Copies, restored_producer_id},
+    },
     env::{
         Disk, Env,
         disk::{is_dir, read_file},
     },
     group::{
-        offsets::Offsets as CommittedOffsets,
+        offsets::{Offsets as CommittedOffsets, OpenOffsets},
         records::{CommittedOffset, Record},
     },
     log::{
@@ -22,40 +25,87 @@ use ottla_core::{
         recovery::{Known, OpenError},
     },
     record::{
-        BatchBuilder, Codec,
+        BatchBuilder, BatchView, Codec,
         batch::{batches, records},
+        marker::Marker,
     },
-    types::{Offset, TopicName, Uuid},
+    shard::LogRecord,
+    transaction::{self, Transaction},
+    types::{Offset, ProducerId, TopicName, Uuid},
 };
 
 use super::{Source, end_of, refused, step};
 use crate::{
-    ground::{StartError, settings::OFFSETS_TOPIC},
+    ground::{
+        StartError,
+        settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC},
+    },
     quorum::METADATA_TOPIC,
     storage::replicas::{PARTITION_FILE, directory, is_deleted, is_replaced, metadata_file, read_id, split},
 };
 
-/// Offsets that one batch corrects.
-const OFFSETS_AT_ONCE: usize = 1_000;
+/// Records of a coordinator that are written in one batch.
+const RECORDS_AT_ONCE: usize = 1_000;
 
 /// The offsets that groups have committed, read from a coordinator's log.
 fn offsets_of<D: Disk>(log: &Log<D>) -> Result<CommittedOffsets, String> {
-    let (mut offsets, mut from) = (CommittedOffsets::default(), log.log_start());
+    // Those of a transaction count once that is committed.
+    let (mut offsets, mut open) = (CommittedOffsets::default(), OpenOffsets::default());
+    read(log, |batch| {
+        let producer = batch.producer_id().filter(|_| batch.is_transactional());
+        if let Some((marker, producer)) = Marker::of(batch).zip(producer) {
+            let ended = open.end(producer, marker.is_committed);
+            let counts = ended.iter().filter(|_| marker.is_committed);
+            counts.for_each(|(key, offset)| offsets.replay(key, Some(offset)));
+            return Ok(());
+        }
+        for record in records(batch.payload()).filter(|_| !batch.is_control()) {
+            let decoded = Record::decode(record.key.unwrap_or_default(), record.value)?;
+            let Some(Record::Offset(key, value)) = decoded else { continue };
+            match (producer, &value) {
+                (Some(producer), Some(offset)) => open.add(producer, &key, offset),
+                _ => {
+                    open.is_followed(&key);
+                    offsets.replay(&key, value.as_ref());
+                }
+            }
+        }
+        Ok(())
+    })?;
+    Ok(offsets)
+}
+
+/// The transactional ids of a coordinator's log.
+fn transactions_of<D: Disk>(log: &Log<D>) -> Result<BTreeMap<String, Transaction>, String> {
+    let mut known = BTreeMap::new();
+    read(log, |batch| {
+        for record in records(batch.payload()).filter(|_| !batch.is_control()) {
+            match transaction::Record::decode(record.key, record.value)? {
+                Some(transaction::Record { id, value: Some(state) }) => drop(known.insert(id, state)),
+                Some(transaction::Record { id, value: None }) => drop(known.remove(&id)),
+                None => {}
+            }
+        }
+        Ok(())
+    })?;
+    Ok(known)
+}
+
+/// Shows each batch of a log.
+fn read<D: Disk>(
+    log: &Log<D>,
+    mut visit: impl FnMut(&BatchView<'_>) -> Result<(), String>,
+) -> Result<(), String> {
+    let mut from = log.log_start();
     while let Some(slice) = log.read(from, 1 << 20, true, log.log_end()).map_err(|e| e.to_string())? {
         let mut bytes = BytesMut::new();
         slice.read_into(&mut bytes).map_err(|e| e.to_string())?;
         for (_, batch) in batches(&bytes) {
             from = batch.last_offset() + 1;
-            for record in records(batch.payload()).filter(|_| !batch.is_control()) {
-                if let Some(Record::Offset(key, value)) =
-                    Record::decode(record.key.unwrap_or_default(), record.value)?
-                {
-                    offsets.replay(&key, value.as_ref());
-                }
-            }
+            visit(&batch)?;
         }
     }
-    Ok(offsets)
+    Ok(())
 }
 
 /// The logs of all directories.
@@ -94,7 +144,7 @@ impl Logs {
                 self.notes.push(format!("{path}/{dir} is not used: the metadata has no such partition"));
                 continue;
             };
-            self.take(env, config, source, known, index).await?;
+            self.take(env, config, source, known, index, false).await?;
         }
         Ok(())
     }
@@ -107,12 +157,14 @@ impl Logs {
         source: &mut Source<E::Disk>,
         topic: &TopicImage,
         index: i32,
+        accepts_damage: bool,
     ) -> Result<(), StartError> {
         let (path, key) = (source.path.clone(), (topic.name.to_string(), index));
         let dir = directory(&key.0, index);
-        let (mut log, report) = match source.open_log(env, config, &key.0, index, &topic.configs) {
+        let opened = source.open_log(env, config, &key.0, index, &topic.configs, accepts_damage);
+        let (mut log, report) = match opened {
             Ok(opened) => opened,
-            Err(why @ (OpenError::Damaged { .. } | OpenError::Beheaded { .. })) => {
+            Err(why @ (OpenError::Damaged { .. } | OpenError::Beheaded { .. })) if !accepts_damage => {
                 self.damaged.entry((topic.id, index)).or_default().push((path, why));
                 return Ok(());
             }
@@ -171,7 +223,7 @@ impl Logs {
                 }
                 drop(log);
                 step("renaming a log", &path, source.disk.rename(&name, &dir))?;
-                self.take(env, config, source, topic, index).await?;
+                self.take(env, config, source, topic, index, false).await?;
                 self.notes.push(format!("{path}/{dir} is used again: it was {name}"));
             }
         }
@@ -194,7 +246,48 @@ impl Logs {
             let copies = ends.get(&(known.id, index)).and_then(|copies| copies.values().max());
             Some(copies.map_or(0, |end| end.offset.0))
         };
-        let mut count = 0;
+        let beyond = |log: &Log<E::Disk>| Ok(offsets_of(log)?.beyond(log_end));
+        let count = self.amend(env, config, sources, topic, beyond).await?;
+        if 0 < count {
+            self.notes.push(format!(
+                "{count} offsets of groups were copied later than the records: these groups go on at the ends of their \
+                 partitions"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Lets each transactional id go on with a producer that no log knows; see [`Transaction::renewed`].
+    pub(super) async fn renew_transactions<E: Env>(
+        &mut self,
+        env: &E,
+        config: &BrokerConfig,
+        sources: &mut [Source<E::Disk>],
+        image: &Image,
+    ) -> Result<(), StartError> {
+        let Some(topic) = image.topic(TRANSACTIONS_TOPIC) else { return Ok(()) };
+        // The new cluster gives later ids to its producers.
+        let mut fresh = (0..restored_producer_id(image).0).rev().map(ProducerId);
+        let renewed = |log: &Log<E::Disk>| {
+            let known = transactions_of(log)?.into_iter();
+            let renewed = known
+                .zip(&mut fresh)
+                .map(|((id, known), fresh)| transaction::Record { id, value: Some(known.renewed(fresh)) });
+            Ok(renewed.collect())
+        };
+        self.amend(env, config, sources, topic, renewed).await.map(drop)
+    }
+
+    /// Appends records to the best copy of each partition of a coordinator's topic; returns how many.
+    async fn amend<E: Env, R: LogRecord>(
+        &mut self,
+        env: &E,
+        config: &BrokerConfig,
+        sources: &mut [Source<E::Disk>],
+        topic: &TopicImage,
+        mut missing: impl FnMut(&Log<E::Disk>) -> Result<Vec<R>, String>,
+    ) -> Result<usize, StartError> {
+        let (name, mut count) = (topic.name.as_str(), 0);
         for index in 0..topic.partitions.len() as i32 {
             let key = (topic.id, index);
             let copies = self.copies.get(&key);
@@ -204,35 +297,29 @@ impl Logs {
                 continue;
             };
             let source = sources.iter_mut().find(|source| source.node.0 == node).expect("it has the copy");
-            let opened = source.open_log(env, config, OFFSETS_TOPIC, index, &topic.configs);
+            let opened = source.open_log(env, config, name, index, &topic.configs, false);
             let (mut log, _) = opened.map_err(|e| StartError::Refused(format!("{}: {e}", source.path)))?;
-            let offsets =
-                offsets_of(&log).map_err(|why| StartError::Refused(format!("{}: {why}", source.path)))?;
-            let beyond = offsets.beyond(log_end);
-            for some in beyond.chunks(OFFSETS_AT_ONCE) {
+            let records =
+                missing(&log).map_err(|why| StartError::Refused(format!("{}: {why}", source.path)))?;
+            for some in records.chunks(RECORDS_AT_ONCE) {
                 let (mut batch, now) = (BatchBuilder::new(Codec::None), env.wall());
                 for record in some {
                     let (key, value) = record.encode();
-                    batch.push(now.0, Some(&key), value.as_deref(), &[]);
+                    batch.push(now.0, key.as_deref(), value.as_deref(), &[]);
                 }
                 let epoch = log.epochs().latest().unwrap_or_default();
                 let staged = log.stage(BytesMut::from(&batch.build()[..]), epoch, now);
-                step("correcting offsets", &source.path, staged.and_then(|_| log.submit()))?;
-                step("correcting offsets", &source.path, poll_fn(|cx| log.poll_writes(cx)).await)?;
+                let doing = format!("writing to {name}");
+                step(&doing, &source.path, staged.and_then(|_| log.submit()))?;
+                step(&doing, &source.path, poll_fn(|cx| log.poll_writes(cx)).await)?;
             }
-            if !beyond.is_empty() {
-                count += beyond.len();
-                let end = source.keep((OFFSETS_TOPIC.to_owned(), index), &mut log).await?;
+            if !records.is_empty() {
+                count += records.len();
+                let end = source.keep((name.to_owned(), index), &mut log).await?;
                 self.copies.entry(key).or_default().insert(node, end);
             }
         }
-        if 0 < count {
-            self.notes.push(format!(
-                "{count} offsets of groups were copied later than the records: these groups go on at the ends of their \
-                 partitions"
-            ));
-        }
-        Ok(())
+        Ok(count)
     }
 
     /// Ends the logs before their damage where no directory has a whole copy, if the operator accepts that.
@@ -263,9 +350,7 @@ impl Logs {
             for source in
                 sources.iter_mut().filter(|source| found.iter().any(|(path, _)| *path == source.path))
             {
-                // No record counts as durable now: the log is kept up to its first damaged batch.
-                source.recovery_points.remove(&(topic.name.to_string(), index));
-                self.take(env, config, source, topic, index).await?;
+                self.take(env, config, source, topic, index, true).await?;
             }
             let end = self.copies.get(&(id, index)).and_then(|ends| ends.values().max());
             let end = end.map_or(Offset(0), |end| end.offset);

@@ -167,6 +167,7 @@ pub async fn restore_all<E: Env>(
     }
     logs.keep_what_precedes_damage(env, config, &mut sources, &image, accepts_loss).await?;
     logs.correct_offsets(env, config, &mut sources, &image).await?;
+    logs.renew_transactions(env, config, &mut sources, &image).await?;
     let Logs { copies, notes: told, .. } = logs;
     notes.extend(told);
     let unfinished = sources.iter().find_map(|source| source.unfinished.clone());
@@ -174,6 +175,13 @@ pub async fn restore_all<E: Env>(
     let cluster = cluster.or(unfinished).unwrap_or_else(draw);
     let (restored, missing) = restore(&image, &cluster, &nodes, &copies);
     notes.extend(check_missing(&image, &nodes, &missing, accepts_loss)?);
+    if image.topic("__transaction_state").is_some() {
+        notes.push(
+            "copies of running brokers may lack the end of a transaction, where readers with isolation.level=read_committed wait. \
+             Once the cluster serves, `ottla txn find-hanging` names such transactions, and the command that ends each"
+                .to_owned(),
+        );
+    }
     // Behind all that any directory has: a run that is repeated takes it for the newest.
     let epoch = sources.iter().map(|source| source.quorum_epoch).max().unwrap_or_default().max(end.epoch);
     let furthest = sources.iter().map(|source| source.metadata_end).max().unwrap_or_default();
@@ -327,7 +335,7 @@ fn check_missing(
 }
 
 impl<D: Disk> Source<D> {
-    /// Opens a log as far as its copy goes.
+    /// Opens a log as far as its copy goes, or up to its first damaged batch if that is accepted.
     fn open_log<E: Env<Disk = D>>(
         &self,
         env: &E,
@@ -335,13 +343,24 @@ impl<D: Disk> Source<D> {
         topic: &str,
         index: i32,
         settings: &BTreeMap<String, String>,
+        accepts_damage: bool,
     ) -> Result<(Log<D>, Report), OpenError> {
         let key = (topic.to_owned(), index);
         let of = |offsets: &Offsets| offsets.get(&key).copied().unwrap_or(Offset(0));
         let (recovery_point, log_start) = (of(&self.recovery_points), of(&self.log_starts));
         let known = Known { recovery_point, log_start, clean: false, cache_in_doubt: false };
         let (dir, config) = (directory(topic, index), config.log_config(settings));
-        Log::open_copy(self.disk.clone(), &dir, config, known, env.wall())
+        if !accepts_damage {
+            return Log::open_copy(self.disk.clone(), &dir, config, known, env.wall());
+        }
+        // No record counts as durable, and the log begins where there is a segment.
+        let listed = self.disk.list(&dir);
+        let names =
+            listed.map_err(|source| OpenError::Disk { doing: "listing a log's directory", source })?;
+        let bases = names.iter().filter_map(|name| name.strip_suffix(".log")?.parse().ok());
+        let log_start = log_start.max(bases.min().map_or(Offset(0), Offset));
+        let known = Known { recovery_point: Offset(0), log_start, ..known };
+        Log::open(self.disk.clone(), &dir, config, known, env.wall())
     }
 
     /// Makes a log durable with its indexes, and notes where it begins and ends; returns its end.
@@ -417,7 +436,7 @@ fn read_metadata<E: Env>(
         Metadata { end: LogEnd::default(), image: Image::default(), last: Timestamp(0) },
         |(newest, _)| Metadata { end: newest.id, image: newest.image, last: newest.last },
     );
-    let log = source.open_log(env, config, METADATA_TOPIC, 0, &BTreeMap::new());
+    let log = source.open_log(env, config, METADATA_TOPIC, 0, &BTreeMap::new(), false);
     let (log, _) = log.map_err(|e| e.to_string())?;
     source.metadata_end = ids.last().map_or(Offset(0), |id| id.offset).max(log.log_end());
     if metadata.end.offset < log.log_start() {

@@ -2,9 +2,13 @@
 
 use std::sync::Arc;
 
-use ottla_core::{env::Env, log::SyncSet, types::Offset};
+use ottla_core::{
+    env::Env,
+    log::{Log, SyncSet},
+    types::Offset,
+};
 
-use super::{Partition, is_exhausted};
+use super::{Inner, Partition, is_exhausted};
 
 impl<E: Env> Partition<E> {
     /// For the directory's checkpoints: recovery point and log start.
@@ -89,6 +93,24 @@ impl<E: Env> Partition<E> {
         inner.log.as_ref().is_ok_and(|log| inner.kept_start < log.log_start())
     }
 
+    /// Whether the log starts behind what the directory's checkpoint knows to be durable.
+    pub(crate) fn starts_beyond_checkpoint(&self) -> bool {
+        self.lock().starts_beyond_checkpoint()
+    }
+
+    /// Where the directory's checkpoint may say that the log starts. Behind the recovery point that it has, an emptied file would
+    /// pass for what a power loss has left.
+    pub(crate) fn start_to_keep(&self) -> Offset {
+        let (_, start) = self.checkpoint_offsets();
+        let inner = self.lock();
+        if inner.starts_beyond_checkpoint() { start.min(inner.kept_start) } else { start }
+    }
+
+    /// Whether no crash brings records back that were deleted below `start`.
+    pub(crate) fn has_kept_start(&self, start: Offset) -> bool {
+        start <= self.lock().kept_start
+    }
+
     /// The directory's checkpoint says that recovery begins there.
     pub(crate) fn recovery_point_kept(&self, point: Offset) {
         self.lock().kept_recovery_point = point;
@@ -98,5 +120,12 @@ impl<E: Env> Partition<E> {
     pub(crate) fn tried_to_name(self: &Arc<Self>) {
         self.young.clear();
         self.written(&self.lock());
+    }
+}
+
+impl<E: Env> Inner<E> {
+    fn starts_beyond_checkpoint(&self) -> bool {
+        let start = self.log.as_ref().ok().filter(|_| self.begins_at.is_none()).map(Log::log_start);
+        start.is_some_and(|start| self.kept_recovery_point < start)
     }
 }

@@ -9,6 +9,7 @@ mod compaction;
 pub(crate) mod replication;
 mod retention;
 mod state;
+pub(crate) mod traffic;
 pub(crate) mod transactions;
 pub(crate) mod trouble;
 mod unsynced;
@@ -44,6 +45,7 @@ pub use self::state::ReplicaState;
 pub(crate) use self::trouble::Offline;
 use self::{
     replication::Role,
+    traffic::Traffic,
     transactions::Verified,
     trouble::Troubles,
     waiters::{Reached, Waiters},
@@ -75,6 +77,7 @@ pub(crate) struct Partition<E: Env> {
     reads: AtomicU32,
     /// How many of the next reads look at every byte, because the disk could not read one.
     careful: AtomicU32,
+    pub(crate) traffic: Traffic,
     inner: Mutex<Inner<E>>,
 }
 
@@ -204,6 +207,7 @@ impl<E: Env> Partition<E> {
             aging: Mark::new(),
             reads: 0.into(),
             careful: 0.into(),
+            traffic: Traffic::default(),
             inner: Mutex::new(inner),
         });
         // Let the next checkpoint cover the records that recovery has read again.
@@ -230,19 +234,18 @@ impl<E: Env> Partition<E> {
         let mut wait_for = [None; 2];
         for incoming in batches.iter_mut() {
             let batch = std::mem::take(&mut incoming.batch);
+            let size = batch.len() as u64;
             let may_append = inner.may_append(incoming.for_all).and(room);
             incoming.result = may_append.and_then(|()| inner.stage(batch, epoch, now, incoming.guard));
+            let appended = incoming.result.as_ref().ok();
+            self.was_written(appended.map(|appended| ((appended.end - appended.base) as u64, size)));
             if let Ok(appended) = &incoming.result {
                 let wait_for = &mut wait_for[usize::from(incoming.for_all)];
                 *wait_for = (*wait_for).max(Some(appended.end));
             }
         }
         self.submit(&mut inner);
-        self.flusher.count(if inner.log.as_ref().is_ok_and(|log| log.config().sync_each()) {
-            bytes
-        } else {
-            0
-        });
+        self.count(&inner, bytes);
         let kept = inner.kept();
         if let Some(at) = wait_for[0].filter(|at| kept < *at) {
             inner.waiters.wait(Reached::Kept, at, signal);
@@ -250,6 +253,13 @@ impl<E: Env> Partition<E> {
         if let Some(at) = wait_for[1].filter(|at| inner.high_watermark < *at) {
             inner.waiters.wait(Reached::Committed, at, signal);
         }
+    }
+
+    /// Counts written bytes towards the next checkpoint. Those that no producer wants to be synced count for a quarter: each sync
+    /// takes the disk from others.
+    fn count(&self, inner: &Inner<E>, bytes: u64) {
+        let is_synced = inner.log.as_ref().is_ok_and(|log| log.config().sync_each());
+        self.flusher.count(if is_synced { bytes } else { bytes / 4 });
     }
 
     /// Whether something of our own could be appended in an epoch.
@@ -438,9 +448,24 @@ impl<E: Env> Partition<E> {
             Some(slice) if is_stable => log.aborted_in(from, slice),
             _ => Ok(Vec::new()),
         };
+        self.close_read(&inner);
         let aborted = aborted.map_err(|e| inner.cannot_read(from, &e))?;
         drop(inner);
         Ok(Read { positions, slice: self.checked(from, slice)?, aborted })
+    }
+
+    /// A partition that was read gives its descriptor back at once where there are fewer than partitions.
+    fn close_read(&self, inner: &Inner<E>) {
+        if self.flusher.is_short()
+            && let Ok(log) = &inner.log
+        {
+            log.close_read();
+        }
+    }
+
+    /// The latest timestamp of the batch that has an offset, if it can be read.
+    pub(crate) fn time_at(&self, offset: i64) -> Option<i64> {
+        self.lock().log.as_ref().ok()?.time_at(Offset(offset)).ok().flatten().filter(|time| 0 <= *time)
     }
 
     /// Looks from `from` on for the first record at or after `timestamp` that consumers may see.
@@ -509,6 +534,11 @@ impl<E: Env> Partition<E> {
         }
     }
 
+    /// The leader epoch in which this copy has its part.
+    pub(crate) fn epoch(&self) -> LeaderEpoch {
+        self.lock().epoch
+    }
+
     /// Where this copy ends, and the epoch of its last record; `None` if it is offline.
     pub(crate) fn copy_end(&self) -> Option<(LeaderEpoch, Offset)> {
         let inner = self.lock();
@@ -564,7 +594,9 @@ impl<E: Env> Partition<E> {
             let mut inner = self.lock();
             // Committed records may still be on their way to the disk here.
             let written = inner.log.as_ref().map_or(from, Log::completed_end);
-            inner.read_to(to.min(written), from, max_bytes, true)?
+            let slice = inner.read_to(to.min(written), from, max_bytes, true)?;
+            self.close_read(&inner);
+            slice
         };
         let Some(slice) = self.checked(from, slice)? else { return Err(ErrorCode::KafkaStorageError) };
         let mut bytes = BytesMut::new();

@@ -303,6 +303,13 @@ impl<E: Env> Partition<E> {
             // The metadata that says so is on its way.
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
+        if begins_anew {
+            // No damaged copy is given up for one that lacks the same, or more.
+            inner.read_to(readable, log_start, 0, true)?;
+            if inner.lacks_records() && !inner.has_found_records() {
+                return Err(ErrorCode::CorruptMessage);
+            }
+        }
         let log = inner.log.as_ref().expect("it has positions");
         // Before anything else: a follower whose log is longer has another one from where its last epoch ends here.
         let may_diverge = LeaderEpoch(0) <= fetch.last_epoch && log_start < fetch.from;
@@ -349,6 +356,7 @@ impl<E: Env> Partition<E> {
         self.advance(&mut inner);
         let positions = inner.led()?;
         let slice = inner.read_to(readable, fetch.from, max_bytes, at_least_one)?;
+        self.close_read(&inner);
         drop(inner);
         Ok(Fetched::Records(positions, self.checked(fetch.from, slice)?))
     }
@@ -449,6 +457,13 @@ impl<E: Env> Partition<E> {
             .then(|| first.base_offset())
     }
 
+    /// Begins to follow again, after a while in which the leader may have compacted further.
+    pub(crate) fn resume_following(&self) {
+        if let Ok(log) = &mut self.lock().log {
+            log.resume_following();
+        }
+    }
+
     /// Whether compaction has removed ends of transactions that are open here from what was fetched.
     pub(crate) fn misses_markers(&self, records: &Bytes) -> Option<Offset> {
         self.lock().log.as_ref().ok()?.misses_markers(records)
@@ -513,6 +528,7 @@ impl<E: Env> Partition<E> {
             }
         }
         self.submit(&mut inner);
+        self.count(&inner, records.len() as u64);
         let end = inner.end()?;
         // Batches that fit count. If none fits, return the error: the same batches would come again at once.
         if let Some(code) = refused.filter(|_| end == before) {

@@ -47,7 +47,7 @@ impl<E: Env> Partition<E> {
         let (leads, high_watermark) = (inner.leads(), inner.high_watermark);
         let Ok(log) = &mut inner.log else { return false };
         if let Some(time) = time {
-            log.expire_producers(time.now(), producer_expiration_ms);
+            log.expire_producers(time, producer_expiration_ms);
         }
         if leads {
             let removal = log.expired(high_watermark, time);
@@ -80,6 +80,7 @@ impl<E: Env> Partition<E> {
     /// Takes segments below the durable start out of the log; returns the files to remove later.
     pub(crate) fn delete_segments(&self, durable_start: Offset, now: Timestamp) -> Vec<String> {
         let mut inner = self.lock();
+        let durable_start = durable_start.min(inner.kept_start);
         let Ok(log) = &mut inner.log else { return Vec::new() };
         let deleted = log.delete_below_start(durable_start, now);
         inner.disk_result("deleting segments", deleted).unwrap_or_default()

@@ -252,6 +252,11 @@ impl<E: Env> Partition<E> {
         Err(self.lock().cannot_read(from, &io::Error::new(io::ErrorKind::InvalidData, damaged)))
     }
 
+    /// Whether a part of the log is damaged, and no other broker has it.
+    pub(crate) fn lacks_records(&self) -> bool {
+        self.lock().lacks_records()
+    }
+
     /// Whether a read has failed that is to be tried again.
     pub(crate) fn is_unread(&self) -> bool {
         let inner = self.lock();
@@ -319,6 +324,27 @@ impl<E: Env> Inner<E> {
         self.cannot_read(from, &io::Error::new(e.kind(), format!("{file} is damaged: {e}")))
     }
 
+    /// Whether a part of the log is damaged, and no other broker has it.
+    pub(super) fn lacks_records(&self) -> bool {
+        let lost = self.troubles.lost;
+        self.log.as_ref().is_ok_and(|log| lost.is_some_and(|lost| log.log_start() <= lost))
+    }
+
+    /// Reads again what no other broker had: the disk may have failed for a while alone.
+    pub(super) fn has_found_records(&mut self) -> bool {
+        let (Some(lost), Ok(log)) = (self.troubles.lost, &self.log) else { return false };
+        let found = log.read(lost, 0, true, log.completed_end());
+        let is_sound = found
+            .ok()
+            .flatten()
+            .is_some_and(|mut slice| slice.check(lost).and_then(|()| slice.check_first_sum()).is_ok());
+        if is_sound {
+            tracing::warn!("{}: offset {lost}, which could not be read, can be read again", log.dir());
+            self.troubles.lost = None;
+        }
+        is_sound
+    }
+
     /// Whether a write of the metadata log had no room, and is to be made again.
     pub(super) fn lacks_room(&self) -> bool {
         self.log.as_ref().is_ok_and(Log::lacks_room)
@@ -327,7 +353,13 @@ impl<E: Env> Inner<E> {
     /// Takes the log offline after a write that failed. One that had no room is half done at most: the log is opened again,
     /// and ends where what was written ends.
     pub(super) fn write_failed(&mut self, e: &io::Error) {
-        let why = format!("writing failed: {e}");
+        self.give_up_half_done("writing", e);
+    }
+
+    /// Gives the log up after a step that cannot be tried again, as it may be half done. Where the disk itself is sound, the log
+    /// is opened again.
+    fn give_up_half_done(&mut self, doing: &str, e: &io::Error) {
+        let why = format!("{doing} failed: {e}");
         if self.has_lost_files(&why, e) {
             return;
         }
@@ -414,6 +446,7 @@ impl<E: Env> Inner<E> {
     pub(super) fn cannot_read(&mut self, from: Offset, e: &io::Error) -> ErrorCode {
         let Ok(log) = &self.log else { return ErrorCode::KafkaStorageError };
         let what = format!("{}: reading from offset {from} on failed: {e}", log.dir());
+        let next = log.behind_first_segment(from);
         let trouble = Trouble::of(e);
         match trouble {
             Trouble::Exhausted | Trouble::Full => self.troubles.log(&what),
@@ -436,8 +469,14 @@ impl<E: Env> Inner<E> {
                 self.troubles.damaged.notify_one();
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
-                let way_out = "no other broker has a copy in sync: what can be read is served. docs/operations.md tells \
-                               what to do with a damaged copy";
+                let mut way_out = "no other broker has a copy in sync: what can be read is served. docs/operations.md tells \
+                                   what to do with a damaged copy"
+                    .to_owned();
+                if let Some(next) = next {
+                    way_out += &format!(
+                        ". If no broker that is down has the records, `ottla topic trim` with --before {next} goes on behind them"
+                    );
+                }
                 (self.troubles.unread, self.troubles.lost) = (None, Some(from));
                 self.troubles.log(&format!("{what}; {way_out}"));
             }
@@ -473,11 +512,7 @@ impl<E: Env> Inner<E> {
     /// Judges a step that cannot be tried again, as it may be half done.
     pub(super) fn whole_result<T>(&mut self, doing: &str, result: io::Result<T>) -> Result<T, ErrorCode> {
         result.map_err(|e| {
-            let what = format!("{}: {doing} failed: {e}", self.dir());
-            if !self.has_lost_files(&format!("{doing} failed: {e}"), &e) {
-                tracing::error!("{what}; the partition is offline");
-                self.fail(&what);
-            }
+            self.give_up_half_done(doing, &e);
             ErrorCode::KafkaStorageError
         })
     }

@@ -87,7 +87,7 @@ pub(crate) fn first_segments<D: Disk>(disk: &D) -> io::Result<Offsets> {
 }
 
 impl Checkpoints {
-    /// Reads them, under a kernel of this boot.
+    /// Reads them, under a kernel of this boot. `had_lock` says whether the directory had a lock file before this start.
     ///
     /// # Errors
     /// The disk cannot read, or a checkpoint is damaged.
@@ -95,8 +95,9 @@ impl Checkpoints {
         disk: &D,
         cache_in_doubt: bool,
         boot: Uuid,
+        had_lock: bool,
     ) -> Result<Checkpoints, StartError> {
-        let is_copy = original::is_copy(disk)?;
+        let is_copy = original::is_copy(disk, had_lock)?;
         let damaged = |file: &str| {
             StartError::Refused(format!(
                 "{file} is damaged: restore it from a backup of this directory. If other brokers have all partitions, start \
@@ -165,7 +166,7 @@ impl Checkpoints {
         }
     }
 
-    pub(super) fn high_watermark(&self, topic: &str, index: i32) -> Offset {
+    pub(crate) fn high_watermark(&self, topic: &str, index: i32) -> Offset {
         self.high_watermarks.get(&(topic.to_owned(), index)).copied().unwrap_or(Offset(0))
     }
 

@@ -222,6 +222,8 @@ impl<E: Env> ReplicaManager<E> {
         let (topic, index, id) = (partition.topic.as_str(), partition.index, partition.topic_id);
         match self.rename_unused(topic, index, id, REPLACED) {
             Ok(aside) => tracing::info!("the damaged copy is {aside} until the next one is in sync"),
+            // All of the copy is gone.
+            Err(e) if e.kind() == ErrorKind::NotFound => {}
             Err(e) => {
                 tracing::error!(
                     "renaming {} failed: {e}",

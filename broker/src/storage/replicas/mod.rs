@@ -516,8 +516,18 @@ impl<E: Env> ReplicaManager<E> {
         let is_replicated = |(id, index)| image.partition(id, index).is_some_and(|p| 1 < p.replicas.len());
         for partition in self.all() {
             let (place, is_damaged) = ((partition.topic_id, partition.index), partition.is_damaged());
-            // A copy of the directory may be older than what the original has acknowledged.
-            let is_old = checkpoints.is_copy && is_replicated(place);
+            // A copy of the directory may be older than what the original has acknowledged. And where a log ends before what was
+            // durable and committed, something has cut it.
+            let had = checkpoints.high_watermark(partition.topic.as_str(), partition.index);
+            let is_cut = partition.ends().is_ok_and(|(end, _)| end < had);
+            let is_old = (checkpoints.is_copy || is_cut) && is_replicated(place);
+            if is_cut {
+                tracing::error!(
+                    "{}-{} ends before offset {had}, up to which this disk had it: its file was damaged or cut",
+                    partition.topic,
+                    partition.index
+                );
+            }
             if is_damaged || is_old || checkpoints.in_doubt.contains(&place) {
                 let of_topic = in_doubt.entry(partition.topic_id).or_default();
                 of_topic.partitions.push(partition.index);

@@ -199,6 +199,48 @@ impl Stored {
         }
     }
 
+    /// Mends a group of which tombstones were missed: a broker that was away for longer than they are kept still has members that
+    /// had left by then. Each instance is left to the member of the latest epoch, and each partition to who got it last.
+    pub fn mend(&mut self) {
+        self.target_epoch = self.target_epoch.min(self.epoch);
+        let mut latest: BTreeMap<&str, (i32, &str)> = BTreeMap::new();
+        let mut gone: Vec<String> = Vec::new();
+        for (id, member) in &self.members {
+            let Some(instance) = &member.instance else { continue };
+            let own = (self.current(id).epoch, id.as_str());
+            if let Some(other) = latest.insert(instance, own) {
+                let (older, newer) = if own < other { (own, other) } else { (other, own) };
+                latest.insert(instance, newer);
+                gone.push(older.1.to_owned());
+            }
+        }
+        for id in gone {
+            member_tombstones(&id).iter().for_each(|change| self.replay(change));
+        }
+        self.leave_to_the_last();
+    }
+
+    fn leave_to_the_last(&mut self) {
+        let mut last: BTreeMap<(Uuid, i32), (i32, &str)> = BTreeMap::new();
+        let mut is_shared = false;
+        for (id, current) in &self.currents {
+            for (place, epoch) in current.assigned.iter().chain(&current.revoking) {
+                let owner = last.entry(*place).or_insert((*epoch, id));
+                is_shared |= owner.1 != id;
+                *owner = (*owner).max((*epoch, id));
+            }
+        }
+        if !is_shared {
+            return;
+        }
+        let owners: BTreeMap<(Uuid, i32), String> =
+            last.into_iter().map(|(place, (_, id))| (place, id.to_owned())).collect();
+        for (id, current) in &mut self.currents {
+            current.assigned.retain(|place, _| owners[place] == *id);
+            current.revoking.retain(|place, _| owners[place] == *id);
+        }
+    }
+
     /// Whether no record of it is left.
     pub fn is_nothing(&self) -> bool {
         *self == Stored::default()
@@ -267,4 +309,31 @@ impl Stored {
 pub(super) fn member_tombstones(id: &str) -> [Change; 3] {
     let id = || id.to_owned();
     [Change::Current(id(), None), Change::Target(id(), None), Change::Member(id(), None)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_that_had_left_gives_way_to_the_next() {
+        let place = |index| (Uuid([7; 16]), index);
+        let held =
+            |places: &[(i32, i32)]| places.iter().map(|(index, epoch)| (place(*index), *epoch)).collect();
+        let mut stored = Stored::default();
+        let ghost = Current { assigned: held(&[(0, 3), (1, 3), (2, 3)]), ..Current::default() };
+        let heir = Current { assigned: held(&[(0, 5)]), revoking: held(&[(1, 4)]), ..Current::default() };
+        stored.replay(&Change::Current("a".into(), Some(ghost)));
+        stored.replay(&Change::Current("b".into(), Some(heir.clone())));
+        // One was started again as the same instance.
+        for (id, epoch) in [("c", 5), ("d", 4)] {
+            let member = Subscription { instance: Some("i".into()), ..Subscription::default() };
+            stored.replay(&Change::Member(id.into(), Some(member)));
+            stored.replay(&Change::Current(id.into(), Some(Current { epoch, ..Current::default() })));
+        }
+        stored.mend();
+        assert_eq!(stored.currents["a"].assigned, held(&[(2, 3)]));
+        assert_eq!(stored.currents["b"], heir);
+        assert!(stored.members.keys().eq(["c"]) && !stored.currents.contains_key("d"));
+    }
 }

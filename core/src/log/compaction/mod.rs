@@ -19,6 +19,7 @@ use self::{latest::Latest, pass::Source};
 use super::{
     Log,
     index::Index,
+    retention_clock::Expiry,
     segment::{self, Segment},
 };
 use crate::{
@@ -35,7 +36,7 @@ pub struct CompactionRules {
     /// The time for tombstones that are seen for the first time.
     pub now: Timestamp,
     /// The time that it is at least: what may go then goes.
-    pub expiry: Timestamp,
+    pub expiry: Expiry,
     /// `log.cleaner.dedupe.buffer.size`: the memory for keys. Without room for all of them, a run goes less far.
     pub memory_bytes: usize,
     /// A random number.

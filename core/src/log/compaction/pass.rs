@@ -19,6 +19,7 @@ use crate::{
         LogConfig,
         aborted::Aborted,
         index::Index,
+        retention_clock::Expiry,
         segment::{self, Placed, Segment},
     },
     planted,
@@ -145,6 +146,7 @@ impl<D: Disk> Output<D> {
             last_offset: view.last_offset(),
             max_timestamp: view.max_timestamp(),
             leader_epoch: view.leader_epoch(),
+            has_records: 0 < view.record_count(),
         };
         self.segment.note(&placed, interval_bytes);
         self.pending_bytes += placed.size;
@@ -199,7 +201,7 @@ pub struct Compaction<D: Disk> {
     latest: Latest,
     /// When tombstones may go that are seen for the first time.
     horizon_ms: i64,
-    expiry: Timestamp,
+    expiry: Expiry,
     generation: u64,
     last_of_producers: BTreeSet<Offset>,
     /// The aborted transactions of each producer, by their first and last offsets.
@@ -441,13 +443,19 @@ impl<D: Disk> Compaction<D> {
             return Fate::Stays;
         }
         match delete_horizon(view) {
-            Some(horizon) if horizon <= self.expiry.0 => Fate::Goes,
+            Some(horizon) if self.is_over(horizon) => Fate::Goes,
             Some(_) => Fate::Stays,
             None => {
                 let marked = retain(batch, view.payload(), Some(self.horizon_ms), |_| true);
                 marked.map_or(Fate::Stays, Fate::Becomes)
             }
         }
+    }
+
+    /// Whether a tombstone or a marker may go that was to stay until `horizon_ms`.
+    fn is_over(&self, horizon_ms: i64) -> bool {
+        let lasts_ms = self.config.delete_retention_ms;
+        self.expiry.is_over(Timestamp(horizon_ms.saturating_sub(lasts_ms)), lasts_ms)
     }
 
     /// `None` if no record stays.
@@ -457,7 +465,7 @@ impl<D: Disk> Compaction<D> {
         }
         let Ok(plain) = plain(view) else { return Some(Fate::Stays) };
         let horizon = delete_horizon(view);
-        let is_over = horizon.is_some_and(|horizon| horizon <= self.expiry.0);
+        let is_over = horizon.is_some_and(|horizon| self.is_over(horizon));
         let (mut stays, mut has_tombstones) = (Vec::new(), false);
         for record in records(&plain) {
             let offset = view.base_offset() + record.offset_delta;

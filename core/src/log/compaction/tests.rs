@@ -11,6 +11,7 @@ use crate::{
     log::{
         LogConfig, SyncSet,
         recovery::Known,
+        retention_clock::RetentionClock,
         tests::{CONFIG, complete},
     },
     record::{
@@ -20,7 +21,7 @@ use crate::{
         marker::Marker,
         retain::plain,
     },
-    types::{LeaderEpoch, ProducerId},
+    types::{LeaderEpoch, Mono, ProducerId},
 };
 
 const DIR: &str = "t-0";
@@ -172,7 +173,7 @@ impl Bench {
             return;
         }
         let now = Timestamp(self.now);
-        let rules = CompactionRules { now, expiry: now, memory_bytes: 24 * keys, seed: 1 };
+        let rules = CompactionRules { now, expiry: Expiry::by(now), memory_bytes: 24 * keys, seed: 1 };
         let mut run = self.log.compact(last_stable, &rules);
         let mut steps = 0..power_lasts.unwrap_or(usize::MAX);
         loop {
@@ -312,6 +313,31 @@ fn a_log_becomes_as_small_as_its_keys() {
     assert_eq!(names.iter().filter(|name| name.ends_with(".log")).count(), bench.log.segments.len());
 }
 
+/// Where a first batch has gone, what stands for its offsets has no time either.
+#[test]
+fn records_without_a_timestamp_are_as_young_after_a_restart() {
+    let mut bench = Bench::new();
+    bench.now = 1_780_000_000_000;
+    for n in 0..60u8 {
+        let mut builder = BatchBuilder::new(Codec::None);
+        // The first key comes again; the others stay.
+        builder.push(-1, Some(&[if n == 30 { 0 } else { n }]), Some(&[1; 9]), &[]);
+        bench.stage(&builder);
+    }
+    bench.checkpoint();
+    bench.compact(100, None);
+    bench.reopen();
+    let first = bench.log.read(Offset(0), 100, true, bench.log.log_end()).unwrap().unwrap();
+    let first = first.region().read().unwrap();
+    assert_eq!(BatchView::new(&first).unwrap().record_count(), 0);
+    let both = LogConfig { delete: true, retention_ms: Some(7 * 86_400_000), ..COMPACTED };
+    bench.log.config = Arc::new(both);
+    let now = Timestamp(bench.now);
+    let time = RetentionClock::new(Mono(0), now).time(now);
+    assert_eq!(bench.log.expired(bench.log.log_end(), Some(time)), None);
+    assert_eq!(bench.log.time_at(Offset(0)).unwrap(), Some(-1), "the first that is left");
+}
+
 #[test]
 fn tombstones_stay_for_their_time_and_markers_too() {
     let mut bench = Bench::new();
@@ -380,7 +406,7 @@ fn damage_stops_a_compaction_before_anything_is_replaced() {
     assert!(ready(&mut bench.disk.submit(&file, 200, &mut vec![vec![0x55; 8].into()])).is_some());
     let rules = CompactionRules {
         now: Timestamp(bench.now),
-        expiry: Timestamp(bench.now),
+        expiry: Expiry::by(Timestamp(bench.now)),
         memory_bytes: 1_000,
         seed: 1,
     };
@@ -400,9 +426,10 @@ fn damage_stops_a_compaction_before_anything_is_replaced() {
 fn a_log_that_begins_anew_keeps_segments_with_the_names_of_replaced_ones() {
     let mut bench = overwritten();
     let now = Timestamp(bench.now);
-    let mut run = bench
-        .log
-        .compact(bench.log.log_end(), &CompactionRules { now, expiry: now, memory_bytes: 2_400, seed: 1 });
+    let mut run = bench.log.compact(
+        bench.log.log_end(),
+        &CompactionRules { now, expiry: Expiry::by(now), memory_bytes: 2_400, seed: 1 },
+    );
     let new = loop {
         match ready(&mut std::pin::pin!(run.step())).unwrap().unwrap() {
             Step::Read(_) => {}
@@ -443,4 +470,49 @@ fn a_header_that_claims_too_many_records_costs_nothing() {
     bench.checkpoint();
     bench.compact(100, None);
     assert!(bench.log.size_bytes() < 5_000);
+}
+
+/// The place of an abort in its file was counted from entries that the log had no more: a file of 2^64 bytes was asked for, and the
+/// broker took the disk for a failing one.
+#[test]
+fn a_log_that_begins_anew_has_its_aborts_no_more() {
+    let mut bench = Bench::new();
+    let now = Timestamp(bench.now);
+    bench.act(Act::WriteWithin(vec![(1, 5)]));
+    bench.act(Act::End(false));
+    let set = bench.log.restart_at(bench.log.log_end() + 100, now).unwrap();
+    bench.sync(set);
+    bench.producer.1 = 0;
+    bench.act(Act::WriteWithin(vec![(2, 5)]));
+    bench.act(Act::End(false));
+    bench.checkpoint();
+    assert!(bench.log.aborted.concerns(Offset(102)));
+}
+
+/// A follower that was cut off, and not restarted, kept a transaction open whose end its leader had compacted meanwhile: who reads
+/// what is committed got nothing behind it any more.
+#[test]
+fn a_follower_that_was_away_asks_for_markers_again() {
+    let (mut leader, mut follower) = (Bench::new(), Bench::new());
+    leader.act(Act::WriteWithin(vec![(1, 5)]));
+    let fetch = |leader: &Bench, from: Offset| {
+        let slice = leader.log.read(from, 1, true, leader.log.log_end()).unwrap().unwrap();
+        slice.region().read().unwrap()
+    };
+    let first = fetch(&leader, Offset(0));
+    assert_eq!(follower.log.stage_fetched(first, LeaderEpoch(0), Timestamp(0)).unwrap(), Ok(()));
+    complete(&mut follower.log);
+    leader.act(Act::End(true));
+    for round in 0..3 {
+        leader.act(Act::WriteWithin(vec![(1, 6)]));
+        leader.act(Act::End(true));
+        (0..40).for_each(|n| leader.act(Act::Write(vec![(11, n + 1)], false)));
+        leader.checkpoint();
+        leader.compact(100, None);
+        leader.now += round * COMPACTED.delete_retention_ms;
+    }
+    let next = fetch(&leader, follower.log.log_end());
+    assert_eq!(follower.log.misses_markers(&next), None, "it was there all the time, as far as it knows");
+    follower.log.resume_following();
+    assert_eq!(follower.log.misses_markers(&next), Some(Offset(0)));
 }

@@ -28,6 +28,7 @@ use crate::{
     assignor::{self, Assignor, Partitions},
     check,
     coordinator::{Coordinator, UpTo},
+    metadata::about,
 };
 
 const JOIN: UpTo = UpTo(ApiKey::JoinGroup, 9);
@@ -46,6 +47,9 @@ impl<E: Env> GroupConsumer<E> {
                 None => "topics: the member names none".into(),
             }));
         }
+        if self.is_told_to_rejoin {
+            self.told(ErrorCode::RebalanceInProgress).await;
+        }
         if self.is_in && self.is_beat_due() {
             self.beat().await?;
         }
@@ -53,7 +57,17 @@ impl<E: Env> GroupConsumer<E> {
         {
             self.look_for_partitions().await;
         }
-        if self.is_in { Ok(()) } else { self.take_place().await }
+        if !self.is_in {
+            self.take_place().await?;
+        }
+        if let Some(share) = self.share.clone()
+            && let Some(changed) = self.change_to(&share).await
+        {
+            self.share = None;
+            // The rest goes to its next owners once all have joined again.
+            self.is_told_to_rejoin = changed.has_less;
+        }
+        Ok(())
     }
 
     /// The leader joins again where there are other partitions than it has shared out.
@@ -85,11 +99,12 @@ impl<E: Env> GroupConsumer<E> {
     /// The coordinator has refused: what is to be done before the next try.
     async fn told(&mut self, code: ErrorCode) {
         match code {
+            ErrorCode::RebalanceInProgress if self.is_cooperative() => self.step_out(),
             ErrorCode::RebalanceInProgress => {
                 // Still a member: what was done can be committed before others go on from there.
                 let assigned = self.assigned.clone();
-                // A poll that is dropped meanwhile hears of it again at once.
-                self.beat_at = Mono(0);
+                // The next poll goes on with it if this one is dropped.
+                self.is_told_to_rejoin = true;
                 self.commit_before_revocation(&assigned).await;
                 self.give_up(true);
             }
@@ -106,7 +121,8 @@ impl<E: Env> GroupConsumer<E> {
         self.joined = Some(joined.clone());
         let mut assignments = Vec::new();
         if joined.leader == joined.member_id {
-            let shared = share_out(&self.client, self.config.assignor, &joined).await;
+            let chosen = joined.protocol_name.as_deref().and_then(Assignor::by_name);
+            let shared = share_out(&self.client, chosen.unwrap_or(self.config.assignor), &joined).await;
             let (shares, counts) = shared.inspect_err(|_| self.joined = None)?;
             // A static leader that came back looks for partitions, and leaves what is assigned as it is (KIP-814).
             assignments = if joined.skip_assignment { Vec::new() } else { shares };
@@ -118,8 +134,20 @@ impl<E: Env> GroupConsumer<E> {
         synced
     }
 
+    fn is_cooperative(&self) -> bool {
+        self.config.assignor == Assignor::CooperativeSticky
+    }
+
     async fn ask_to_join(&mut self) -> Result<JoinGroupResponse, ClientError> {
-        let topics = assignor::subscription(&self.config.topics);
+        let topics = &self.config.topics;
+        let metadata = match self.is_cooperative() {
+            true => assignor::subscription_with(topics, &self.assigned, self.owned_since),
+            false => assignor::subscription(topics),
+        };
+        let protocol = |assignor: &Assignor| JoinGroupRequestProtocol {
+            name: Str::from(assignor.name()),
+            metadata: metadata.clone(),
+        };
         let request = JoinGroupRequest {
             group_id: Str::from(self.config.group.as_str()),
             session_timeout_ms: self.config.session_timeout.as_millis() as i32,
@@ -127,10 +155,7 @@ impl<E: Env> GroupConsumer<E> {
             member_id: Str::from(self.member.as_str()),
             group_instance_id: self.config.instance.as_deref().map(Str::from),
             protocol_type: Str::from_static("consumer"),
-            protocols: vec![JoinGroupRequestProtocol {
-                name: Str::from(self.config.assignor.name()),
-                metadata: topics,
-            }],
+            protocols: self.config.assignor.offers().map(protocol).collect(),
             reason: None,
         };
         let within = self.config.rebalance_timeout + self.client.config().request_timeout;
@@ -175,13 +200,19 @@ impl<E: Env> GroupConsumer<E> {
             self.told(ErrorCode::from_code(synced.error_code)).await;
             return check(synced.error_code, None);
         }
-        self.assigned = assignor::assigned(&synced.assignment)?;
-        self.consumer.pause_only(&self.assigned);
+        let share = assignor::assigned(&synced.assignment)?;
+        self.consumer.pause_only(&share);
         let now = self.client.env().now();
         self.commit_at = self.config.auto_commit.map_or(Mono::NEVER, |every| now + every);
         (self.is_in, self.has_begun) = (true, false);
         self.beats_in(self.config.heartbeat_interval);
-        (self.listener)(Change::Assigned(&self.assigned));
+        self.owned_since = self.generation;
+        if self.is_cooperative() {
+            self.share = Some(share);
+        } else {
+            self.assigned = share;
+            (self.listener)(Change::Assigned(&self.assigned));
+        }
         Ok(())
     }
 
@@ -260,10 +291,8 @@ async fn partitions<E: Env>(
     client: &Client<E>,
     topics: impl Iterator<Item = &String>,
 ) -> Result<Counts, ClientError> {
-    let topics: Vec<&str> = topics.map(String::as_str).collect();
-    let told = client.describe_topics(Some(&topics)).await?;
-    client.take_in(&told);
-    let mut counts: Counts = topics.iter().map(|topic| ((*topic).to_owned(), 0)).collect();
+    let mut counts: Counts = topics.map(|topic| (topic.clone(), 0)).collect();
+    let told = client.ask_metadata(about(counts.keys().map(String::as_str), false)).await?;
     for topic in &told.topics {
         // What the topic has is known without its leaders; where nothing is known, the member looks again soon.
         if let Some(count) = topic.name.as_ref().and_then(|name| counts.get_mut(&**name)) {
@@ -276,19 +305,19 @@ async fn partitions<E: Env>(
 /// Does the leader's work: asks which partitions exist, and gives each member its own.
 async fn share_out<E: Env>(
     client: &Client<E>,
-    assignor: Assignor,
+    by: Assignor,
     joined: &JoinGroupResponse,
 ) -> Result<(Vec<SyncGroupRequestAssignment>, Counts), ClientError> {
     let mut members = BTreeMap::new();
     for member in &joined.members {
-        members.insert(member.member_id.to_string(), crate::assignor::subscribed(&member.metadata)?);
+        members.insert(member.member_id.to_string(), assignor::subscribed_with(&member.metadata)?);
     }
-    let topics: BTreeSet<&String> = members.values().flatten().collect();
+    let topics: BTreeSet<&String> = members.values().flat_map(|member| &member.topics).collect();
     let counts = partitions(client, topics.into_iter()).await?;
-    let shares = assignor.assign(&members, &counts);
+    let shares = by.share_out(&members, &counts);
     let assignment = |(member, partitions): (&String, &Partitions)| SyncGroupRequestAssignment {
         member_id: Str::from(member.as_str()),
-        assignment: crate::assignor::assignment(partitions),
+        assignment: assignor::assignment(partitions),
     };
     Ok((shares.iter().map(assignment).collect(), counts))
 }

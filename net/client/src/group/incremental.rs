@@ -11,7 +11,6 @@ use ottla_net::{
         ApiKey,
         generated::consumer_group_heartbeat::{
             ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, request::TopicPartitions,
-            response::Assignment,
         },
     },
     wire::Str,
@@ -27,6 +26,8 @@ use crate::{
     check,
     coordinator::{Coordinator, UpTo},
 };
+
+pub(super) use ottla_net::messages::generated::consumer_group_heartbeat::response::Assignment;
 
 /// Only version 1: this client draws its members' ids.
 const HEARTBEAT: UpTo = UpTo(ApiKey::ConsumerGroupHeartbeat, 1);
@@ -46,6 +47,12 @@ pub(super) enum News {
     All,
 }
 
+/// How a member's partitions have changed.
+pub(super) struct Changed {
+    pub(super) has_less: bool,
+    has_more: bool,
+}
+
 /// The id of a new member: with this protocol it is the member's own.
 pub(super) fn member_id<E: Env>(client: &Client<E>, protocol: Protocol) -> String {
     match protocol {
@@ -57,8 +64,17 @@ pub(super) fn member_id<E: Env>(client: &Client<E>, protocol: Protocol) -> Strin
 impl<E: Env> GroupConsumer<E> {
     /// Joins, beats if it is time to or there is something to say, and does as it is told.
     pub(super) async fn keep_up_incremental(&mut self) -> Result<(), ClientError> {
-        let is_due = self.is_beat_due() || self.news != News::None;
-        if self.is_in && !is_due { Ok(()) } else { self.say().await }
+        if self.target.is_none() {
+            let is_due = self.is_beat_due() || self.news != News::None;
+            if self.is_in && !is_due {
+                return Ok(());
+            }
+            self.say().await?;
+        }
+        match self.target.clone() {
+            Some(target) => self.reconcile(&target).await,
+            None => Ok(()),
+        }
     }
 
     async fn say(&mut self) -> Result<(), ClientError> {
@@ -85,9 +101,16 @@ impl<E: Env> GroupConsumer<E> {
         };
         // Until the answer is there, it may be lost.
         self.news = News::All;
+        self.keeper.beats(self.client.env().now());
         let answer = ask(&mut self.coordinator, &request).await?;
         if answer.error_code != 0 {
-            self.lost(ErrorCode::from_code(answer.error_code));
+            let code = ErrorCode::from_code(answer.error_code);
+            if code == ErrorCode::FencedMemberEpoch && self.is_in && !says_all {
+                // The other task may have heard of a later epoch at the same time. With its partitions the member shows who it is.
+                self.generation = self.keeper.generation();
+                return Ok(());
+            }
+            self.lost(code);
             return check(answer.error_code, answer.error_message.as_ref());
         }
         let now = self.client.env().now();
@@ -99,10 +122,8 @@ impl<E: Env> GroupConsumer<E> {
         let told = std::time::Duration::from_millis(answer.heartbeat_interval_ms.max(0) as u64);
         self.beats_in(told.min(self.config.heartbeat_interval));
         self.news = News::None;
-        match &answer.assignment {
-            Some(assignment) => self.reconcile(assignment).await,
-            None => Ok(()),
-        }
+        self.target = answer.assignment;
+        Ok(())
     }
 
     fn request(&self) -> ConsumerGroupHeartbeatRequest {
@@ -130,11 +151,24 @@ impl<E: Env> GroupConsumer<E> {
             self.ids.insert(name.clone(), topic.topic_id);
             target.insert(name, topic.partitions.clone());
         }
-        let (gone, new) = (less(&self.assigned, &target), less(&target, &self.assigned));
+        let Some(Changed { has_less, has_more }) = self.change_to(&target).await else { return Ok(()) };
+        self.target = None;
+        let are_known = target.len() == assignment.topic_partitions.len();
+        self.news = match (are_known, has_less || has_more) {
+            (false, _) => News::All,
+            (true, true) => News::Owned,
+            (true, false) => News::None,
+        };
+        Ok(())
+    }
+
+    /// Commits and gives up what it is to have no more, and takes what is new; `None` if it has lost its place meanwhile.
+    pub(super) async fn change_to(&mut self, target: &Partitions) -> Option<Changed> {
+        let (gone, new) = (less(&self.assigned, target), less(target, &self.assigned));
         if !gone.is_empty() {
             self.commit_before_revocation(&gone).await;
             if !self.is_in {
-                return Ok(());
+                return None;
             }
             for (topic, index) in pairs(&gone) {
                 self.consumer.unassign_one(topic, index);
@@ -152,13 +186,7 @@ impl<E: Env> GroupConsumer<E> {
             }
             (self.listener)(Change::Assigned(&new));
         }
-        let are_known = target.len() == assignment.topic_partitions.len();
-        self.news = match (are_known, gone.is_empty() && new.is_empty()) {
-            (false, _) => News::All,
-            (true, false) => News::Owned,
-            (true, true) => News::None,
-        };
-        Ok(())
+        Some(Changed { has_less: !gone.is_empty(), has_more: !new.is_empty() })
     }
 
     pub(super) async fn leave_incremental(&mut self) -> Result<(), ClientError> {
@@ -190,7 +218,7 @@ async fn ask<E: Env>(
 ) -> Result<ConsumerGroupHeartbeatResponse, ClientError> {
     let code = |answer: &ConsumerGroupHeartbeatResponse| answer.error_code;
     let within = coordinator.within();
-    coordinator.ask(HEARTBEAT, request, within, code).await
+    coordinator.ask_once(HEARTBEAT, request, within, code).await
 }
 
 /// Beats while the application works.

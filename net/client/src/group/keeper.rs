@@ -61,6 +61,16 @@ pub(super) struct Keeper {
 }
 
 impl Shared {
+    /// Whether a heartbeat is due now. Who is told so sends it: two at once would tell the coordinator different epochs.
+    fn claims(&self, now: Mono) -> bool {
+        let mut standing = self.standing();
+        let is_due = standing.beaten_at + standing.interval <= now;
+        if is_due {
+            standing.beaten_at = now;
+        }
+        is_due
+    }
+
     fn standing(&self) -> MutexGuard<'_, Standing> {
         self.standing.lock().expect(crate::NO_PANIC)
     }
@@ -107,6 +117,11 @@ impl Keeper {
         }
     }
 
+    /// The member itself sends a heartbeat now.
+    pub(super) fn beats(&self, now: Mono) {
+        self.shared.standing().beaten_at = now;
+    }
+
     /// When the next heartbeat is due, whoever has sent the last one.
     pub(super) fn due_at(&self) -> Mono {
         let standing = self.shared.standing();
@@ -150,7 +165,7 @@ async fn run<E: Env>(client: Client<E>, config: GroupConfig, shared: Arc<Shared>
                 latest.is_in = false;
                 shared.is_asked.store(true, Ordering::Relaxed);
             }
-        } else {
+        } else if shared.claims(env.now()) {
             let answer = match config.protocol {
                 Protocol::Classic => classic::beat(&mut coordinator, &config, &standing).await,
                 Protocol::Consumer => incremental::beat(&mut coordinator, &config, &standing).await,

@@ -11,10 +11,16 @@
 //! keeps the member's place, for as long as a rebalance may take.
 
 mod classic;
+mod committing;
+mod config;
 mod incremental;
 mod keeper;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::Duration,
+};
 
 use futures_util::stream::{Stream, unfold};
 use ottla_core::{
@@ -27,140 +33,46 @@ use ottla_net::{
         ApiKey,
         generated::{
             join_group::JoinGroupResponse,
-            offset_commit::{
-                OffsetCommitRequest, OffsetCommitResponse,
-                request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-            },
+            offset_commit::OffsetCommitRequest,
             offset_fetch::{OffsetFetchRequest, OffsetFetchResponse, request::OffsetFetchRequestTopic},
         },
     },
     wire::Str,
 };
 
+pub use self::config::{Change, Commits, Finish, GroupConfig, Listener, Membership, Protocol};
 use self::keeper::Keeper;
 use crate::{
     Client, ClientError, TokioEnv,
-    assignor::{Assignor, Partitions},
+    assignor::Partitions,
     backoff::Backoff,
     check,
-    consumer::{At, Consumer, ConsumerConfig, ConsumerRecord, Position},
+    consumer::{At, Consumer, ConsumerRecord, Position},
     coordinator::{Coordinator, UpTo},
+    metadata::about,
 };
 
-/// The last versions that name topics by their names.
-const COMMIT: UpTo = UpTo(ApiKey::OffsetCommit, 9);
+/// The last version that names topics by their names.
 const FETCH: UpTo = UpTo(ApiKey::OffsetFetch, 7);
-
-/// How members and coordinator agree on who reads what.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Protocol {
-    /// One of the members assigns; all stop for it.
-    #[default]
-    Classic,
-    /// The coordinator assigns; each gives up only what goes to another.
-    Consumer,
-}
-
-/// How a member behaves.
-#[derive(Clone, Debug)]
-pub struct GroupConfig {
-    /// The group.
-    pub group: String,
-    /// The topics that it reads.
-    pub topics: Vec<String>,
-    /// A regular expression: the member also reads every topic whose whole name it matches. Only with the
-    /// consumer protocol.
-    pub pattern: Option<String>,
-    /// The protocol.
-    pub protocol: Protocol,
-    /// `group.instance.id`: a member that comes back under it within its session keeps its partitions. With
-    /// [`Protocol::Consumer`] one that ended without leaving comes back once its session is over.
-    pub instance: Option<String>,
-    /// How the leader shares out, with the classic protocol.
-    pub assignor: Assignor,
-    /// The coordinator's assignor that it wants, with the consumer protocol; `None` leaves it to the coordinator.
-    pub remote_assignor: Option<String>,
-    /// After so long without a heartbeat the group gives a member up, with the classic protocol; with the other one the
-    /// coordinator has that time.
-    pub session_timeout: Duration,
-    /// The longest time between two polls, and the longest that a rebalance waits for the member.
-    pub rebalance_timeout: Duration,
-    /// Time between two heartbeats, a third of the session at most; with the consumer protocol the coordinator says it, and this
-    /// is the longest.
-    pub heartbeat_interval: Duration,
-    /// Time between two automatic commits of what earlier polls returned; `None` leaves commits to the caller.
-    pub auto_commit: Option<Duration>,
-    /// Where a partition begins for which nothing was committed.
-    pub from: Position,
-    /// How it fetches.
-    pub fetch: ConsumerConfig,
-}
-
-impl GroupConfig {
-    /// A member with the defaults of Kafka's clients that begins at the earliest records.
-    pub fn new(group: &str, topics: &[&str]) -> GroupConfig {
-        GroupConfig {
-            group: group.to_owned(),
-            topics: topics.iter().map(|t| (*t).to_owned()).collect(),
-            pattern: None,
-            protocol: Protocol::Classic,
-            instance: None,
-            assignor: Assignor::Range,
-            remote_assignor: None,
-            session_timeout: Duration::from_secs(45),
-            rebalance_timeout: Duration::from_secs(300),
-            heartbeat_interval: Duration::from_secs(3),
-            auto_commit: Some(Duration::from_secs(5)),
-            from: Position::Earliest,
-            fetch: ConsumerConfig::default(),
-        }
-    }
-}
-
-/// A change of a member's partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change<'a> {
-    /// The partitions are the member's own from now on.
-    Assigned(&'a Partitions),
-    /// The member gives the partitions up, for others to take. An automatic commit, if configured, comes
-    /// before.
-    Revoked(&'a Partitions),
-    /// The member has lost the partitions: others may have them already.
-    Lost(&'a Partitions),
-}
-
-/// Called at every change of a member's partitions.
-pub type Listener = Box<dyn FnMut(Change<'_>) + Send>;
-
-/// Offsets to commit, each behind the last record that is done, by topic and partition.
-pub type Commits = BTreeMap<(String, i32), i64>;
-
-/// Says how far a member's partitions are done that it is about to give up.
-pub type Finish = Box<dyn FnMut(&Partitions) -> Commits + Send>;
-
-/// A member as its group knows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Membership {
-    /// The group.
-    pub group: String,
-    /// The member's id.
-    pub member: String,
-    /// The generation that it is in, or its member epoch.
-    pub generation: i32,
-    /// Its `group.instance.id`.
-    pub instance: Option<String>,
-}
-
-impl Membership {
-    /// Stands for a program that reads partitions of its own choice, and keeps its offsets under this name.
-    pub fn alone(group: &str) -> Membership {
-        Membership { group: group.to_owned(), member: String::new(), generation: -1, instance: None }
-    }
-}
 
 /// A member of a group. Each of its futures may be dropped at any time, as `select!` does. A member that is dropped leaves its
 /// group, if the program goes on long enough to say so: at the end of `main` call [`leave`](GroupConsumer::leave), or the others
 /// wait for its session.
+///
+/// ```no_run
+/// # use ottla_client::{Client, ClientError, group::GroupConsumer};
+/// # async fn serve(client: Client, mut stop: tokio::sync::oneshot::Receiver<()>) -> Result<(), ClientError> {
+/// let mut mailer = GroupConsumer::join(client, "mailers", &["orders"]);
+/// loop {
+///     tokio::select! {
+///         orders = mailer.poll() => orders?.iter().for_each(|order| println!("mail to {:?}", order.key)),
+///         _ = &mut stop => break,
+///     }
+/// }
+/// // The other mailers go on with its orders at once.
+/// mailer.leave().await
+/// # }
+/// ```
 pub struct GroupConsumer<E: Env = TokioEnv> {
     client: Client<E>,
     config: GroupConfig,
@@ -178,14 +90,26 @@ pub struct GroupConsumer<E: Env = TokioEnv> {
     unset: Option<(ClientError, Mono)>,
     /// The answer to its join, until it has learnt what it has in that generation.
     joined: Option<JoinGroupResponse>,
+    /// With [`Assignor::CooperativeSticky`], the share that it is to have, until it has given up the rest.
+    share: Option<Partitions>,
+    /// The generation in which it got its partitions.
+    owned_since: i32,
     /// The partitions that the member has shared out, if it leads its generation.
     shared: Option<classic::Shared>,
     assigned: Partitions,
+    /// How many partitions each topic had when the member joined.
+    counts: BTreeMap<String, i32>,
     /// The offsets that were committed last, and the topics' ids as far as they are known.
     committed: BTreeMap<(String, i32), (i64, Uuid)>,
+    /// A commit whose answer has not come.
+    committing: Option<OffsetCommitRequest>,
+    /// The group rebalances: the member commits, gives its partitions up and joins again.
+    is_told_to_rejoin: bool,
     beat_at: Mono,
     commit_at: Mono,
     news: incremental::News,
+    /// The assignment that it was told last, until it has done so.
+    target: Option<incremental::Assignment>,
     /// The ids of its topics, with the consumer protocol.
     ids: BTreeMap<String, Uuid>,
     backoff: Backoff,
@@ -193,10 +117,36 @@ pub struct GroupConsumer<E: Env = TokioEnv> {
     look_at: Mono,
     /// The last failure that is tried again.
     trouble: Option<ClientError>,
+    /// Since when there is trouble, and when that is logged next.
+    troubled: Option<(Mono, Mono)>,
+    /// After a failure it waits until then, in several polls if need be.
+    rests_until: Mono,
+}
+
+impl<E: Env> fmt::Debug for GroupConsumer<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (group, member) = (&self.config.group, &self.member);
+        f.debug_struct("GroupConsumer").field("group", group).field("member", member).finish_non_exhaustive()
+    }
 }
 
 impl<E: Env> GroupConsumer<E> {
     /// A member that joins with its first poll.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, group::{GroupConfig, GroupConsumer}};
+    /// # async fn pack(client: Client) -> Result<(), ClientError> {
+    /// // An order is committed once its parcel is packed, and the log tells who packs what.
+    /// let config = GroupConfig { auto_commit: None, ..GroupConfig::new("packers", &["orders"]) };
+    /// let mut packer = GroupConsumer::new(client, config, Box::new(|change| println!("{change:?}")));
+    /// loop {
+    ///     for order in packer.poll().await? {
+    ///         println!("packed: {:?}", order.value);
+    ///     }
+    ///     packer.commit().await?;
+    /// }
+    /// # }
+    /// ```
     pub fn new(client: Client<E>, mut config: GroupConfig, listener: Listener) -> GroupConsumer<E> {
         config.heartbeat_interval = config.heartbeat_interval.min(config.session_timeout / 3);
         let coordinator = Coordinator::new(client.clone(), &config.group);
@@ -211,35 +161,123 @@ impl<E: Env> GroupConsumer<E> {
             listener,
             finish: None,
             joined: None,
+            share: None,
+            owned_since: -1,
             generation: -1,
             is_in: false,
             has_begun: false,
             unset: None,
             shared: None,
             assigned: Partitions::new(),
+            counts: BTreeMap::new(),
             committed: BTreeMap::new(),
+            committing: None,
+            is_told_to_rejoin: false,
             beat_at: Mono(0),
             commit_at: Mono::NEVER,
             news: incremental::News::default(),
+            target: None,
             ids: BTreeMap::new(),
             backoff,
             look_at: Mono(0),
             trouble: None,
+            troubled: None,
+            rests_until: Mono(0),
         }
     }
 
     /// A member without a listener, and with the defaults of Kafka's clients.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
+    /// # async fn count(client: Client) -> Result<(), ClientError> {
+    /// // Each instance of a web site's statistics counts a part of the page views.
+    /// let mut statistics = GroupConsumer::join(client, "statistics", &["page-views"]);
+    /// let mut count = 0;
+    /// loop {
+    ///     count += statistics.poll().await?.len();
+    ///     println!("{count} page views");
+    /// }
+    /// # }
+    /// ```
     pub fn join(client: Client<E>, group: &str, topics: &[&str]) -> GroupConsumer<E> {
         GroupConsumer::new(client, GroupConfig::new(group, topics), Box::new(|_| {}))
     }
 
+    /// The same with a configuration.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, group::{GroupConfig, GroupConsumer}};
+    /// # async fn count(client: Client) -> Result<(), ClientError> {
+    /// // Statistics begin today, whatever the topic has of earlier days.
+    /// let from = ottla_client::consumer::Position::Latest;
+    /// let config = GroupConfig { from, ..GroupConfig::new("statistics", &["page-views"]) };
+    /// let mut statistics = GroupConsumer::with(client, config);
+    /// println!("{} page views", statistics.poll().await?.len());
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn with(client: Client<E>, config: GroupConfig) -> GroupConsumer<E> {
+        GroupConsumer::new(client, config, Box::new(|_| {}))
+    }
+
+    /// From now on reads these topics, and gives up what is of no other.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn widen(member: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// member.subscribe(&["orders", "returns"]);
+    /// for record in member.poll().await? {
+    ///     println!("{}: {:?}", record.topic, record.value);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn subscribe(&mut self, topics: &[&str]) {
+        self.config.topics = topics.iter().map(|topic| (*topic).to_owned()).collect();
+        self.news = incremental::News::All;
+        // A member of the classic protocol says it when it joins.
+        self.is_told_to_rejoin = self.is_in && self.config.protocol == Protocol::Classic;
+        if !self.is_in {
+            self.joined = None;
+            self.coordinator.forget_answer();
+        }
+    }
+
     /// From now on `finish` says, before the member gives partitions up, how far they are done: that is committed first, so that
     /// their next reader begins there. It is asked again if a poll was dropped before the commit was answered.
+    ///
+    /// ```no_run
+    /// # use std::sync::{Arc, Mutex};
+    /// # use ottla_client::group::{Commits, GroupConsumer};
+    /// # fn begin(packer: &mut GroupConsumer) {
+    /// // Tasks pack the parcels, and note here how far each partition is done.
+    /// let packed = Arc::new(Mutex::new(Commits::new()));
+    /// let noted = packed.clone();
+    /// packer.before_revocation(move |partitions| {
+    ///     let mut done = noted.lock().unwrap().clone();
+    ///     done.retain(|(topic, index), _| partitions.get(topic).is_some_and(|asked| asked.contains(index)));
+    ///     done
+    /// });
+    /// # }
+    /// ```
     pub fn before_revocation(&mut self, finish: impl FnMut(&Partitions) -> Commits + Send + 'static) {
         self.finish = Some(Box::new(finish));
     }
 
     /// Who it is in its group now: a transaction commits offsets in its name.
+    ///
+    /// ```no_run
+    /// # use ottla_client::group::{Commits, GroupConsumer};
+    /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
+    /// # async fn bill(bills: &mut TransactionalProducer, orders: &GroupConsumer, read: &Commits)
+    /// # -> Result<(), TransactionError> {
+    /// // If another member has the partitions by now, the bills are not written twice: the transaction fails.
+    /// bills.send_offsets(&orders.membership(), read).await?;
+    /// bills.commit().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn membership(&self) -> Membership {
         Membership {
             group: self.config.group.clone(),
@@ -250,45 +288,164 @@ impl<E: Env> GroupConsumer<E> {
     }
 
     /// From now on gives only records that count: those of open and aborted transactions are left out.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
+    /// # async fn notify(client: Client) -> Result<(), ClientError> {
+    /// let mut notifier = GroupConsumer::join(client, "notifiers", &["transfers"]);
+    /// // Customers get no message about a transfer that was aborted.
+    /// notifier.read_committed();
+    /// loop {
+    ///     for transfer in notifier.poll().await? {
+    ///         println!("message to {:?}: {:?}", transfer.key, transfer.value);
+    ///     }
+    /// }
+    /// # }
+    /// ```
     pub fn read_committed(&mut self) {
         self.consumer.read_committed();
     }
 
-    /// Returns the member's id; empty before the member has joined.
+    /// Returns the member's id. With [`Protocol::Classic`] the coordinator gives it: it is empty before the member has joined.
+    ///
+    /// ```
+    /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), ClientError> {
+    /// # let client = Client::to("127.0.0.1:9092")?;
+    /// let packer = GroupConsumer::join(client, "packers", &["orders"]);
+    /// // `Client::describe_group` lists the member under the same id, once it has joined.
+    /// println!("this process is member {:?}", packer.member());
+    /// assert_eq!(packer.member(), "");
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn member(&self) -> &str {
         &self.member
     }
 
-    /// The generation that it is in, or its member epoch; -1 if it is in none.
+    /// The generation that it was in last, or its member epoch; -1 if it was in none. [`is_in`](GroupConsumer::is_in) tells whether
+    /// it still is.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// let before = packer.generation();
+    /// let orders = packer.poll().await?;
+    /// if packer.generation() != before {
+    ///     println!("the group has changed: this member has {:?} now", packer.assignment());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn generation(&self) -> i32 {
         self.generation
     }
 
     /// Whether it is in a generation; while the group rebalances it is in none.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn test(dashboard: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// // The dashboard begins at the end of its topic: a test views no page before the dashboard has its place.
+    /// while !dashboard.is_in() {
+    ///     dashboard.poll().await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn is_in(&self) -> bool {
         self.is_in && self.has_begun
     }
 
-    /// Why its last poll gave nothing, if something failed that the next one tries again.
+    /// Notes why a poll gave nothing. Trouble that lasts is logged: nobody may look at [`GroupConsumer::trouble`].
+    fn is_troubled_by(&mut self, trouble: Option<ClientError>) {
+        // A rebalance of the group is none.
+        let trouble =
+            trouble.filter(|e| !matches!(e, ClientError::Broker(ErrorCode::RebalanceInProgress, _)));
+        let now = self.client.env().now();
+        self.troubled = trouble.as_ref().map(|e| {
+            let (since, next) = self.troubled.unwrap_or((now, now + LOGGED_AFTER));
+            if now < next {
+                return (since, next);
+            }
+            let (group, seconds) = (&self.config.group, now.since(since).as_secs());
+            tracing::warn!("group {group}: no records for {seconds} s: {e}");
+            (since, now + LOGGED_EVERY)
+        });
+        self.trouble = trouble;
+    }
+
+    /// Why its last poll gave nothing, if something failed that the next one tries again: no broker answers, say, or a topic is
+    /// missing.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// let orders = packer.poll().await?;
+    /// // A quiet night is no trouble, and a missing topic is.
+    /// if let Some(why) = packer.trouble() {
+    ///     eprintln!("no orders come in: {why}");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn trouble(&self) -> Option<&ClientError> {
         self.trouble.as_ref()
     }
 
     /// Returns the member's partitions.
+    ///
+    /// ```no_run
+    /// # use ottla_client::group::GroupConsumer;
+    /// # fn report(packer: &GroupConsumer) {
+    /// // The status page shows how far this member is behind.
+    /// for (topic, partitions) in packer.assignment() {
+    ///     for partition in partitions {
+    ///         println!("{topic}-{partition}: {:?}", packer.lag(topic, *partition));
+    ///     }
+    /// }
+    /// # }
+    /// ```
     pub fn assignment(&self) -> &Partitions {
         &self.assigned
     }
 
     /// The offset of the next record that one of its partitions will give.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn look(packer: &mut GroupConsumer, order: (i32, i64)) -> Result<(), ClientError> {
+    /// // The shop knows the partition and the offset of a customer's order. Have the packers come to it?
+    /// let (partition, offset) = order;
+    /// if let Some(next) = packer.position("orders", partition) {
+    ///     println!("{}", if offset < next { "your order is being packed" } else { "your order waits" });
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn position(&self, topic: &str, partition: i32) -> Option<i64> {
         self.consumer.position(topic, partition)
     }
 
-    /// The next records. Those of earlier polls count as done: automatic commits cover them. Empty if none came
-    /// within the configured wait, or while the group rebalances.
+    /// The next records, all that one fetch has brought: [`poll_up_to`](GroupConsumer::poll_up_to) gives fewer. Those of earlier
+    /// polls count as done: automatic commits cover them. Empty if none came within the configured wait, while the group
+    /// rebalances, and while something fails that the next poll tries again: see [`trouble`](GroupConsumer::trouble).
     ///
     /// # Errors
     /// Another try does not help: the group refuses the member, or a partition cannot be read.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(mailer: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// loop {
+    ///     // Each poll also says that the mails of the last one are sent: automatic commits cover them.
+    ///     for order in mailer.poll().await? {
+    ///         println!("mail to {:?}: {:?}", order.key, order.value);
+    ///     }
+    /// }
+    /// # }
+    /// ```
     pub async fn poll(&mut self) -> Result<Vec<ConsumerRecord>, ClientError> {
         self.poll_up_to(usize::MAX).await
     }
@@ -297,16 +454,31 @@ impl<E: Env> GroupConsumer<E> {
     ///
     /// # Errors
     /// As [`GroupConsumer::poll`].
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// // A cart holds ten parcels. After a crash at most these ten are packed again.
+    /// let orders = packer.poll_up_to(10).await?;
+    /// println!("the cart has {} parcels", orders.len());
+    /// packer.commit().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn poll_up_to(&mut self, max: usize) -> Result<Vec<ConsumerRecord>, ClientError> {
+        self.client.env().sleep_until(self.rests_until).await;
         // What the group needs goes on with the next poll: a join waits for all others.
         let within = self.config.fetch.max_wait.max(STEP_MAX);
         let Some(kept_up) = until(self.client.env().sleep(within), self.keep_up()).await else {
+            // To wait for other members is no trouble.
+            self.is_troubled_by((!self.coordinator.is_found()).then_some(ClientError::Timeout));
             return Ok(Vec::new());
         };
         let result = match kept_up {
             Ok(()) if self.assigned.is_empty() => {
+                let missing = self.missing_topic().await;
+                self.is_troubled_by(missing);
                 self.client.env().sleep(self.config.fetch.max_wait).await;
-                self.trouble = self.missing_topic().await;
                 return Ok(Vec::new());
             }
             Ok(()) => self.consumer.poll_up_to(max).await,
@@ -317,16 +489,23 @@ impl<E: Env> GroupConsumer<E> {
                 // A rebalance of the group is no failure.
                 if matches!(e, ClientError::Broker(ErrorCode::RebalanceInProgress, _)) {
                     self.backoff.reset();
+                } else {
+                    self.client.note_retry(&e);
                 }
                 let pause = self.backoff.pause(self.client.env().random_u64());
-                self.client.env().sleep(pause.min(self.config.fetch.max_wait)).await;
-                self.trouble = Some(e);
+                self.rests_until = self.client.env().now() + pause.min(self.config.fetch.max_wait);
+                self.is_troubled_by(Some(e));
+                self.client.env().sleep_until(self.rests_until).await;
                 Ok(Vec::new())
             }
-            result => {
-                self.trouble = self.unset.as_ref().map(|(e, _)| e.clone());
+            Ok(records) => {
+                self.is_troubled_by(self.unset.as_ref().map(|(e, _)| e.clone()));
                 self.backoff.reset();
-                result
+                Ok(records)
+            }
+            Err(e) => {
+                self.backoff.before_telling(self.client.env()).await;
+                Err(e)
             }
         }
     }
@@ -337,9 +516,10 @@ impl<E: Env> GroupConsumer<E> {
         if now < self.look_at {
             return self.trouble.take();
         }
+        let asked = about(self.config.topics.iter().map(String::as_str), false);
+        let told = self.client.ask_metadata(asked).await;
         self.look_at = now + LOOK_AGAIN;
-        let topics: Vec<&str> = self.config.topics.iter().map(String::as_str).collect();
-        match self.client.describe_topics(Some(&topics)).await {
+        match told {
             Err(e) => Some(e),
             Ok(told) => {
                 told.topics.iter().find_map(|topic| check(topic.error_code, topic.name.as_ref()).err())
@@ -351,6 +531,21 @@ impl<E: Env> GroupConsumer<E> {
     /// Nothing is committed or given up meanwhile: the next poll does what the group asks for. Where another member comes or goes,
     /// the classic protocol waits for no longer than [`GroupConfig::rebalance_timeout`]; then the place is lost all the same. Never
     /// ends; it can be dropped at any time.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::ConsumerRecord, group::GroupConsumer};
+    /// # async fn convert(_: &ConsumerRecord) {}
+    /// # async fn work(converter: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// // A film takes an hour to convert. Without `stay` the group would give it to another member after five minutes.
+    /// for film in converter.poll_up_to(1).await? {
+    ///     tokio::select! {
+    ///         () = convert(&film) => println!("converted: {:?}", film.key),
+    ///         () = converter.stay() => {}
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn stay(&mut self) {
         loop {
             self.keeper.works(self.client.env().now());
@@ -379,27 +574,84 @@ impl<E: Env> GroupConsumer<E> {
     ///
     /// # Errors
     /// The partition is not the member's, or the position cannot be looked up.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Position, group::GroupConsumer};
+    /// # async fn repair(packer: &mut GroupConsumer, morning: i64) -> Result<(), ClientError> {
+    /// // The parcels of this morning had the wrong labels: each member packs those of its partitions again.
+    /// for (topic, partitions) in packer.assignment().clone() {
+    ///     for partition in partitions {
+    ///         packer.seek(&topic, partition, Position::Timestamp(morning)).await?;
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn seek(&mut self, topic: &str, partition: i32, to: Position) -> Result<(), ClientError> {
         self.consumer.seek(topic, partition, to).await
     }
 
     /// Reads one of its partitions no more until it is [resumed](GroupConsumer::resume) or goes to another member; meanwhile it
     /// stays this member's.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(sender: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// // The mail server is down: mails wait with this member, and text messages go on.
+    /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
+    ///     sender.pause("mails", partition);
+    /// }
+    /// let texts = sender.poll().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn pause(&mut self, topic: &str, partition: i32) {
         self.consumer.pause(topic, partition);
     }
 
     /// Goes on reading a partition.
+    ///
+    /// ```no_run
+    /// # use ottla_client::group::GroupConsumer;
+    /// # fn look(sender: &mut GroupConsumer) {
+    /// // The mail server is back: mails go on where they were paused.
+    /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
+    ///     sender.resume("mails", partition);
+    /// }
+    /// # }
+    /// ```
     pub fn resume(&mut self, topic: &str, partition: i32) {
         self.consumer.resume(topic, partition);
     }
 
     /// How many records of one of its partitions are still to come, as of the last answer of its leader.
+    ///
+    /// ```no_run
+    /// # use ottla_client::group::GroupConsumer;
+    /// # fn look(packer: &GroupConsumer) {
+    /// // A warehouse calls more packers before the customers complain.
+    /// if packer.lag("orders", 0).is_some_and(|lag| 1_000 < lag) {
+    ///     println!("more packers are needed");
+    /// }
+    /// # }
+    /// ```
     pub fn lag(&self, topic: &str, partition: i32) -> Option<i64> {
         self.consumer.lag(topic, partition)
     }
 
     /// All records from here on, as a stream; a failure is an item, and the next one goes on behind it.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(mailer: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// use futures_util::TryStreamExt;
+    ///
+    /// // Orders without a key have no customer, and nobody gets a mail.
+    /// let customers = mailer.stream().try_filter_map(async |order| Ok(order.key));
+    /// customers.try_for_each(async |customer| Ok(println!("mail to {customer:?}"))).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn stream(&mut self) -> impl Stream<Item = Result<ConsumerRecord, ClientError>> + Send + '_ {
         unfold(self, |member| async {
             loop {
@@ -432,6 +684,10 @@ impl<E: Env> GroupConsumer<E> {
     async fn keep_up(&mut self) -> Result<(), ClientError> {
         if let Some(generation) = self.keeper.polls(&self.client, &self.config) {
             (self.beat_at, self.news) = (Mono(0), incremental::News::All);
+            // The answer to an earlier heartbeat says nothing of that.
+            if self.config.protocol == Protocol::Consumer {
+                self.coordinator.forget_answer();
+            }
             if self.is_in {
                 self.generation = generation;
             }
@@ -442,7 +698,7 @@ impl<E: Env> GroupConsumer<E> {
         }
         // A commit that fails again and again silences nobody.
         if self.is_in && self.commit_at <= self.client.env().now() {
-            self.commit().await?;
+            self.commit_once().await?;
         }
         // Tried again by itself: a leader that joined again would make all others do so.
         let is_due = |(_, at): &(ClientError, Mono)| *at <= self.client.env().now();
@@ -470,13 +726,20 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    fn give_up(&mut self, is_revoked: bool) {
-        self.is_in = false;
-        self.joined = None;
+    /// Leaves its generation, and keeps its partitions.
+    fn step_out(&mut self) {
+        (self.is_in, self.is_told_to_rejoin) = (false, false);
+        (self.joined, self.committing, self.target) = (None, None, None);
+        self.coordinator.forget_answer();
         let (now, interval) = (self.client.env().now(), self.config.heartbeat_interval);
         self.keeper.stands(&self.member, self.generation, false, now, interval);
-        self.shared = None;
+        (self.share, self.shared) = (None, None);
         self.commit_at = Mono::NEVER;
+    }
+
+    fn give_up(&mut self, is_revoked: bool) {
+        self.step_out();
+        self.owned_since = -1;
         self.committed.clear();
         self.consumer.unassign();
         let given_up = std::mem::take(&mut self.assigned);
@@ -487,6 +750,9 @@ impl<E: Env> GroupConsumer<E> {
 
     /// Sets the positions that are not set: what the group has committed, or where the configuration says.
     async fn begin(&mut self) -> Result<(), ClientError> {
+        if self.config.from == Position::Latest {
+            self.count_partitions().await?;
+        }
         let mut topics = Vec::new();
         for (topic, indexes) in &self.assigned {
             let has_none = |index: &&i32| self.consumer.position(topic, **index).is_none();
@@ -525,7 +791,7 @@ impl<E: Env> GroupConsumer<E> {
                         let at = At::new(offset, partition.committed_leader_epoch);
                         self.consumer.assign_at(&topic.name, index, at);
                     }
-                    _ => match self.consumer.assign(&topic.name, index, self.config.from).await {
+                    _ => match self.begin_uncommitted(&topic.name, index).await {
                         Err(e) if e.is_retriable() => _ = unset.get_or_insert(e),
                         assigned => assigned?,
                     },
@@ -537,100 +803,30 @@ impl<E: Env> GroupConsumer<E> {
         Ok(())
     }
 
-    /// Commits what is done of partitions that go to others. If that fails, others read again what was not committed.
-    async fn commit_before_revocation(&mut self, gone: &Partitions) {
-        if let Some(finish) = &mut self.finish {
-            let done = finish(gone);
-            let _ = self.commit_offsets(&done).await;
-        } else if self.config.auto_commit.is_some() {
-            let _ = self.commit().await;
-        }
+    /// Begins with a partition for which nothing was committed. One that came while this member was there has nothing that is older
+    /// than the member: it is read from its beginning.
+    async fn begin_uncommitted(&mut self, topic: &str, index: i32) -> Result<(), ClientError> {
+        let is_new = self.counts.get(topic).is_some_and(|count| *count <= index);
+        let from = match self.config.from {
+            Position::Latest if is_new => Position::Earliest,
+            from => from,
+        };
+        self.consumer.assign(topic, index, from).await
     }
 
-    /// Commits offsets that the program chooses.
-    ///
-    /// # Errors
-    /// A partition is not the member's, or as those of [`GroupConsumer::commit`].
-    pub async fn commit_offsets(&mut self, offsets: &Commits) -> Result<(), ClientError> {
-        if let Some(((topic, index), offset)) = offsets.iter().find(|(_, offset)| **offset < 0) {
-            return Err(ClientError::Misuse(format!("{topic}-{index} has no offset {offset}")));
+    /// Notes how many partitions the topics have that are new to this member, whether it reads them yet or not.
+    async fn count_partitions(&mut self) -> Result<(), ClientError> {
+        let named = self.config.topics.iter().chain(self.assigned.keys());
+        let new: BTreeSet<String> =
+            named.filter(|topic| !self.counts.contains_key(*topic)).cloned().collect();
+        for topic in new {
+            let count = match self.client.partitions(&topic).await {
+                // A topic that comes later has no record that is older than the member.
+                Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => 0,
+                count => count?,
+            };
+            self.counts.insert(topic, count);
         }
-        let is_own =
-            |(topic, index): &(String, i32)| self.assigned.get(topic).is_some_and(|own| own.contains(index));
-        if let Some((topic, index)) = offsets.keys().find(|place| !is_own(place)) {
-            return Err(ClientError::Misuse(format!(
-                "{topic}-{index} is not this member's: it cannot commit there"
-            )));
-        }
-        let at = |((topic, index), offset): (&(String, i32), &i64)| {
-            // The epoch of what was read before the offset is known for the latest alone.
-            let known = self.consumer.at(topic, *index).filter(|at| at.offset == *offset);
-            ((topic.clone(), *index), known.unwrap_or(At::new(*offset, -1)))
-        };
-        let places = offsets.iter().map(at).collect();
-        self.commit_at_places(places).await
-    }
-
-    /// Commits the position of every partition: what polls have returned is done.
-    ///
-    /// # Errors
-    /// The coordinator cannot be reached, or the member is none any more: others may have its partitions.
-    pub async fn commit(&mut self) -> Result<(), ClientError> {
-        let pairs =
-            self.assigned.iter().flat_map(|(t, indexes)| indexes.iter().map(move |i| (t.clone(), *i)));
-        let at = |place: (String, i32)| Some((place.clone(), self.consumer.at(&place.0, place.1)?));
-        let places = pairs.filter_map(at).collect();
-        self.commit_at_places(places).await
-    }
-
-    async fn commit_at_places(&mut self, places: BTreeMap<(String, i32), At>) -> Result<(), ClientError> {
-        if places.is_empty() {
-            return Ok(());
-        }
-        if !self.is_in {
-            return Err(ClientError::Broker(ErrorCode::RebalanceInProgress, "it is in no generation".into()));
-        }
-        let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-        let mut moved = Vec::new();
-        for (key, At { offset, epoch, topic_id, .. }) in places {
-            if self.committed.get(&key) == Some(&(offset, topic_id)) {
-                continue;
-            }
-            if topics.last().is_none_or(|topic| *topic.name != *key.0) {
-                topics
-                    .push(OffsetCommitRequestTopic { name: Str::from(key.0.as_str()), ..Default::default() });
-            }
-            topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
-                partition_index: key.1,
-                committed_offset: offset,
-                committed_leader_epoch: epoch,
-                committed_metadata: Some(Str::new()),
-            });
-            moved.push((key, (offset, topic_id)));
-        }
-        if let Some(every) = self.config.auto_commit {
-            self.commit_at = self.client.env().now() + every;
-        }
-        if topics.is_empty() {
-            return Ok(());
-        }
-        let request = OffsetCommitRequest {
-            group_id: Str::from(self.config.group.as_str()),
-            generation_id_or_member_epoch: self.keeper.generation(),
-            member_id: Str::from(self.member.as_str()),
-            group_instance_id: self.config.instance.as_deref().map(Str::from),
-            topics,
-            ..Default::default()
-        };
-        let within = self.client.config().request_timeout;
-        let first = |answer: &OffsetCommitResponse| {
-            let mut codes = answer.topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code);
-            codes.find(|code| *code != 0).unwrap_or(0)
-        };
-        let answer = self.coordinator.ask(COMMIT, &request, within, first).await?;
-        self.lost(ErrorCode::from_code(first(&answer)));
-        check(first(&answer), None)?;
-        self.committed.extend(moved);
         Ok(())
     }
 
@@ -640,6 +836,17 @@ impl<E: Env> GroupConsumer<E> {
     ///
     /// # Errors
     /// The coordinator cannot be reached, or refuses: the session ends by time.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(mut packer: GroupConsumer) -> Result<(), ClientError> {
+    /// let orders = packer.poll().await?;
+    /// println!("packed: {}", orders.len());
+    /// // The shift ends: what is packed is committed, and others read on without a pause.
+    /// packer.leave().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn leave(self) -> Result<(), ClientError> {
         self.leave_and(true).await
     }
@@ -648,6 +855,18 @@ impl<E: Env> GroupConsumer<E> {
     ///
     /// # Errors
     /// As [`GroupConsumer::leave`].
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(mut packer: GroupConsumer, is_printer_broken: bool) -> Result<(), ClientError> {
+    /// let orders = packer.poll().await?;
+    /// if is_printer_broken {
+    ///     // Another packer gets these orders.
+    ///     return packer.leave_uncommitted().await;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn leave_uncommitted(self) -> Result<(), ClientError> {
         self.leave_and(false).await
     }
@@ -657,10 +876,11 @@ impl<E: Env> GroupConsumer<E> {
         let committed = match &mut self.finish {
             _ if !commits || !self.is_in => Ok(()),
             Some(finish) => {
-                let done = finish(&assigned);
-                self.commit_offsets(&done).await
+                let mut done = finish(&assigned);
+                done.retain(|(topic, index), _| assigned.get(topic).is_some_and(|own| own.contains(index)));
+                self.commit_offsets_once(&done).await
             }
-            None if self.config.auto_commit.is_some() => self.commit().await,
+            None if self.config.auto_commit.is_some() => self.commit_once().await,
             None => Ok(()),
         };
         match self.config.protocol {
@@ -673,6 +893,9 @@ impl<E: Env> GroupConsumer<E> {
     }
 }
 
+/// Trouble is logged when it has lasted for so long, and then now and again.
+const LOGGED_AFTER: Duration = Duration::from_secs(10);
+const LOGGED_EVERY: Duration = Duration::from_secs(60);
 /// How long a poll waits at least for what the group needs.
 const STEP_MAX: Duration = Duration::from_secs(1);
 /// After how long it looks again for a topic that is missing, or a partition without a leader.

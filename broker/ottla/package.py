@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""Makes a package of a built `ottla` in this directory: `package.py deb PROGRAM` or `package.py wheel PROGRAM`."""
+
+import base64
+import hashlib
+import os
+import platform
+import re
+import subprocess
+import sys
+import tempfile
+import zipfile
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+SUMMARY = "A distributed commit log that speaks the Apache Kafka protocol"
+MANUAL = HERE.parents[1] / "README.md"
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+
+SETTINGS = """\
+# The settings of this node, by Kafka's names. `ottla serve --check --config FILE` checks them.
+node.id=1
+log.dirs=/var/lib/ottla
+listeners=PLAINTEXT://127.0.0.1:9092
+"""
+
+# Data stays when the package goes: nobody loses records with a program.
+SCRIPTS = {
+    "postinst": """\
+#!/bin/sh
+set -e
+getent passwd ottla >/dev/null || adduser --system --group --home /var/lib/ottla --no-create-home ottla
+install -d -o ottla -g ottla -m 0750 /var/lib/ottla
+if [ -d /run/systemd/system ]; then
+  systemctl daemon-reload
+  systemctl try-restart ottla.service
+fi
+""",
+    "prerm": """\
+#!/bin/sh
+set -e
+if [ "$1" = remove ] && [ -d /run/systemd/system ]; then systemctl stop ottla.service; fi
+""",
+    "postrm": """\
+#!/bin/sh
+set -e
+if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+if [ "$1" = purge ]; then echo "ottla: the records in /var/lib/ottla are still there; remove them yourself"; fi
+""",
+}
+
+
+def said(program: Path, *arguments: str) -> bytes:
+    """What a call of the program prints."""
+    return subprocess.run([program, *arguments], check=True, stdout=subprocess.PIPE).stdout
+
+
+def commands(program: Path) -> list[str]:
+    """The names of the program's commands."""
+    listed = said(program, "--help").decode().split("Commands:\n")[1].split("\n\n")[0]
+    return [name for name in re.findall(r"^  (\S+)", listed, re.MULTILINE) if name != "help"]
+
+
+def version(program: Path) -> str:
+    """The version that the program tells."""
+    return said(program, "--version").decode().split()[1]
+
+
+def put(path: Path, content: bytes, mode: int = 0o644) -> None:
+    """Writes a file with its directories."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(content)
+    path.chmod(mode)
+
+
+def deb(program: Path, out: Path) -> Path:
+    """A package for Debian and Ubuntu: the program, its service, settings, manual and completions."""
+    architecture = ARCHITECTURES[platform.machine()]
+    package = out / f"ottla_{version(program)}_{architecture}.deb"
+    with tempfile.TemporaryDirectory() as name:
+        root = Path(name)
+        root.chmod(0o755)
+        put(root / "usr/bin/ottla", program.read_bytes(), 0o755)
+        put(root / "usr/lib/systemd/system/ottla.service", said(program, "generate", "systemd"))
+        put(root / "etc/ottla/server.properties", SETTINGS.encode())
+        put(root / "usr/share/man/man1/ottla.1", said(program, "generate", "man"))
+        for command in commands(program):
+            put(root / f"usr/share/man/man1/ottla-{command}.1", said(program, "generate", "man", command))
+        places = {
+            "bash": "usr/share/bash-completion/completions/ottla",
+            "zsh": "usr/share/zsh/vendor-completions/_ottla",
+            "fish": "usr/share/fish/vendor_completions.d/ottla.fish",
+        }
+        for shell, place in places.items():
+            put(root / place, said(program, "generate", "completions", shell))
+        put(root / "usr/share/doc/ottla/copyright", (HERE.parents[1] / "LICENSE").read_bytes())
+        put(root / "DEBIAN/conffiles", b"/etc/ottla/server.properties\n")
+        for script, text in SCRIPTS.items():
+            put(root / "DEBIAN" / script, text.encode(), 0o755)
+        control = (
+            f"Package: ottla\nVersion: {version(program)}\nArchitecture: {architecture}\n"
+            "Maintainer: The Ottla developers <ottla@localhost>\nSection: net\nPriority: optional\n"
+            f"Depends: libc6 (>= {libc(program)}), libgcc-s1, adduser\nDescription: {SUMMARY}\n"
+            " Every client and tool of Apache Kafka works with it unmodified.\n"
+        )
+        put(root / "DEBIAN/control", control.encode())
+        subprocess.run(["dpkg-deb", "--build", "--root-owner-group", root, package], check=True, stdout=subprocess.DEVNULL)
+    return package
+
+
+def libc(program: Path) -> str:
+    """The oldest glibc that has all that the program needs."""
+    needed = re.findall(rb"GLIBC_(\d+)\.(\d+)", program.read_bytes())
+    return "{}.{}".format(*max((int(major), int(minor)) for major, minor in needed))
+
+
+def wheel(program: Path, out: Path) -> Path:
+    """A package for pip that brings the program alone."""
+    name = f"ottla-{version(program)}"
+    tag = f"py3-none-manylinux_{libc(program).replace('.', '_')}_{platform.machine()}"
+    package = out / f"{name}-{tag}.whl"
+    info = f"{name}.dist-info"
+    files = {
+        f"{name}.data/scripts/ottla": (program.read_bytes(), 0o755),
+        f"{info}/METADATA": (
+            f"Metadata-Version: 2.1\nName: ottla\nVersion: {version(program)}\nSummary: {SUMMARY}\n"
+            f"License: Apache-2.0\nDescription-Content-Type: text/markdown\n\n{MANUAL.read_text()}".encode(),
+            0o644,
+        ),
+        f"{info}/WHEEL": (
+            f"Wheel-Version: 1.0\nGenerator: package.py\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
+            0o644,
+        ),
+    }
+    record = ""
+    for path, (content, _) in files.items():
+        digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=").decode()
+        record += f"{path},sha256={digest},{len(content)}\n"
+    files[f"{info}/RECORD"] = (f"{record}{info}/RECORD,,\n".encode(), 0o644)
+    with zipfile.ZipFile(package, "w", zipfile.ZIP_DEFLATED) as archive:
+        for path, (content, mode) in files.items():
+            entry = zipfile.ZipInfo(path, (1980, 1, 1, 0, 0, 0))
+            entry.external_attr = (0o100000 | mode) << 16
+            entry.compress_type = zipfile.ZIP_DEFLATED
+            archive.writestr(entry, content)
+    return package
+
+
+def main() -> int:
+    kinds = {"deb": deb, "wheel": wheel}
+    if len(sys.argv) != 3 or sys.argv[1] not in kinds or not os.access(sys.argv[2], os.X_OK):
+        print("usage: package.py deb|wheel PROGRAM, where PROGRAM is a built ottla", file=sys.stderr)
+        return 2
+    print(kinds[sys.argv[1]](Path(sys.argv[2]).resolve(), Path.cwd()))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

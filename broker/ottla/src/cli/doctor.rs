@@ -1,0 +1,147 @@
+//! `ottla doctor`: whether this machine suits a broker, and what to change.
+
+use std::{
+    fs::{self, File},
+    io::{Write as _, stdout},
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use clap::Args;
+use ottla_core::env::Env;
+use ottla_net::env::TokioEnv;
+use rustix::{
+    fs::{statfs, statvfs},
+    process::{Resource, getrlimit},
+};
+use serde_json::json;
+
+use super::{Failure, Output, serve};
+
+#[derive(Args)]
+pub(super) struct DoctorArguments {
+    #[command(flatten)]
+    broker: serve::SettingsArguments,
+}
+
+/// A broker with many clients and partitions needs more open files than most shells allow.
+const OPEN_FILES: u64 = 65_536;
+/// A disk with less room is full soon.
+const ROOM_BYTES: u64 = 1 << 30;
+/// Each record waits for a sync: one that takes longer is felt.
+const SYNC_MAX: Duration = Duration::from_millis(20);
+const SYNCS: usize = 21;
+
+/// The result of a check: what was found, and what mends it if it is not good.
+struct Finding {
+    what: String,
+    mend: Option<String>,
+}
+
+impl Finding {
+    fn new(what: String, is_good: bool, mend: &str) -> Finding {
+        Finding { what, mend: (!is_good).then(|| mend.to_owned()) }
+    }
+}
+
+fn open_files() -> Finding {
+    let most = getrlimit(Resource::Nofile).maximum;
+    let what =
+        most.map_or("any number of files may be open".to_owned(), |most| format!("{most} files may be open"));
+    let mend = "ulimit -n 1048576, or LimitNOFILE=1048576 in the service";
+    Finding::new(what, most.is_none_or(|most| OPEN_FILES <= most), mend)
+}
+
+/// The clock, where systemd knows whether it is set by others.
+fn clock() -> Option<Finding> {
+    let asked = Command::new("timedatectl").args(["show", "--property=NTPSynchronized", "--value"]).output();
+    let is_set = match &*asked.ok()?.stdout {
+        b"yes\n" => true,
+        b"no\n" => false,
+        _ => return None,
+    };
+    let what = if is_set { "the clock follows a time server" } else { "the clock follows no time server" };
+    Some(Finding::new(what.to_owned(), is_set, "timedatectl set-ntp true"))
+}
+
+/// File systems by their magic numbers (statfs(2)) that keep no records, or not as a broker needs it.
+fn file_system(dir: &Path) -> Result<Finding, Failure> {
+    let (kind, mend) = match statfs(dir)?.f_type as u64 {
+        0x0102_1994 => ("in memory (tmpfs)", "set log.dirs to a directory on a disk"),
+        0x794c_7630 => ("a container's own layer (overlayfs)", "give the container a volume for log.dirs"),
+        0x6969 | 0xff53_4d42 | 0xfe53_4d42 => {
+            ("on a network (NFS or SMB)", "set log.dirs to a disk of this machine")
+        }
+        _ => ("a disk", ""),
+    };
+    Ok(Finding::new(format!("{} is {kind}", dir.display()), mend.is_empty(), mend))
+}
+
+fn room(dir: &Path) -> Result<Finding, Failure> {
+    let stats = statvfs(dir)?;
+    let free = stats.f_bavail * stats.f_frsize;
+    let what = format!("{} has room for {:.1} GB", dir.display(), free as f64 / 1e9);
+    Ok(Finding::new(what, ROOM_BYTES <= free, "remove files, or lower retention.bytes of the largest topics"))
+}
+
+/// How long a small record takes to the disk.
+fn sync_time(env: &TokioEnv, dir: &Path) -> Result<Finding, Failure> {
+    let path = dir.join(format!(".ottla-doctor-{}", std::process::id()));
+    let measure = || {
+        let mut file = File::create_new(&path)?;
+        let mut times = Vec::new();
+        for _ in 0..SYNCS {
+            let began = env.now();
+            file.write_all(&[0; 512])?;
+            file.sync_data()?;
+            times.push(env.now().since(began));
+        }
+        times.sort();
+        Ok::<_, std::io::Error>(times[SYNCS / 2])
+    };
+    let median = measure();
+    let _ = fs::remove_file(&path);
+    let median = median?;
+    let what = format!("{} syncs in {:.1} ms", dir.display(), median.as_secs_f64() * 1e3);
+    let mend =
+        "use an SSD, or one with a cache that survives a power loss: each acknowledgement waits for a sync";
+    Ok(Finding::new(what, median <= SYNC_MAX, mend))
+}
+
+/// The directory, or the one where it would be made.
+fn existing(dir: &str) -> PathBuf {
+    let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.into());
+    dir.ancestors().find(|dir| dir.is_dir()).unwrap_or(Path::new("/")).to_owned()
+}
+
+pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) -> Result<(), Failure> {
+    let config = arguments.broker.read().map_err(|mistakes| mistakes.join("\n"))?.0;
+    let mut findings = vec![open_files()];
+    findings.extend(clock());
+    for dir in config.log_dirs().iter().map(|dir| existing(dir)) {
+        let checked = [file_system(&dir), room(&dir), sync_time(env, &dir)];
+        findings.extend(checked.into_iter().map(|finding| {
+            finding.unwrap_or_else(|e| {
+                let mend = "let the broker's user write there";
+                Finding::new(format!("{} cannot be tried: {e}", dir.display()), false, mend)
+            })
+        }));
+    }
+    let bad = findings.iter().filter(|finding| finding.mend.is_some()).count();
+    match output {
+        Output::Json => {
+            let one = |finding: &Finding| json!({ "found": finding.what, "mend": finding.mend });
+            writeln!(stdout(), "{}", json!(findings.iter().map(one).collect::<Vec<_>>()))?;
+        }
+        Output::Text => {
+            for Finding { what, mend } in &findings {
+                match mend {
+                    None => writeln!(stdout(), "good   {what}")?,
+                    Some(mend) => writeln!(stdout(), "mend   {what}: {mend}")?,
+                }
+            }
+        }
+    }
+    if bad == 0 { Ok(()) } else { Err(format!("{bad} of {} are to be mended", findings.len()).into()) }
+}

@@ -1,0 +1,197 @@
+//! `ottla generate`: files that other programs read.
+
+use clap::{Args, CommandFactory, Subcommand};
+use clap_complete::Shell;
+use clap_mangen::Man;
+use serde_json::{Value, json};
+
+use super::Failure;
+
+/// Alert rules.
+const ALERTS: &str = include_str!("alerts.yml");
+
+/// A service of systemd.
+const SERVICE: &str = include_str!("ottla.service");
+
+#[derive(Args)]
+pub(super) struct GenerateArguments {
+    #[command(subcommand)]
+    what: What,
+}
+
+#[derive(Subcommand)]
+enum What {
+    /// Alert rules for Prometheus: `ottla generate alerts > ottla-alerts.yml`.
+    Alerts,
+    /// A configuration for Prometheus that reads the nodes and these rules.
+    Prometheus {
+        /// A node's `ottla.http.listener`, as Prometheus reaches it; once for each node.
+        #[arg(long = "node", value_name = "HOST:PORT", default_value = "127.0.0.1:9644")]
+        nodes: Vec<String>,
+    },
+    /// A dashboard for Grafana, to be imported.
+    Grafana,
+    /// A service for systemd: `ottla generate systemd > /etc/systemd/system/ottla.service`.
+    Systemd,
+    /// Completions of commands and flags for a shell: `source <(ottla generate completions bash)`.
+    Completions {
+        /// The shell.
+        shell: Shell,
+    },
+    /// A page for man: `ottla generate man > ottla.1`.
+    Man {
+        /// A command, whose page it is to be.
+        command: Option<String>,
+    },
+}
+
+/// A panel's title, its unit, and its curves with their names. `JOB` stands for the cluster that is chosen.
+type Panel = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
+
+const PANELS: [Panel; 12] = [
+    (
+        "Controllers that are active (1)",
+        "short",
+        &[("sum(kafka_controller_kafkacontroller_activecontrollercount{JOB})", "active")],
+    ),
+    (
+        "Partitions in trouble (0)",
+        "short",
+        &[
+            ("sum(kafka_controller_kafkacontroller_offlinepartitionscount{JOB})", "without a leader"),
+            ("sum(kafka_server_replicamanager_underminisrpartitioncount{JOB})", "too few in sync to write"),
+            ("sum(kafka_server_replicamanager_underreplicatedpartitions{JOB})", "replicas missing"),
+            ("sum(ottla_partitions_offline{JOB})", "cannot be served"),
+        ],
+    ),
+    (
+        "Records in",
+        "rps",
+        &[(
+            "sum by (topic) (rate(kafka_server_brokertopicmetrics_messagesin_total{JOB,topic!=\"\"}[$__rate_interval]))",
+            "{{topic}}",
+        )],
+    ),
+    (
+        "Bytes",
+        "Bps",
+        &[
+            (
+                "sum(rate(kafka_server_brokertopicmetrics_bytesin_total{JOB,topic=\"\"}[$__rate_interval]))",
+                "in",
+            ),
+            (
+                "sum(rate(kafka_server_brokertopicmetrics_bytesout_total{JOB,topic=\"\"}[$__rate_interval]))",
+                "out",
+            ),
+        ],
+    ),
+    (
+        "Time of requests, 99 % are faster",
+        "s",
+        &[(
+            "histogram_quantile(0.99, sum by (api, le) (rate(ottla_request_duration_seconds_bucket{JOB}[$__rate_interval])))",
+            "{{api}}",
+        )],
+    ),
+    (
+        "Requests",
+        "reqps",
+        &[("sum by (api) (rate(ottla_request_duration_seconds_count{JOB}[$__rate_interval]))", "{{api}}")],
+    ),
+    (
+        "Time that groups are behind",
+        "s",
+        &[("max by (consumergroup, topic) (ottla_group_lag_seconds{JOB})", "{{consumergroup}}: {{topic}}")],
+    ),
+    (
+        "Records that groups are behind",
+        "short",
+        &[("sum by (consumergroup, topic) (kafka_consumergroup_lag{JOB})", "{{consumergroup}}: {{topic}}")],
+    ),
+    (
+        "Disk in use",
+        "percentunit",
+        &[("1 - ottla_disk_free_bytes{JOB} / ottla_disk_size_bytes{JOB}", "{{instance}}")],
+    ),
+    (
+        "Processors in use",
+        "short",
+        &[("rate(process_cpu_seconds_total{JOB}[$__rate_interval])", "{{instance}}")],
+    ),
+    ("Memory", "bytes", &[("process_resident_memory_bytes{JOB}", "{{instance}}")]),
+    (
+        "Connections",
+        "short",
+        &[(
+            "sum by (instance, listener) (kafka_server_socket_server_metrics_connection_count{JOB})",
+            "{{instance}} {{listener}}",
+        )],
+    ),
+];
+
+fn dashboard() -> Value {
+    let panel = |(at, (title, unit, curves)): (usize, &Panel)| {
+        let target = |(number, (query, name)): (usize, &(&str, &str))| {
+            let letter = char::from(b'A' + number as u8).to_string();
+            json!({"refId": letter, "expr": query.replace("JOB", "job=\"$job\""), "legendFormat": name, "datasource": {"uid": "${source}"}})
+        };
+        let targets: Vec<Value> = curves.iter().enumerate().map(target).collect();
+        json!({
+            "id": at + 1, "type": "timeseries", "title": title, "targets": targets,
+            "datasource": {"type": "prometheus", "uid": "${source}"},
+            "gridPos": {"h": 8, "w": 12, "x": 12 * (at % 2), "y": 8 * (at / 2)},
+            "fieldConfig": {"defaults": {"unit": unit, "min": 0}, "overrides": []},
+        })
+    };
+    let panels: Vec<Value> = PANELS.iter().enumerate().map(panel).collect();
+    let source =
+        json!({"name": "source", "type": "datasource", "query": "prometheus", "label": "Prometheus"});
+    let job = json!({
+        "name": "job", "type": "query", "label": "Cluster", "query": "label_values(ottla_partitions, job)",
+        "datasource": {"type": "prometheus", "uid": "${source}"}, "refresh": 1,
+    });
+    json!({
+        "uid": "ottla", "title": "Ottla", "schemaVersion": 39, "refresh": "10s", "editable": true,
+        "time": {"from": "now-1h", "to": "now"}, "templating": {"list": [source, job]}, "panels": panels,
+    })
+}
+
+fn prometheus(nodes: &[String]) -> String {
+    let targets: Vec<String> = nodes.iter().map(|node| json!(node).to_string()).collect();
+    format!(
+        "# A configuration for Prometheus, made by `ottla generate prometheus`.\n\
+         global:\n  scrape_interval: 15s\n  evaluation_interval: 15s\n\
+         rule_files:\n  - ottla-alerts.yml\n\
+         scrape_configs:\n  - job_name: ottla\n    static_configs:\n      - targets: [{}]\n",
+        targets.join(", ")
+    )
+}
+
+fn manual(command: Option<&str>) -> Result<Vec<u8>, Failure> {
+    let mut page = super::Arguments::command();
+    page.build();
+    if let Some(name) = command {
+        let found = page.find_subcommand(name).cloned();
+        page = found.ok_or_else(|| format!("there is no command {name}: see `ottla --help`"))?;
+    }
+    let mut text = Vec::new();
+    Man::new(page).render(&mut text)?;
+    Ok(text)
+}
+
+/// The file that is asked for.
+pub(super) fn text(arguments: &GenerateArguments) -> Result<Vec<u8>, Failure> {
+    Ok(match &arguments.what {
+        What::Alerts => ALERTS.into(),
+        What::Prometheus { nodes } => prometheus(nodes).into(),
+        What::Grafana => format!("{:#}\n", dashboard()).into(),
+        What::Systemd => SERVICE.into(),
+        What::Completions { shell } => {
+            let mut text = Vec::new();
+            clap_complete::generate(*shell, &mut super::Arguments::command(), "ottla", &mut text);
+            text
+        }
+        What::Man { command } => manual(command.as_deref())?,
+    })
+}

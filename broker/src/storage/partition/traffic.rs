@@ -1,0 +1,165 @@
+//! How much clients write to a partition and read from it.
+
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use ottla_core::types::Uuid;
+
+/// Counts since the broker began to hold the partition.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    /// Records that were appended, and the size of their batches.
+    written: [AtomicU64; 2],
+    /// Produce requests, and those that were refused.
+    writes: [AtomicU64; 2],
+    read_bytes: AtomicU64,
+    /// Fetch requests, and those that were refused.
+    reads: [AtomicU64; 2],
+}
+
+/// The counts at one moment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TrafficCounts {
+    pub(crate) records: u64,
+    pub(crate) written_bytes: u64,
+    pub(crate) writes: u64,
+    pub(crate) refused_writes: u64,
+    pub(crate) read_bytes: u64,
+    pub(crate) reads: u64,
+    pub(crate) refused_reads: u64,
+}
+
+impl std::ops::AddAssign for TrafficCounts {
+    fn add_assign(&mut self, other: TrafficCounts) {
+        self.records += other.records;
+        self.written_bytes += other.written_bytes;
+        self.writes += other.writes;
+        self.refused_writes += other.refused_writes;
+        self.read_bytes += other.read_bytes;
+        self.reads += other.reads;
+        self.refused_reads += other.refused_reads;
+    }
+}
+
+impl TrafficCounts {
+    /// The counts since `before`; all of them if the broker holds the partition anew.
+    fn since(self, before: TrafficCounts) -> TrafficCounts {
+        let rest = |now: u64, before: u64| now.checked_sub(before);
+        let since = || {
+            Some(TrafficCounts {
+                records: rest(self.records, before.records)?,
+                written_bytes: rest(self.written_bytes, before.written_bytes)?,
+                writes: rest(self.writes, before.writes)?,
+                refused_writes: rest(self.refused_writes, before.refused_writes)?,
+                read_bytes: rest(self.read_bytes, before.read_bytes)?,
+                reads: rest(self.reads, before.reads)?,
+                refused_reads: rest(self.refused_reads, before.refused_reads)?,
+            })
+        };
+        since().unwrap_or(self)
+    }
+}
+
+/// The traffic of each topic. It never falls, though partitions go to other brokers: a counter that falls counts as one that began
+/// anew, with all that is left of it.
+#[derive(Debug, Default)]
+pub(crate) struct TopicTraffic {
+    seen: BTreeMap<(Uuid, i32), TrafficCounts>,
+    topics: BTreeMap<String, TrafficCounts>,
+}
+
+impl TopicTraffic {
+    /// Takes in the counts of a partition.
+    pub(crate) fn take_in(&mut self, topic: &str, partition: (Uuid, i32), counts: TrafficCounts) {
+        let before = self.seen.insert(partition, counts).unwrap_or_default();
+        if !self.topics.contains_key(topic) {
+            self.topics.insert(topic.to_owned(), TrafficCounts::default());
+        }
+        *self.topics.get_mut(topic).expect("it is there") += counts.since(before);
+    }
+
+    /// Forgets topics and partitions that are no more.
+    pub(crate) fn keep(&mut self, is_topic: impl Fn(&str) -> bool, is_held: impl Fn(&(Uuid, i32)) -> bool) {
+        self.topics.retain(|topic, _| is_topic(topic));
+        self.seen.retain(|partition, _| is_held(partition));
+    }
+
+    pub(crate) fn topics(&self) -> impl Iterator<Item = (&String, &TrafficCounts)> {
+        self.topics.iter()
+    }
+}
+
+fn add(counter: &AtomicU64, count: u64) {
+    counter.fetch_add(count, Ordering::Relaxed);
+}
+
+impl Traffic {
+    /// A request has written so many records and bytes; `None` if it was refused.
+    pub(super) fn wrote(&self, appended: Option<(u64, u64)>) {
+        add(&self.writes[0], 1);
+        match appended {
+            Some((records, bytes)) => {
+                add(&self.written[0], records);
+                add(&self.written[1], bytes);
+            }
+            None => add(&self.writes[1], 1),
+        }
+    }
+
+    fn read(&self, bytes: Option<u64>) {
+        add(&self.reads[0], 1);
+        match bytes {
+            Some(bytes) => add(&self.read_bytes, bytes),
+            None => add(&self.reads[1], 1),
+        }
+    }
+
+    pub(crate) fn counts(&self) -> TrafficCounts {
+        let now = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        TrafficCounts {
+            records: now(&self.written[0]),
+            written_bytes: now(&self.written[1]),
+            writes: now(&self.writes[0]),
+            refused_writes: now(&self.writes[1]),
+            read_bytes: now(&self.read_bytes),
+            reads: now(&self.reads[0]),
+            refused_reads: now(&self.reads[1]),
+        }
+    }
+}
+
+impl<E: ottla_core::env::Env> super::Partition<E> {
+    /// A consumer's fetch has got so many bytes of this partition; `None` if it was refused.
+    pub(crate) fn was_read(&self, bytes: Option<u64>) {
+        self.traffic.read(bytes);
+        self.flusher.traffic.read(bytes);
+    }
+
+    pub(super) fn was_written(&self, appended: Option<(u64, u64)>) {
+        self.traffic.wrote(appended);
+        self.flusher.traffic.wrote(appended);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_topic_has_seen_never_falls() {
+        let (mut traffic, all) =
+            (TopicTraffic::default(), |records| TrafficCounts { records, ..Default::default() });
+        let [first, second] = [0, 1].map(|index| (Uuid::ZERO, index));
+        traffic.take_in("t", first, all(10));
+        traffic.take_in("t", second, all(5));
+        // One goes to another broker, and comes back with counts that begin anew.
+        traffic.keep(|_| true, |partition| *partition == second);
+        traffic.take_in("t", second, all(7));
+        traffic.take_in("t", first, all(1));
+        assert_eq!(traffic.topics().map(|(_, counts)| counts.records).collect::<Vec<_>>(), [18]);
+        traffic.keep(|_| false, |_| false);
+        assert_eq!(traffic.topics().count(), 0);
+    }
+}

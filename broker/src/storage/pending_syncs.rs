@@ -1,0 +1,104 @@
+//! The syncs that the disk has not answered yet: a volume behind a network can hang without an error.
+
+use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+
+use ottla_core::{env::Env, types::Mono};
+
+use crate::ground::NO_PANIC;
+
+/// After how long a disk that answers no sync counts as one that may never do so: others lead then.
+const STUCK_AFTER: Duration = Duration::from_secs(10);
+/// Bytes that a slow disk writes in a second: a sync may take a second more for each so many.
+const SLOW_DISK_BYTES: u64 = 8 * 1024 * 1024;
+/// The cost of one more file, in bytes that take as long.
+const FILE_BYTES: u64 = SLOW_DISK_BYTES / 50;
+/// Longest that a sync may take more, so that producers do not give up before others lead.
+const MORE_MAX: Duration = Duration::from_secs(60);
+
+/// The syncs of one directory.
+pub(crate) struct PendingSyncs<E> {
+    env: E,
+    syncs: Mutex<Syncs>,
+}
+
+/// A sync that is under way, until it ends or is given up.
+pub(crate) struct UnderWay<'a, E: Env> {
+    pending: &'a PendingSyncs<E>,
+    number: u64,
+}
+
+impl<E: Env> PendingSyncs<E> {
+    pub(crate) fn new(env: E) -> PendingSyncs<E> {
+        PendingSyncs { env, syncs: Mutex::default() }
+    }
+
+    /// A sync of so many bytes in so many files and directories begins.
+    pub(crate) fn begin(&self, bytes: u64, files: usize) -> UnderWay<'_, E> {
+        let bytes = bytes + files as u64 * FILE_BYTES;
+        let number = self.syncs.lock().expect(NO_PANIC).begin(bytes, self.env.now());
+        UnderWay { pending: self, number }
+    }
+
+    /// Whether the disk has answered nothing for longer than a slow one takes for all that it was given.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.syncs.lock().expect(NO_PANIC).is_stuck(self.env.now())
+    }
+}
+
+impl<E: Env> Drop for UnderWay<'_, E> {
+    fn drop(&mut self) {
+        self.pending.syncs.lock().expect(NO_PANIC).end(self.number, self.pending.env.now());
+    }
+}
+
+#[derive(Default)]
+struct Syncs {
+    /// The bytes that each covers, files counted as some.
+    bytes: BTreeMap<u64, u64>,
+    /// When the disk answered last, or was asked again after a pause.
+    since: Mono,
+}
+
+impl Syncs {
+    fn begin(&mut self, bytes: u64, now: Mono) -> u64 {
+        if self.bytes.is_empty() {
+            self.since = now;
+        }
+        let number = self.bytes.last_key_value().map_or(0, |(last, _)| last + 1);
+        self.bytes.insert(number, bytes);
+        number
+    }
+
+    fn end(&mut self, number: u64, now: Mono) {
+        self.bytes.remove(&number);
+        self.since = now;
+    }
+
+    fn is_stuck(&self, now: Mono) -> bool {
+        let more = Duration::from_secs(self.bytes.values().sum::<u64>() / SLOW_DISK_BYTES);
+        !self.bytes.is_empty() && STUCK_AFTER + more.min(MORE_MAX) <= now.since(self.since)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_disk_that_is_slow_is_not_stuck() {
+        let at = |seconds: u64| Mono::default() + Duration::from_secs(seconds);
+        let mut syncs = Syncs::default();
+        assert!(!syncs.is_stuck(at(100)), "it was asked nothing");
+        let long = syncs.begin(40 * SLOW_DISK_BYTES, at(100));
+        let short = syncs.begin(0, at(120));
+        assert!(!syncs.is_stuck(at(149)));
+        assert!(syncs.is_stuck(at(150)));
+        syncs.end(long, at(150));
+        assert!(!syncs.is_stuck(at(159)), "the short one had to wait for the long one");
+        assert!(syncs.is_stuck(at(160)));
+        syncs.end(short, at(160));
+        assert!(!syncs.is_stuck(at(300)));
+        syncs.begin(u64::MAX, at(300));
+        assert!(syncs.is_stuck(at(370)));
+    }
+}

@@ -1,0 +1,168 @@
+//! Records as they come from a partition, and which of them count.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use bytes::Bytes;
+use ottla_core::{
+    errors::ErrorCode,
+    limits::DECOMPRESSED_SIZE_MAX_BYTES,
+    record::{BatchView, batch, compression, marker::Marker},
+};
+use ottla_net::{messages::generated::fetch::response::AbortedTransaction, wire::Str};
+
+use super::At;
+use crate::ClientError;
+
+/// A record as it was stored.
+///
+/// ```
+/// # use ottla_client::consumer::ConsumerRecord;
+/// // An account's history has a line for each payment.
+/// fn line(payment: &ConsumerRecord) -> String {
+///     let text = String::from_utf8_lossy(payment.value.as_deref().unwrap_or_default());
+///     format!("{}-{}-{}: {text}", payment.topic, payment.partition, payment.offset)
+/// }
+/// let value = Some("24.00".into());
+/// let payment =
+///     ConsumerRecord { topic: "payments".into(), partition: 3, offset: 1042, value, ..ConsumerRecord::default() };
+/// assert_eq!(line(&payment), "payments-3-1042: 24.00");
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConsumerRecord {
+    /// The topic.
+    pub topic: Str,
+    /// The partition.
+    pub partition: i32,
+    /// The offset.
+    pub offset: i64,
+    /// The epoch of the leader that appended it.
+    pub leader_epoch: i32,
+    /// Milliseconds since 1970.
+    pub timestamp: i64,
+    /// The key.
+    pub key: Option<Bytes>,
+    /// The value.
+    pub value: Option<Bytes>,
+    /// The headers.
+    pub headers: Vec<(Bytes, Option<Bytes>)>,
+}
+
+impl ConsumerRecord {
+    /// The place that a group commits once it is done up to this record: the partition, and the offset of the next one.
+    ///
+    /// ```
+    /// # use ottla_client::{consumer::ConsumerRecord, group::Commits};
+    /// # let orders = [1, 2].map(|offset| ConsumerRecord { topic: "orders".into(), offset, ..ConsumerRecord::default() });
+    /// let done: Commits = orders.iter().map(ConsumerRecord::done).collect();
+    /// assert_eq!(done[&("orders".to_owned(), 0)], 3);
+    /// ```
+    pub fn done(&self) -> ((String, i32), i64) {
+        ((self.topic.to_string(), self.partition), self.offset + 1)
+    }
+}
+
+/// A position to read from.
+///
+/// ```
+/// use ottla_client::consumer::Position;
+///
+/// // The user of a tool says `--from start`, `--from end` or `--from 1042`.
+/// let position = |from: &str| match from {
+///     "start" => Some(Position::Earliest),
+///     "end" => Some(Position::Latest),
+///     offset => offset.parse().ok().map(Position::Offset),
+/// };
+/// assert_eq!(position("1042"), Some(Position::Offset(1042)));
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Position {
+    /// The first record that is kept.
+    Earliest,
+    /// Behind the last record.
+    Latest,
+    /// The given offset.
+    Offset(i64),
+    /// The first record at or after this time, in milliseconds since 1970.
+    Timestamp(i64),
+}
+
+/// The aborted transactions of an answer: those to come, and the producers whose records do not count now.
+pub(super) struct Aborted {
+    to_come: Vec<AbortedTransaction>,
+    open: BTreeSet<i64>,
+}
+
+impl Aborted {
+    pub(super) fn new(mut to_come: Vec<AbortedTransaction>) -> Aborted {
+        to_come.sort_unstable_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
+        Aborted { to_come, open: BTreeSet::new() }
+    }
+
+    /// Whether the records of the next batch belong to an aborted transaction.
+    pub(super) fn has(&mut self, batch: &BatchView<'_>) -> bool {
+        while let Some(begun) = self.to_come.pop_if(|next| next.first_offset <= batch.last_offset().0) {
+            self.open.insert(begun.producer_id);
+        }
+        let Some(producer) = batch.producer_id() else { return false };
+        match Marker::of(batch) {
+            Some(marker) => {
+                if !marker.is_committed {
+                    self.open.remove(&producer.0);
+                }
+                false
+            }
+            None => batch.is_transactional() && self.open.contains(&producer.0),
+        }
+    }
+}
+
+pub(super) fn read_batch(
+    topic: &Str,
+    partition: i32,
+    view: &BatchView<'_>,
+    bytes: &Bytes,
+    check_crcs: bool,
+    at: &mut At,
+    ready: &mut VecDeque<ConsumerRecord>,
+) -> Result<(), ClientError> {
+    if check_crcs && !view.is_intact() {
+        return Err(ClientError::Broker(
+            ErrorCode::CorruptMessage,
+            format!("{topic}-{partition} at offset {}", view.base_offset()),
+        ));
+    }
+    let codec = view.codec().ok_or(ClientError::Decode)?;
+    let payload = bytes.slice(ottla_core::record::HEADER_BYTES..);
+    let plain = match compression::decompress(codec, &payload, DECOMPRESSED_SIZE_MAX_BYTES)
+        .map_err(|_| ClientError::Decode)?
+    {
+        std::borrow::Cow::Borrowed(_) => payload.clone(),
+        std::borrow::Cow::Owned(plain) => Bytes::from(plain),
+    };
+    let append_time = view.attributes() & batch::attributes::LOG_APPEND_TIME != 0;
+    for record in batch::records(&plain).filter(|_| !view.is_control()) {
+        let offset = view.base_offset().0 + record.offset_delta;
+        if offset < at.offset {
+            continue;
+        }
+        let own = |field: Option<&[u8]>| field.map(|f| plain.slice_ref(f));
+        let timestamp = if append_time {
+            view.max_timestamp()
+        } else {
+            view.base_timestamp().saturating_add(record.timestamp_delta)
+        };
+        ready.push_back(ConsumerRecord {
+            topic: topic.clone(),
+            partition,
+            offset,
+            leader_epoch: view.leader_epoch().0,
+            timestamp,
+            key: own(record.key),
+            value: own(record.value),
+            headers: record.headers().map(|(k, v)| (plain.slice_ref(k), own(v))).collect(),
+        });
+    }
+    at.offset = at.offset.max(view.last_offset().0 + 1);
+    at.epoch = at.epoch.max(view.leader_epoch().0);
+    Ok(())
+}

@@ -1,0 +1,204 @@
+//! A member's commits: of what it has done, of offsets that the program chooses, and of partitions that go to others.
+
+use std::collections::BTreeMap;
+
+use ottla_core::{env::Env, errors::ErrorCode, types::Mono};
+use ottla_net::{
+    messages::{
+        ApiKey,
+        generated::offset_commit::{
+            OffsetCommitRequest, OffsetCommitResponse,
+            request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+        },
+    },
+    wire::Str,
+};
+
+use super::{Commits, GroupConsumer, is_told_to_rejoin};
+use crate::{
+    Client, ClientError, assignor::Partitions, backoff::Backoff, check, consumer::At, coordinator::UpTo,
+};
+
+/// The last version that names topics by their names.
+const COMMIT: UpTo = UpTo(ApiKey::OffsetCommit, 9);
+
+/// The tries of a commit.
+struct Tries {
+    deadline: Mono,
+    backoff: Backoff,
+}
+
+impl Tries {
+    fn new<E: Env>(client: &Client<E>) -> Tries {
+        let deadline = client.env().now() + client.config().request_timeout;
+        Tries { deadline, backoff: Backoff::new(client.config()) }
+    }
+
+    /// Pauses before the next try; fails with `e` if that does not help, or there is no time left.
+    async fn again<E: Env>(&mut self, client: &Client<E>, e: ClientError) -> Result<(), ClientError> {
+        if !e.is_retriable() || is_told_to_rejoin(&e) || self.deadline <= client.env().now() {
+            return Err(e);
+        }
+        client.note_retry(&e);
+        self.backoff.wait(client.env(), self.deadline).await;
+        Ok(())
+    }
+}
+
+impl<E: Env> GroupConsumer<E> {
+    /// Commits what is done of partitions that go to others. If that fails, others read again what was not committed.
+    pub(super) async fn commit_before_revocation(&mut self, gone: &Partitions) {
+        let committed = if let Some(finish) = &mut self.finish {
+            let mut done = finish(gone);
+            // Offsets of partitions that stay are committed later; another member's would be refused with all the others.
+            done.retain(|(topic, index), _| gone.get(topic).is_some_and(|gone| gone.contains(index)));
+            self.commit_offsets_once(&done).await
+        } else if self.config.auto_commit.is_some() {
+            self.commit_once().await
+        } else {
+            Ok(())
+        };
+        if let Err(e) = committed {
+            let group = &self.config.group;
+            tracing::warn!(
+                "group {group}: what is done is not committed, and the next reader reads it again: {e}"
+            );
+        }
+    }
+
+    /// Commits offsets that the program chooses. Tries again for as long as a request may take.
+    ///
+    /// # Errors
+    /// A partition is not the member's, or as those of [`GroupConsumer::commit`].
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::{Commits, GroupConsumer}};
+    /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// for order in packer.poll().await? {
+    ///     println!("packed: {:?}", order.value);
+    ///     // Parcels are dear: after a crash at most one is packed again.
+    ///     let next = Commits::from([((order.topic.to_string(), order.partition), order.offset + 1)]);
+    ///     packer.commit_offsets(&next).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn commit_offsets(&mut self, offsets: &Commits) -> Result<(), ClientError> {
+        let mut tries = Tries::new(&self.client);
+        while let Err(e) = self.commit_offsets_once(offsets).await {
+            tries.again(&self.client, e).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn commit_offsets_once(&mut self, offsets: &Commits) -> Result<(), ClientError> {
+        if let Some(((topic, index), offset)) = offsets.iter().find(|(_, offset)| **offset < 0) {
+            return Err(ClientError::Misuse(format!("{topic}-{index} has no offset {offset}")));
+        }
+        let is_own =
+            |(topic, index): &(String, i32)| self.assigned.get(topic).is_some_and(|own| own.contains(index));
+        if let Some((topic, index)) = offsets.keys().find(|place| !is_own(place)) {
+            return Err(ClientError::Misuse(format!(
+                "{topic}-{index} is not this member's: it cannot commit there"
+            )));
+        }
+        let at = |((topic, index), offset): (&(String, i32), &i64)| {
+            // The epoch of what was read before the offset is known for the latest alone.
+            let known = self.consumer.at(topic, *index).filter(|at| at.offset == *offset);
+            ((topic.clone(), *index), known.unwrap_or(At::new(*offset, -1)))
+        };
+        let places = offsets.iter().map(at).collect();
+        self.commit_at_places(places).await
+    }
+
+    /// Commits the position of every partition: what polls have returned is done. Tries again for as long as a request may take
+    /// ([`ClientConfig::request_timeout`](crate::ClientConfig)).
+    ///
+    /// # Errors
+    /// The coordinator cannot be reached, the group rebalances, or the member is none any more: others may have its partitions.
+    /// After a rebalance the next polls tell what is still the member's.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// for order in packer.poll().await? {
+    ///     println!("packed: {:?}", order.value);
+    /// }
+    /// // An order that is not committed comes again after a crash: the commit is the last step.
+    /// packer.commit().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn commit(&mut self) -> Result<(), ClientError> {
+        let mut tries = Tries::new(&self.client);
+        while let Err(e) = self.commit_once().await {
+            tries.again(&self.client, e).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn commit_once(&mut self) -> Result<(), ClientError> {
+        let pairs =
+            self.assigned.iter().flat_map(|(t, indexes)| indexes.iter().map(move |i| (t.clone(), *i)));
+        let at = |place: (String, i32)| Some((place.clone(), self.consumer.at(&place.0, place.1)?));
+        let places = pairs.filter_map(at).collect();
+        self.commit_at_places(places).await
+    }
+
+    async fn commit_at_places(&mut self, places: BTreeMap<(String, i32), At>) -> Result<(), ClientError> {
+        if places.is_empty() {
+            return Ok(());
+        }
+        if !self.is_in {
+            return Err(ClientError::Broker(ErrorCode::RebalanceInProgress, "it is in no generation".into()));
+        }
+        let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
+        let mut moved = Vec::new();
+        for (key, At { offset, epoch, topic_id, .. }) in places {
+            if self.committed.get(&key) == Some(&(offset, topic_id)) {
+                continue;
+            }
+            if topics.last().is_none_or(|topic| *topic.name != *key.0) {
+                topics
+                    .push(OffsetCommitRequestTopic { name: Str::from(key.0.as_str()), ..Default::default() });
+            }
+            topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
+                partition_index: key.1,
+                committed_offset: offset,
+                committed_leader_epoch: epoch,
+                committed_metadata: Some(Str::new()),
+            });
+            moved.push((key, (offset, topic_id)));
+        }
+        if let Some(every) = self.config.auto_commit {
+            self.commit_at = self.client.env().now() + every;
+        }
+        if topics.is_empty() {
+            return Ok(());
+        }
+        let request = OffsetCommitRequest {
+            group_id: Str::from(self.config.group.as_str()),
+            generation_id_or_member_epoch: self.keeper.generation(),
+            member_id: Str::from(self.member.as_str()),
+            group_instance_id: self.config.instance.as_deref().map(Str::from),
+            topics,
+            ..Default::default()
+        };
+        let within = self.client.config().request_timeout;
+        let first = |answer: &OffsetCommitResponse| {
+            let mut codes = answer.topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code);
+            codes.find(|code| *code != 0).unwrap_or(0)
+        };
+        if self.committing.as_ref() != Some(&request) {
+            self.coordinator.forget_answer();
+        }
+        let request = self.committing.insert(request);
+        let answer = self.coordinator.ask_once(COMMIT, request, within, first).await;
+        self.committing = None;
+        let answer = answer?;
+        self.lost(ErrorCode::from_code(first(&answer)));
+        check(first(&answer), None)?;
+        self.committed.extend(moved);
+        Ok(())
+    }
+}
