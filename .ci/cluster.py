@@ -4,7 +4,17 @@ acknowledged record is there once, in the order of its partition, and was delive
 
 cluster.py ROUNDS WORK JARS SEED: WORK has venv/ with confluent-kafka; JARS is Java's class path for Kafka's tools, or empty
 where there is no Java."""
-import json, os, pathlib, random, signal, socket, statistics, subprocess, sys, threading, time
+
+import json
+import os
+import pathlib
+import random
+import signal
+import socket
+import statistics
+import subprocess
+import sys
+import time
 
 import nodes
 from nodes import wait
@@ -25,16 +35,26 @@ def port():
 NODES = {n: (port(), port()) for n in (1, 2, 3)}
 BOOTSTRAP = ",".join(f"127.0.0.1:{p}" for p, _ in NODES.values())
 VOTERS = ",".join(f"{n}@127.0.0.1:{c}" for n, (_, c) in NODES.items())
-running, clients = {}, []
+running: dict[int, subprocess.Popen] = {}
+clients: list[subprocess.Popen] = []
 
 
 def start(n):
     p, c = NODES[n]
-    settings = [f"node.id={n}", f"controller.quorum.voters={VOTERS}", f"log.dirs={work}/node-{n}",
-                f"listeners=PLAINTEXT://127.0.0.1:{p},CONTROLLER://127.0.0.1:{c}", "ottla.http.listener=", "ottla.cores=1",
-                "default.replication.factor=3", "min.insync.replicas=2", "group.initial.rebalance.delay.ms=500"]
-    out = open(work / f"node-{n}.log", "ab")
-    running[n] = subprocess.Popen([OTTLA, "serve", *[x for s in settings for x in ("--set", s)]], stdout=out, stderr=out)
+    settings = [
+        f"node.id={n}",
+        f"controller.quorum.voters={VOTERS}",
+        f"log.dirs={work}/node-{n}",
+        f"listeners=PLAINTEXT://127.0.0.1:{p},CONTROLLER://127.0.0.1:{c}",
+        "ottla.http.listener=",
+        "ottla.cores=1",
+        "default.replication.factor=3",
+        "min.insync.replicas=2",
+        "group.initial.rebalance.delay.ms=500",
+    ]
+    command = [OTTLA, "serve", *[x for s in settings for x in ("--set", s)]]
+    with open(work / f"node-{n}.log", "ab") as out:
+        running[n] = subprocess.Popen(command, stdout=out, stderr=out)
 
 
 def end():
@@ -44,8 +64,14 @@ def end():
 
 
 def ottla(*arguments):
-    done = subprocess.run([OTTLA, *arguments], capture_output=True, text=True, timeout=60,
-                          env=dict(os.environ, OTTLA_BOOTSTRAP=BOOTSTRAP))
+    done = subprocess.run(
+        [OTTLA, *arguments],
+        check=False,
+        capture_output=True,
+        text=True,
+        timeout=60,
+        env=dict(os.environ, OTTLA_BOOTSTRAP=BOOTSTRAP),
+    )
     return done.stdout if done.returncode == 0 else None
 
 
@@ -93,7 +119,12 @@ out.close()
 (work / "produce.py").write_text(PRODUCER)
 (work / "consume.py").write_text(CONSUMER)
 python = str(work / "venv/bin/python")
-quiet = dict(stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+
+def quiet(name, *arguments):
+    return subprocess.Popen(
+        [python, str(work / name), BOOTSTRAP, *arguments], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+    )
 
 
 def inflict(kind, n):
@@ -124,16 +155,35 @@ def gap(told, begin, until):
 
 try:
     [start(n) for n in NODES]
-    wait("the cluster does not form", lambda: (ottla("topic", "create", "chaos", "-p", str(PARTITIONS), "-r", "3") or
-                                             "chaos" in (ottla("topic", "list") or "")))
+    wait(
+        "the cluster does not form",
+        lambda: (
+            ottla("topic", "create", "chaos", "-p", str(PARTITIONS), "-r", "3") or "chaos" in (ottla("topic", "list") or "")
+        ),
+    )
     wait("the topic is not whole", is_whole)
-    producers = [subprocess.Popen([python, str(work / "produce.py"), BOOTSTRAP, str(work / "told.txt"), str(PARTITIONS)], **quiet)]
+    producers = [quiet("produce.py", str(work / "told.txt"), str(PARTITIONS))]
     if jars:
-        out = open(work / "java.txt", "w")
-        java = ["java", "-Xmx128m", "-cp", jars, "org.apache.kafka.tools.VerifiableProducer", "--bootstrap-server", BOOTSTRAP,
-                "--topic", "chaos", "--acks", "-1", "--throughput", "300", "--value-prefix", "7"]
-        producers.append(subprocess.Popen(java, stdout=out, stderr=subprocess.DEVNULL))
-    members = [subprocess.Popen([python, str(work / "consume.py"), BOOTSTRAP, str(work / f"read-{n}.txt")], **quiet) for n in range(2)]
+        java = [
+            "java",
+            "-Xmx128m",
+            "-cp",
+            jars,
+            "org.apache.kafka.tools.VerifiableProducer",
+            "--bootstrap-server",
+            BOOTSTRAP,
+            "--topic",
+            "chaos",
+            "--acks",
+            "-1",
+            "--throughput",
+            "300",
+            "--value-prefix",
+            "7",
+        ]
+        with open(work / "java.txt", "w") as out:
+            producers.append(subprocess.Popen(java, stdout=out, stderr=subprocess.DEVNULL))
+    members = [quiet("consume.py", str(work / f"read-{n}.txt")) for n in range(2)]
     clients = producers + members
     windows = []
     for round in range(rounds):
@@ -169,7 +219,7 @@ try:
         m.send_signal(signal.SIGTERM)
     for m in members:
         m.wait(30)
-    read = {}
+    read: dict = {}
     for n in range(2):
         for line in (work / f"read-{n}.txt").read_text().splitlines():
             p, o, v = line.split()
@@ -182,12 +232,16 @@ try:
         numbers = [int(v[7:]) for (p, o), v in sorted(read.items()) if p == partition and v.startswith("python-")]
         assert numbers == sorted(numbers), f"partition {partition} is out of order (seed {seed})"
     assert all(o in range(end) for (_, o), end in ((at, ends[at[0]]) for at in read)), "beyond the end"
-    print(f"{rounds} rounds (seed {seed}): {len(told)} records of Python and {java_told} of Java acknowledged, none lost, all delivered; "
-          f"those of Python are there once and in order")
+    print(
+        f"{rounds} rounds (seed {seed}): {len(told)} records of Python and {java_told} of Java acknowledged, none lost, all delivered; "
+        f"those of Python are there once and in order"
+    )
     for kind in ("kill -9", "SIGSTOP", "clean restart"):
         gaps = [gap(told, begin, until) * 1000 for k, begin, until in windows if k == kind]
         if gaps:
-            print(f"{kind}: a partition was without service for {statistics.median(gaps):.0f} ms (median of {len(gaps)} "
-                  f"rounds, the worst partition of each), {max(gaps):.0f} ms at most")
+            print(
+                f"{kind}: a partition was without service for {statistics.median(gaps):.0f} ms (median of {len(gaps)} "
+                f"rounds, the worst partition of each), {max(gaps):.0f} ms at most"
+            )
 finally:
     end()

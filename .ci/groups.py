@@ -3,7 +3,14 @@ joins; every record is delivered, nothing is skipped behind a committed offset, 
 
 groups.py ADDRESS WORK JARS: WORK has venv/ with confluent-kafka and node_modules/ with kafkajs; JARS is Java's class
 path for Kafka's tools, or empty where there is no Java."""
-import functools, json, os, pathlib, signal, subprocess, sys
+
+import functools
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
 
 import nodes
 
@@ -62,14 +69,27 @@ def command(kind, topic, group):
         return [*member, address, topic, group, STRATEGIES[kind]]
     if kind == "kafkajs":
         return ["node", str(work / "member.js"), address, topic, group]
-    return ["java", "-Xmx128m", "-cp", jars, "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server",
-            address, "--topic", topic, "--group", group, "--command-config", str(work / f"{kind}.properties")]
+    return [
+        "java",
+        "-Xmx128m",
+        "-cp",
+        jars,
+        "org.apache.kafka.tools.consumer.ConsoleConsumer",
+        "--bootstrap-server",
+        address,
+        "--topic",
+        topic,
+        "--group",
+        group,
+        "--command-config",
+        str(work / f"{kind}.properties"),
+    ]
 
 
 def start(kind, topic, group, n):
-    out = open(work / f"{topic}-{n}.out", "wb")
     environment = dict(os.environ, NODE_PATH=str(work / "node_modules"))
-    return subprocess.Popen(command(kind, topic, group), stdout=out, stderr=subprocess.DEVNULL, env=environment)
+    with open(work / f"{topic}-{n}.out", "wb") as out:
+        return subprocess.Popen(command(kind, topic, group), stdout=out, stderr=subprocess.DEVNULL, env=environment)
 
 
 def ottla(*arguments, **given):
@@ -130,14 +150,18 @@ def run(kind):
     return topic, group
 
 
-kinds = list(STRATEGIES) + (["kafkajs"] if (work / "node_modules/kafkajs").exists() else []) + (["java", "java-consumer"] if jars else [])
+kinds = (
+    list(STRATEGIES)
+    + (["kafkajs"] if (work / "node_modules/kafkajs").exists() else [])
+    + (["java", "java-consumer"] if jars else [])
+)
 for kind in kinds:
     topic, group = run(kind)
 
 
 def tool(*arguments):
     classes = ["java", "-cp", jars, "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"]
-    done = subprocess.run([*classes, "--bootstrap-server", address, *arguments], capture_output=True, text=True)
+    done = subprocess.run([*classes, "--bootstrap-server", address, *arguments], check=False, capture_output=True, text=True)
     assert done.returncode == 0 and "Error" not in done.stdout, done.stdout + done.stderr
     return done.stdout
 

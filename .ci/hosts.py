@@ -3,7 +3,12 @@ controller.quorum.bootstrap.servers; one is cut off, and refuses what it could l
 
 hosts.py WORK: WORK has venv/ with confluent-kafka. Needs the right to make network namespaces: where there is none, it says so
 and ends well."""
-import json, os, pathlib, subprocess, sys
+
+import json
+import os
+import pathlib
+import subprocess
+import sys
 
 import nodes
 from nodes import wait
@@ -14,7 +19,7 @@ NAME = f"ottla{os.getpid()}"
 BRIDGE = f"o{os.getpid() % 1000000}"
 NODES = [1, 2, 3, 4]
 SERVERS = ",".join(f"{h}:9093" for h in ("10.77.0.1", "10.77.0.2", "10.77.0.3"))
-running = {}
+running: dict[int, subprocess.Popen] = {}
 
 PRODUCE = """
 import sys
@@ -45,11 +50,18 @@ c.close()
 
 
 def sh(*arguments):
-    return subprocess.run(arguments, capture_output=True, text=True)
+    return subprocess.run(arguments, check=False, capture_output=True, text=True)
 
 
 def inside(n, *arguments, **more):
-    return subprocess.run(["ip", "netns", "exec", f"{NAME}-{n}", *arguments], capture_output=True, text=True, timeout=120, **more)
+    return subprocess.run(
+        ["ip", "netns", "exec", f"{NAME}-{n}", *arguments],
+        check=False,
+        capture_output=True,
+        text=True,
+        timeout=120,
+        **more,
+    )
 
 
 def up():
@@ -79,13 +91,22 @@ def down():
 
 
 def start(n):
-    settings = [f"node.id={n}", f"controller.quorum.bootstrap.servers={SERVERS}", f"log.dirs={work}/host-{n}",
-                f"listeners=PLAINTEXT://10.77.0.{n}:9092,CONTROLLER://10.77.0.{n}:9093", "ottla.http.listener=", "ottla.cores=1",
-                "default.replication.factor=3", "min.insync.replicas=2", "broker.session.timeout.ms=2000",
-                "broker.heartbeat.interval.ms=500", f"broker.rack=r{n % 3}"]
-    out = open(work / f"host-{n}.log", "ab")
-    running[n] = subprocess.Popen(["ip", "netns", "exec", f"{NAME}-{n}", OTTLA, "serve",
-                                   *[x for s in settings for x in ("--set", s)]], stdout=out, stderr=out)
+    settings = [
+        f"node.id={n}",
+        f"controller.quorum.bootstrap.servers={SERVERS}",
+        f"log.dirs={work}/host-{n}",
+        f"listeners=PLAINTEXT://10.77.0.{n}:9092,CONTROLLER://10.77.0.{n}:9093",
+        "ottla.http.listener=",
+        "ottla.cores=1",
+        "default.replication.factor=3",
+        "min.insync.replicas=2",
+        "broker.session.timeout.ms=2000",
+        "broker.heartbeat.interval.ms=500",
+        f"broker.rack=r{n % 3}",
+    ]
+    command = ["ip", "netns", "exec", f"{NAME}-{n}", OTTLA, "serve", *[x for s in settings for x in ("--set", s)]]
+    with open(work / f"host-{n}.log", "ab") as out:
+        running[n] = subprocess.Popen(command, stdout=out, stderr=out)
 
 
 def ottla(n, *arguments):
@@ -104,7 +125,9 @@ def leader(n):
 
 
 def produce(n, at, first, count, timeout):
-    done = inside(n, str(work / "venv/bin/python"), "-c", PRODUCE, f"10.77.0.{at}:9092", "facts", str(first), str(count), str(timeout))
+    done = inside(
+        n, str(work / "venv/bin/python"), "-c", PRODUCE, f"10.77.0.{at}:9092", "facts", str(first), str(count), str(timeout)
+    )
     assert done.returncode == 0, done.stderr
     return [int(word) for word in done.stdout.split()]
 
@@ -142,8 +165,10 @@ def main():
     assert done.returncode == 0, done.stderr
     found = [int(line) for line in done.stdout.split()]
     assert found == sorted(acknowledged), (len(found), len(acknowledged))
-    print(f"hosts: {len(found)} records acknowledged by clients on three hosts, none lost; host {cut}, cut off, acknowledged none of 50; "
-          "a fourth joined and votes")
+    print(
+        f"hosts: {len(found)} records acknowledged by clients on three hosts, none lost; host {cut}, cut off, acknowledged none of 50; "
+        "a fourth joined and votes"
+    )
 
 
 if not up():

@@ -7,7 +7,8 @@ import sys
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 bootstrap, instance = sys.argv[1:3]
-batch, member = [], []
+batch: list = []
+member: list = []
 
 
 def assigned(consumer, _):
@@ -24,9 +25,7 @@ def copy():
         producer.begin_transaction()
         for m in batch:
             producer.produce("copy-python", m.value(), m.key(), m.partition())
-        producer.send_offsets_to_transaction(
-            [TopicPartition("flights", *end) for end in ends.items()], member[0]
-        )
+        producer.send_offsets_to_transaction([TopicPartition("flights", *end) for end in ends.items()], member[0])
         producer.commit_transaction()
     except KafkaException as e:
         if not e.args[0].txn_requires_abort():
