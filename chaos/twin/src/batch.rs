@@ -126,7 +126,7 @@ fn with_payload(bytes: &[u8], payload: &[u8]) -> Vec<u8> {
 }
 
 fn zigzag(out: &mut Vec<u8>, value: i64) {
-    crate::codec::uvarint(out, ((value << 1) ^ (value >> 63)) as u64);
+    uvarint(out, ((value << 1) ^ (value >> 63)) as u64);
 }
 
 /// Fetched records as a tree: each batch's header and each record, so that a difference has a name. Bytes
@@ -176,4 +176,13 @@ pub fn describe(bytes: &[u8]) -> Value {
         found.push(Value::Int((bytes.len() - end) as i64));
     }
     Value::List(found)
+}
+
+/// Writes an unsigned varint.
+pub fn uvarint(out: &mut Vec<u8>, mut value: u64) {
+    while 0x80 <= value {
+        out.push(value as u8 | 0x80);
+        value >>= 7;
+    }
+    out.push(value as u8);
 }

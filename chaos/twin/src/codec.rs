@@ -3,7 +3,10 @@
 
 use ottla_codegen::schema::{Api, Field, Message, Struct, Type, Versions};
 
-use crate::{batch, value::Value};
+use crate::{
+    batch::{self, uvarint},
+    value::Value,
+};
 
 /// Puts and takes the fields of one message at one version.
 #[derive(Clone, Copy)]
@@ -256,15 +259,6 @@ impl<'a> Codec<'a> {
             if short { i16::from_be_bytes(fixed(bytes)?).into() } else { i32::from_be_bytes(fixed(bytes)?) };
         Ok(usize::try_from(length).ok())
     }
-}
-
-/// Writes an unsigned varint.
-pub fn uvarint(out: &mut Vec<u8>, mut value: u64) {
-    while 0x80 <= value {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
 }
 
 fn take_uvarint(bytes: &mut &[u8]) -> Result<u64, String> {

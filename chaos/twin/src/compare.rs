@@ -40,7 +40,7 @@ const OWN_SETTINGS: &[&str] =
     &["advertised.listeners", "controller.quorum.voters", "listeners", "log.dir", "log.dirs"];
 
 /// Names for what one server drew in one case, by class.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Names(BTreeMap<&'static str, BTreeMap<String, usize>>);
 
 impl Names {
@@ -49,6 +49,10 @@ impl Names {
         let next = known.len();
         let number = *known.entry(value.to_string()).or_insert(next);
         Value::Text(format!("{class} #{number}"))
+    }
+
+    fn counts(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        self.0.iter().map(|(class, known)| (*class, known.len()))
     }
 
     fn normal(&mut self, field: &str, value: &Value, prefix: &str) -> Value {
@@ -215,8 +219,13 @@ pub fn compare(
         };
         match (a, b) {
             (Answer::Reply(a, a_ms), Answer::Reply(b, b_ms)) => {
+                let before = (ours.clone(), theirs.clone());
                 let (a, b) = (ours.normal("", a, names.0), theirs.normal("", b, names.1));
                 difference(&a, &b, "", &mut add);
+                // An id that only one broker showed is a difference of this step. It must not shift the numbers of later ids.
+                if !ours.counts().eq(theirs.counts()) {
+                    (ours, theirs) = before;
+                }
                 let waits = request.get("max_wait_ms").and_then(Value::int).unwrap_or(0);
                 // A long poll ends when its time is over, or at once.
                 if 300 <= waits && (waits as u64 / 2 <= *a_ms) != (waits as u64 / 2 <= *b_ms) {
