@@ -224,11 +224,18 @@ fn flush(requests: &mpsc::Receiver<SyncRequest>, root: &Path, (reserve, home): &
             failed = sync_all(&files, &dirs, root, reserve, home).and_then(|()| home.check()).err();
         }
         for request in round {
-            let copy = failed.as_ref().map_or(Ok(()), |e| Err(io::Error::new(e.kind(), e.to_string())));
+            let copy = failed.as_ref().map_or(Ok(()), |e| Err(for_good(e)));
             // A caller that no longer waits does not count on the sync.
             let _ = request.answer.send(copy);
         }
     }
+}
+
+/// Copies the error of a failed sync. A sync may fail for want of room (fsync(2)), but room does not mend it: no caller may wait
+/// for that.
+fn for_good(e: &io::Error) -> io::Error {
+    let kind = if Trouble::of(e) == Trouble::Failing { e.kind() } else { io::ErrorKind::Other };
+    io::Error::new(kind, e.to_string())
 }
 
 /// Syncs files and directories: a few threads take one after the other, so that a slow one holds up no other. A sync of the

@@ -9,6 +9,7 @@
 mod descriptors;
 mod disk;
 mod home;
+mod names;
 mod network;
 mod removal;
 mod room;

@@ -26,6 +26,7 @@ use tokio::{
 use super::{
     TokioRegion,
     descriptors::{Reserve, is_exhausted},
+    names::Names,
 };
 
 /// Chunks of memory in one system call.
@@ -47,6 +48,7 @@ const DEAD_PEER: Duration = Duration::from_secs(60);
 /// The network of this machine.
 #[derive(Clone, Debug)]
 pub struct TokioNetwork {
+    names: Names,
     reserve: Reserve,
 }
 
@@ -343,11 +345,11 @@ fn bound(address: SocketAddr) -> io::Result<TcpListener> {
 
 impl TokioNetwork {
     pub(super) fn new(reserve: Reserve) -> TokioNetwork {
-        TokioNetwork { reserve }
+        TokioNetwork { names: Names::default(), reserve }
     }
 
     async fn try_to_connect(&self, address: &str) -> io::Result<TokioStream> {
-        let mut addresses = tokio::net::lookup_host(address).await?.peekable();
+        let mut addresses = self.names.resolve(address).await?.into_iter().peekable();
         let mut last = io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no address"));
         // A family that a network drops without a word must not hold up the other one.
         let mut tries = JoinSet::new();
