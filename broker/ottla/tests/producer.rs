@@ -91,7 +91,9 @@ fn sockets_end_with_their_clients() {
         connect().create_topic("facts", PARTITIONS, 1, &[]).await.expect("it is made");
         let closes = async |before: usize| {
             let closed = async {
-                while before < open_files() {
+                while before < open_files()
+                    || 0 < tokio::runtime::Handle::current().metrics().num_alive_tasks()
+                {
                     env.sleep(Duration::from_millis(20)).await;
                 }
             };
@@ -99,7 +101,7 @@ fn sockets_end_with_their_clients() {
         };
         env.sleep(Duration::from_millis(200)).await;
         let before = open_files();
-        for _ in 0..50 {
+        for _ in 0..1_000 {
             let producer = Producer::new(connect(), ProducerConfig::default());
             producer.deliver(ProducerRecord::new("facts", "x")).await.expect("it is stored");
         }

@@ -298,6 +298,35 @@ fn cooperative_members_give_up_only_what_goes_to_others() {
     });
 }
 
+/// The loop `poll`, `commit()?` of a cooperative member ended with an error whenever another member came.
+#[test]
+fn a_cooperative_member_commits_while_its_group_rebalances() {
+    program(36, |_, client| async move {
+        store(&client, 0..60).await;
+        let (assignor, auto_commit) = (Assignor::CooperativeSticky, None);
+        let config = GroupConfig { assignor, auto_commit, ..GroupConfig::new("g", &["t"]) };
+        let [mut first, mut second] = [(); 2].map(|()| GroupConsumer::with(client.clone(), config.clone()));
+        let mut read = 0;
+        while read < 60 {
+            read += first.poll().await.expect("nothing is wrong").len();
+        }
+        client.env().spawn("member", async move {
+            loop {
+                assert_eq!(second.poll().await.expect("nothing is wrong").len(), 0, "all was committed");
+            }
+        });
+        while first.is_in() {
+            first.poll().await.expect("nothing is wrong");
+        }
+        first.commit().await.expect("the member still has its partitions");
+        assert_eq!(client.committed("g").await.expect("it has a coordinator").values().sum::<i64>(), 60);
+        while first.assignment()["t"].len() != 3 || !first.is_in() {
+            first.poll().await.expect("nothing is wrong");
+            first.commit().await.expect("nothing is new");
+        }
+    });
+}
+
 /// A member and its other task sent heartbeats at once, in different epochs: the member lost its partitions, and read again what it
 /// had not committed.
 #[test]
@@ -371,12 +400,18 @@ fn many_tasks_share_a_small_buffer() {
         let config = ProducerConfig { buffer_bytes: 200_000, ..ProducerConfig::default() };
         let producer = Producer::create(client, config).expect("it can be");
         let began = env.now();
-        let tasks = (0..500).map(|_| async {
-            for _ in 0..4 {
-                producer.deliver(ProducerRecord::new("t", vec![b'x'; 20_000])).await.expect("it is stored");
-            }
-        });
-        futures_util::future::join_all(tasks).await;
+        let (stored, mut are_stored) = tokio::sync::mpsc::unbounded_channel();
+        for _ in 0..5_000 {
+            let (producer, stored) = (producer.clone(), stored.clone());
+            env.spawn("sender", async move {
+                stored
+                    .send(producer.deliver(ProducerRecord::new("t", vec![b'x'; 8_000])).await)
+                    .expect("the test waits");
+            });
+        }
+        for _ in 0..5_000 {
+            are_stored.recv().await.expect("each task answers").expect("it is stored");
+        }
         assert!(env.now().since(began) < Duration::from_secs(10), "{:?}", env.now().since(began));
     });
 }

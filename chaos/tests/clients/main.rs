@@ -1,6 +1,7 @@
 //! Answers to clients while a part of the cluster is missing: codes that clients know, and leaders in reach.
 
 mod library;
+mod mishaps;
 mod nodes;
 mod operations;
 mod recreated;

@@ -101,7 +101,12 @@ fn a_link_may_be_slow_but_not_silent() {
                 ClientConfig { request_timeout: Duration::from_secs(3), ..ClientConfig::new("slow:9092") };
             let client = Client::new(own.clone(), config);
             client.retry_for(WITHIN, || client.create_topic("t", 3, 1, &[])).await.expect("it is made");
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            // All records take a minute: the time-out counts from the last progress.
+            let (delivery_timeout, batch_bytes) = (Duration::from_secs(30), 100_000);
+            let producer = Producer::new(
+                client.clone(),
+                ProducerConfig { delivery_timeout, batch_bytes, ..ProducerConfig::default() },
+            );
             let mut receipts = Vec::new();
             for number in 0..300 {
                 let record = ProducerRecord {
@@ -114,9 +119,7 @@ fn a_link_may_be_slow_but_not_silent() {
                 receipt.await.expect("it is stored");
             }
             let mut consumer = Consumer::new(client, ConsumerConfig::default());
-            for partition in 0..3 {
-                consumer.assign("t", partition, Position::Earliest).await.expect("it is there");
-            }
+            consumer.subscribe("t", Position::Earliest).await.expect("it is there");
             let mut read = 0;
             while !consumer.is_at_end() {
                 read += consumer.poll().await.expect("it is slow, and not silent").len();

@@ -9,6 +9,10 @@ use ottla_net::wire::{DecodeError, Reader, Writer};
 use crate::{ClientError, sticky};
 
 /// Partitions by topic.
+///
+/// ```
+/// let share = ottla_client::assignor::Partitions::from([("orders".into(), vec![0, 2])]);
+/// ```
 pub type Partitions = BTreeMap<String, Vec<i32>>;
 
 /// A strategy, by the name that all of Kafka's clients know it by.

@@ -27,8 +27,18 @@ use ottla_net::{
 use crate::{Client, ClientError, check};
 
 /// A partition, by its topic and its number.
+///
+/// ```
+/// let first: ottla_client::cluster_admin::Place = ("orders".into(), 0);
+/// ```
 pub type Place = (String, i32);
 /// The outcome of a request for one partition.
+///
+/// ```
+/// fn report(((topic, index), result): ottla_client::cluster_admin::Outcome) {
+///     println!("{topic}-{index}: {result:?}");
+/// }
+/// ```
 pub type Outcome = (Place, Result<(), ClientError>);
 
 const TIMEOUT_MS: i32 = 30_000;

@@ -246,6 +246,30 @@ impl<E: Env> Consumer<E> {
         }
     }
 
+    /// Adds all partitions of a topic that are not assigned yet. Call it again to take up partitions that the topic gets later.
+    ///
+    /// # Errors
+    /// The topic does not exist, or a position cannot be looked up.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
+    /// # async fn report(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// // The report reads all payments, and needs no group.
+    /// consumer.subscribe("payments", Position::Earliest).await?;
+    /// let payments = consumer.poll().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn subscribe(&mut self, topic: &str, from: Position) -> Result<(), ClientError> {
+        self.client.ask_for(&[topic], false).await?;
+        for partition in 0..self.client.partitions(topic).await? {
+            if self.position(topic, partition).is_none() {
+                self.assign(topic, partition, from).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Adds a partition, or moves in it.
     ///
     /// # Errors

@@ -43,6 +43,13 @@ impl<E: Env> Client<E> {
     ///
     /// # Errors
     /// No broker can be reached, or there is no coordinator now.
+    ///
+    /// ```no_run
+    /// # async fn look(client: &ottla_client::Client) -> Result<(), ottla_client::ClientError> {
+    /// println!("read the log of {}", client.find_coordinator("packers").await?);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn find_coordinator(&self, group: &str) -> Result<String, ClientError> {
         self.find_coordinator_of(Kind::Group, group).await
     }

@@ -34,6 +34,10 @@ use crate::{
 };
 
 /// Offsets by topic and partition.
+///
+/// ```
+/// let from_the_start = ottla_client::group_admin::Offsets::from([(("orders".into(), 0), 0)]);
+/// ```
 pub type Offsets = BTreeMap<(String, i32), i64>;
 
 /// A group of either protocol.

@@ -45,7 +45,7 @@ use std::{
 };
 
 pub use bytes::Bytes;
-use futures_util::future::select_ok;
+use futures_util::future::select_all;
 use ottla_core::env::until;
 use ottla_core::types::Mono;
 pub use ottla_core::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
@@ -501,7 +501,15 @@ impl<E: Env> Client<E> {
                 None => late.push(Box::pin(self.connect(address))),
             }
         }
-        if late.is_empty() { Err(together(failed)) } else { select_ok(late).await.map(|(first, _)| first) }
+        while !late.is_empty() {
+            let (connected, _, rest) = select_all(late).await;
+            match connected {
+                Ok(connection) => return Ok(connection),
+                Err(e) => failed.push(e),
+            }
+            late = rest;
+        }
+        Err(together(failed))
     }
 
     /// Asks any broker.

@@ -219,7 +219,7 @@ impl<E: Env> fmt::Debug for Producer<E> {
 }
 
 impl<E: Env> Producer<E> {
-    /// A producer on a client.
+    /// A producer on a client, without a check of its configuration: prefer [`Producer::create`].
     ///
     /// ```
     /// # use ottla_client::{Client, producer::{Producer, ProducerConfig}};

@@ -20,7 +20,7 @@ use ottla_net::{
 };
 
 use super::{
-    Change, GroupConfig, GroupConsumer,
+    Change, GroupConfig, GroupConsumer, Protocol,
     keeper::{Beaten, Standing},
 };
 use crate::{
@@ -113,7 +113,7 @@ impl<E: Env> GroupConsumer<E> {
     }
 
     /// Joins, shares out if it leads, and learns what it has. A poll that was dropped on the way is taken up where it was.
-    async fn take_place(&mut self) -> Result<(), ClientError> {
+    pub(super) async fn take_place(&mut self) -> Result<(), ClientError> {
         let joined = match self.joined.take() {
             Some(joined) => joined,
             None => self.ask_to_join().await?,
@@ -134,8 +134,8 @@ impl<E: Env> GroupConsumer<E> {
         synced
     }
 
-    fn is_cooperative(&self) -> bool {
-        self.config.assignor == Assignor::CooperativeSticky
+    pub(super) fn is_cooperative(&self) -> bool {
+        self.config.protocol == Protocol::Classic && self.config.assignor == Assignor::CooperativeSticky
     }
 
     async fn ask_to_join(&mut self) -> Result<JoinGroupResponse, ClientError> {

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ottla_core::{env::Env, errors::ErrorCode, types::Mono};
+use ottla_core::{
+    env::{Env, until},
+    errors::ErrorCode,
+    types::Mono,
+};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -14,7 +18,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{Commits, GroupConsumer, is_told_to_rejoin};
+use super::{Commits, GroupConsumer, is_rebalance, is_told_to_rejoin};
 use crate::{
     Client, ClientError, assignor::Partitions, backoff::Backoff, check, consumer::At, coordinator::UpTo,
 };
@@ -86,7 +90,7 @@ impl<E: Env> GroupConsumer<E> {
     pub async fn commit_offsets(&mut self, offsets: &Commits) -> Result<(), ClientError> {
         let mut tries = Tries::new(&self.client);
         while let Err(e) = self.commit_offsets_once(offsets).await {
-            tries.again(&self.client, e).await?;
+            self.before_next_try(&mut tries, e).await?;
         }
         Ok(())
     }
@@ -115,8 +119,8 @@ impl<E: Env> GroupConsumer<E> {
     /// ([`ClientConfig::request_timeout`](crate::ClientConfig)).
     ///
     /// # Errors
-    /// The coordinator cannot be reached, the group rebalances, or the member is none any more: others may have its partitions.
-    /// After a rebalance the next polls tell what is still the member's.
+    /// The coordinator cannot be reached, a rebalance outlasts that time, or the member has lost its place: others may have its
+    /// partitions. The next polls tell what is still the member's.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
@@ -132,9 +136,23 @@ impl<E: Env> GroupConsumer<E> {
     pub async fn commit(&mut self) -> Result<(), ClientError> {
         let mut tries = Tries::new(&self.client);
         while let Err(e) = self.commit_once().await {
-            tries.again(&self.client, e).await?;
+            self.before_next_try(&mut tries, e).await?;
         }
         Ok(())
+    }
+
+    /// Prepares the next try of a commit; fails with `e` if none would help.
+    async fn before_next_try(&mut self, tries: &mut Tries, e: ClientError) -> Result<(), ClientError> {
+        // A cooperative member keeps its partitions during a rebalance, and commits for them in the next generation.
+        let is_joining = !self.is_in && self.is_cooperative() && !self.assigned.is_empty();
+        if !is_joining || !is_rebalance(&e) {
+            return tries.again(&self.client, e).await;
+        }
+        match until(self.client.env().sleep_until(tries.deadline), self.take_place()).await {
+            None => Err(e),
+            Some(Err(e)) if !is_rebalance(&e) => tries.again(&self.client, e).await,
+            Some(_) => Ok(()),
+        }
     }
 
     pub(super) async fn commit_once(&mut self) -> Result<(), ClientError> {
@@ -148,9 +166,6 @@ impl<E: Env> GroupConsumer<E> {
     async fn commit_at_places(&mut self, places: BTreeMap<(String, i32), At>) -> Result<(), ClientError> {
         if places.is_empty() {
             return Ok(());
-        }
-        if !self.is_in {
-            return Err(ClientError::Broker(ErrorCode::RebalanceInProgress, "it is in no generation".into()));
         }
         let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
         let mut moved = Vec::new();
@@ -169,6 +184,9 @@ impl<E: Env> GroupConsumer<E> {
                 committed_metadata: Some(Str::new()),
             });
             moved.push((key, (offset, topic_id)));
+        }
+        if !self.is_in && !topics.is_empty() {
+            return Err(ClientError::Broker(ErrorCode::RebalanceInProgress, "the group rebalances".into()));
         }
         if let Some(every) = self.config.auto_commit {
             self.commit_at = self.client.env().now() + every;

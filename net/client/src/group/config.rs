@@ -130,12 +130,26 @@ pub enum Change<'a> {
 }
 
 /// Called at every change of a member's partitions.
+///
+/// ```
+/// let logs: ottla_client::group::Listener = Box::new(|change| println!("{change:?}"));
+/// ```
 pub type Listener = Box<dyn FnMut(Change<'_>) + Send>;
 
 /// Offsets to commit, each behind the last record that is done, by topic and partition.
+///
+/// ```
+/// // Order 41 is done.
+/// let done = ottla_client::group::Commits::from([(("orders".into(), 0), 42)]);
+/// ```
 pub type Commits = BTreeMap<(String, i32), i64>;
 
 /// Says how far a member's partitions are done that it is about to give up.
+///
+/// ```
+/// # use ottla_client::group::{Commits, Finish};
+/// let nothing_is_done: Finish = Box::new(|_| Commits::new());
+/// ```
 pub type Finish = Box<dyn FnMut(&Partitions) -> Commits + Send>;
 
 /// A member as its group knows it.

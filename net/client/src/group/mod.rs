@@ -15,12 +15,9 @@ mod committing;
 mod config;
 mod incremental;
 mod keeper;
+mod positions;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use futures_util::stream::{Stream, unfold};
 use ottla_core::{
@@ -28,17 +25,7 @@ use ottla_core::{
     errors::ErrorCode,
     types::{Mono, Uuid},
 };
-use ottla_net::{
-    messages::{
-        ApiKey,
-        generated::{
-            join_group::JoinGroupResponse,
-            offset_commit::OffsetCommitRequest,
-            offset_fetch::{OffsetFetchRequest, OffsetFetchResponse, request::OffsetFetchRequestTopic},
-        },
-    },
-    wire::Str,
-};
+use ottla_net::messages::generated::{join_group::JoinGroupResponse, offset_commit::OffsetCommitRequest};
 
 pub use self::config::{Change, Commits, Finish, GroupConfig, Listener, Membership, Protocol};
 use self::keeper::Keeper;
@@ -47,13 +34,10 @@ use crate::{
     assignor::Partitions,
     backoff::Backoff,
     check,
-    consumer::{At, Consumer, ConsumerRecord, Position},
-    coordinator::{Coordinator, UpTo},
+    consumer::{Consumer, ConsumerRecord},
+    coordinator::Coordinator,
     metadata::about,
 };
-
-/// The last version that names topics by their names.
-const FETCH: UpTo = UpTo(ApiKey::OffsetFetch, 7);
 
 /// A member of a group. Each of its futures may be dropped at any time, as `select!` does. A member that is dropped leaves its
 /// group, if the program goes on long enough to say so: at the end of `main` call [`leave`](GroupConsumer::leave), or the others
@@ -361,8 +345,7 @@ impl<E: Env> GroupConsumer<E> {
     /// Notes why a poll gave nothing. Trouble that lasts is logged: nobody may look at [`GroupConsumer::trouble`].
     fn is_troubled_by(&mut self, trouble: Option<ClientError>) {
         // A rebalance of the group is none.
-        let trouble =
-            trouble.filter(|e| !matches!(e, ClientError::Broker(ErrorCode::RebalanceInProgress, _)));
+        let trouble = trouble.filter(|e| !is_rebalance(e));
         let now = self.client.env().now();
         self.troubled = trouble.as_ref().map(|e| {
             let (since, next) = self.troubled.unwrap_or((now, now + LOGGED_AFTER));
@@ -409,23 +392,6 @@ impl<E: Env> GroupConsumer<E> {
     /// ```
     pub fn assignment(&self) -> &Partitions {
         &self.assigned
-    }
-
-    /// The offset of the next record that one of its partitions will give.
-    ///
-    /// ```no_run
-    /// # use ottla_client::{ClientError, group::GroupConsumer};
-    /// # async fn look(packer: &mut GroupConsumer, order: (i32, i64)) -> Result<(), ClientError> {
-    /// // The shop knows the partition and the offset of a customer's order. Have the packers come to it?
-    /// let (partition, offset) = order;
-    /// if let Some(next) = packer.position("orders", partition) {
-    ///     println!("{}", if offset < next { "your order is being packed" } else { "your order waits" });
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub fn position(&self, topic: &str, partition: i32) -> Option<i64> {
-        self.consumer.position(topic, partition)
     }
 
     /// The next records, all that one fetch has brought: [`poll_up_to`](GroupConsumer::poll_up_to) gives fewer. Those of earlier
@@ -487,7 +453,7 @@ impl<E: Env> GroupConsumer<E> {
         match result {
             Err(e) if e.is_retriable() || is_told_to_rejoin(&e) => {
                 // A rebalance of the group is no failure.
-                if matches!(e, ClientError::Broker(ErrorCode::RebalanceInProgress, _)) {
+                if is_rebalance(&e) {
                     self.backoff.reset();
                 } else {
                     self.client.note_retry(&e);
@@ -551,92 +517,6 @@ impl<E: Env> GroupConsumer<E> {
             self.keeper.works(self.client.env().now());
             self.client.env().sleep(self.config.heartbeat_interval).await;
         }
-    }
-
-    /// Reads on from what the group has committed: after a transaction was aborted, its records come again.
-    ///
-    /// ```no_run
-    /// # use ottla_client::{ClientError, group::GroupConsumer, transaction::{TransactionError, TransactionalProducer}};
-    /// # async fn end(producer: &mut TransactionalProducer, worker: &mut GroupConsumer) -> Result<(), TransactionError> {
-    /// if let Err(TransactionError::Abort(_)) = producer.commit().await {
-    ///     producer.abort().await?;
-    ///     worker.rewind();
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub fn rewind(&mut self) {
-        self.consumer.unassign();
-        self.has_begun = false;
-    }
-
-    /// Reads one of its partitions from another position on.
-    ///
-    /// # Errors
-    /// The partition is not the member's, or the position cannot be looked up.
-    ///
-    /// ```no_run
-    /// # use ottla_client::{ClientError, consumer::Position, group::GroupConsumer};
-    /// # async fn repair(packer: &mut GroupConsumer, morning: i64) -> Result<(), ClientError> {
-    /// // The parcels of this morning had the wrong labels: each member packs those of its partitions again.
-    /// for (topic, partitions) in packer.assignment().clone() {
-    ///     for partition in partitions {
-    ///         packer.seek(&topic, partition, Position::Timestamp(morning)).await?;
-    ///     }
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn seek(&mut self, topic: &str, partition: i32, to: Position) -> Result<(), ClientError> {
-        self.consumer.seek(topic, partition, to).await
-    }
-
-    /// Reads one of its partitions no more until it is [resumed](GroupConsumer::resume) or goes to another member; meanwhile it
-    /// stays this member's.
-    ///
-    /// ```no_run
-    /// # use ottla_client::{ClientError, group::GroupConsumer};
-    /// # async fn work(sender: &mut GroupConsumer) -> Result<(), ClientError> {
-    /// // The mail server is down: mails wait with this member, and text messages go on.
-    /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
-    ///     sender.pause("mails", partition);
-    /// }
-    /// let texts = sender.poll().await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub fn pause(&mut self, topic: &str, partition: i32) {
-        self.consumer.pause(topic, partition);
-    }
-
-    /// Goes on reading a partition.
-    ///
-    /// ```no_run
-    /// # use ottla_client::group::GroupConsumer;
-    /// # fn look(sender: &mut GroupConsumer) {
-    /// // The mail server is back: mails go on where they were paused.
-    /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
-    ///     sender.resume("mails", partition);
-    /// }
-    /// # }
-    /// ```
-    pub fn resume(&mut self, topic: &str, partition: i32) {
-        self.consumer.resume(topic, partition);
-    }
-
-    /// How many records of one of its partitions are still to come, as of the last answer of its leader.
-    ///
-    /// ```no_run
-    /// # use ottla_client::group::GroupConsumer;
-    /// # fn look(packer: &GroupConsumer) {
-    /// // A warehouse calls more packers before the customers complain.
-    /// if packer.lag("orders", 0).is_some_and(|lag| 1_000 < lag) {
-    ///     println!("more packers are needed");
-    /// }
-    /// # }
-    /// ```
-    pub fn lag(&self, topic: &str, partition: i32) -> Option<i64> {
-        self.consumer.lag(topic, partition)
     }
 
     /// All records from here on, as a stream; a failure is an item, and the next one goes on behind it.
@@ -748,88 +628,6 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// Sets the positions that are not set: what the group has committed, or where the configuration says.
-    async fn begin(&mut self) -> Result<(), ClientError> {
-        if self.config.from == Position::Latest {
-            self.count_partitions().await?;
-        }
-        let mut topics = Vec::new();
-        for (topic, indexes) in &self.assigned {
-            let has_none = |index: &&i32| self.consumer.position(topic, **index).is_none();
-            let partition_indexes: Vec<i32> = indexes.iter().filter(has_none).copied().collect();
-            if !partition_indexes.is_empty() {
-                let name = Str::from(topic.as_str());
-                topics.push(OffsetFetchRequestTopic { name, partition_indexes });
-            }
-        }
-        if topics.is_empty() {
-            (self.has_begun, self.unset) = (true, None);
-            return Ok(());
-        }
-        let request = OffsetFetchRequest {
-            group_id: Str::from(self.config.group.as_str()),
-            topics: Some(topics),
-            require_stable: true,
-            ..Default::default()
-        };
-        let within = self.client.config().request_timeout;
-        let code = |answer: &OffsetFetchResponse| answer.error_code;
-        let fetched = self.coordinator.ask_once(FETCH, &request, within, code).await?;
-        check(fetched.error_code, None)?;
-        let mut unset = None;
-        for topic in &fetched.topics {
-            for partition in &topic.partitions {
-                check(partition.error_code, None)?;
-                let index = partition.partition_index;
-                // The answer may be to a poll that was dropped, and another has set the position.
-                if self.consumer.position(&topic.name, index).is_some() {
-                    continue;
-                }
-                match partition.committed_offset {
-                    offset @ 0.. => {
-                        self.committed.insert((topic.name.to_string(), index), (offset, Uuid::ZERO));
-                        let at = At::new(offset, partition.committed_leader_epoch);
-                        self.consumer.assign_at(&topic.name, index, at);
-                    }
-                    _ => match self.begin_uncommitted(&topic.name, index).await {
-                        Err(e) if e.is_retriable() => _ = unset.get_or_insert(e),
-                        assigned => assigned?,
-                    },
-                }
-            }
-        }
-        let again = self.client.env().now() + LOOK_AGAIN;
-        (self.has_begun, self.unset) = (true, unset.map(|e| (e, again)));
-        Ok(())
-    }
-
-    /// Begins with a partition for which nothing was committed. One that came while this member was there has nothing that is older
-    /// than the member: it is read from its beginning.
-    async fn begin_uncommitted(&mut self, topic: &str, index: i32) -> Result<(), ClientError> {
-        let is_new = self.counts.get(topic).is_some_and(|count| *count <= index);
-        let from = match self.config.from {
-            Position::Latest if is_new => Position::Earliest,
-            from => from,
-        };
-        self.consumer.assign(topic, index, from).await
-    }
-
-    /// Notes how many partitions the topics have that are new to this member, whether it reads them yet or not.
-    async fn count_partitions(&mut self) -> Result<(), ClientError> {
-        let named = self.config.topics.iter().chain(self.assigned.keys());
-        let new: BTreeSet<String> =
-            named.filter(|topic| !self.counts.contains_key(*topic)).cloned().collect();
-        for topic in new {
-            let count = match self.client.partitions(&topic).await {
-                // A topic that comes later has no record that is older than the member.
-                Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => 0,
-                count => count?,
-            };
-            self.counts.insert(topic, count);
-        }
-        Ok(())
-    }
-
     /// Leaves the group: what was done is committed if commits are automatic, or if the program says how far that is
     /// ([`before_revocation`](GroupConsumer::before_revocation)). A static member stays in the group
     /// until its session ends, and may come back.
@@ -874,14 +672,19 @@ impl<E: Env> GroupConsumer<E> {
     async fn leave_and(mut self, commits: bool) -> Result<(), ClientError> {
         let assigned = self.assigned.clone();
         let committed = match &mut self.finish {
-            _ if !commits || !self.is_in => Ok(()),
+            _ if !commits || assigned.is_empty() => Ok(()),
             Some(finish) => {
                 let mut done = finish(&assigned);
                 done.retain(|(topic, index), _| assigned.get(topic).is_some_and(|own| own.contains(index)));
-                self.commit_offsets_once(&done).await
+                match self.is_in {
+                    true => self.commit_offsets_once(&done).await,
+                    false => self.commit_offsets(&done).await,
+                }
             }
-            None if self.config.auto_commit.is_some() => self.commit_once().await,
-            None => Ok(()),
+            None if self.config.auto_commit.is_none() => Ok(()),
+            None if self.is_in => self.commit_once().await,
+            // A cooperative member still has its partitions during a rebalance.
+            None => self.commit().await,
         };
         match self.config.protocol {
             Protocol::Classic => self.leave_classic().await?,
@@ -900,6 +703,10 @@ const LOGGED_EVERY: Duration = Duration::from_secs(60);
 const STEP_MAX: Duration = Duration::from_secs(1);
 /// After how long it looks again for a topic that is missing, or a partition without a leader.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+fn is_rebalance(e: &ClientError) -> bool {
+    matches!(e, ClientError::Broker(ErrorCode::RebalanceInProgress, _))
+}
 
 /// Whether the next poll joins, which mends it.
 fn is_told_to_rejoin(e: &ClientError) -> bool {

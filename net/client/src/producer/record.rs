@@ -125,6 +125,12 @@ pub struct Delivery {
 }
 
 /// Resolves when a record is stored or given up.
+///
+/// ```
+/// async fn is_stored(report: ottla_client::producer::DeliveryReport) -> bool {
+///     matches!(report.await, Ok(Ok(_)))
+/// }
+/// ```
 pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
 
 /// Resolves when a record is stored or given up; the record is sent whether somebody waits for it or not.

@@ -1,0 +1,211 @@
+//! A member's positions in its partitions: where it begins, and how the program moves or holds them.
+
+use std::collections::BTreeSet;
+
+use ottla_core::{env::Env, errors::ErrorCode, types::Uuid};
+use ottla_net::{
+    messages::{
+        ApiKey,
+        generated::offset_fetch::{
+            OffsetFetchRequest, OffsetFetchResponse, request::OffsetFetchRequestTopic,
+        },
+    },
+    wire::Str,
+};
+
+use super::{GroupConsumer, LOOK_AGAIN};
+use crate::{
+    ClientError, check,
+    consumer::{At, Position},
+    coordinator::UpTo,
+};
+
+/// The last version that names topics by their names.
+const FETCH: UpTo = UpTo(ApiKey::OffsetFetch, 7);
+
+impl<E: Env> GroupConsumer<E> {
+    /// The offset of the next record that one of its partitions will give.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn look(packer: &mut GroupConsumer, order: (i32, i64)) -> Result<(), ClientError> {
+    /// // The shop knows the partition and the offset of a customer's order. Have the packers come to it?
+    /// let (partition, offset) = order;
+    /// if let Some(next) = packer.position("orders", partition) {
+    ///     println!("{}", if offset < next { "your order is being packed" } else { "your order waits" });
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn position(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.consumer.position(topic, partition)
+    }
+
+    /// Reads on from what the group has committed: after a transaction was aborted, its records come again.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer, transaction::{TransactionError, TransactionalProducer}};
+    /// # async fn end(producer: &mut TransactionalProducer, worker: &mut GroupConsumer) -> Result<(), TransactionError> {
+    /// if let Err(TransactionError::Abort(_)) = producer.commit().await {
+    ///     producer.abort().await?;
+    ///     worker.rewind();
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn rewind(&mut self) {
+        self.consumer.unassign();
+        self.has_begun = false;
+    }
+
+    /// Reads one of its partitions from another position on.
+    ///
+    /// # Errors
+    /// The partition is not the member's, or the position cannot be looked up.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, consumer::Position, group::GroupConsumer};
+    /// # async fn repair(packer: &mut GroupConsumer, morning: i64) -> Result<(), ClientError> {
+    /// // The parcels of this morning had the wrong labels: each member packs those of its partitions again.
+    /// for (topic, partitions) in packer.assignment().clone() {
+    ///     for partition in partitions {
+    ///         packer.seek(&topic, partition, Position::Timestamp(morning)).await?;
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn seek(&mut self, topic: &str, partition: i32, to: Position) -> Result<(), ClientError> {
+        self.consumer.seek(topic, partition, to).await
+    }
+
+    /// Reads one of its partitions no more until it is [resumed](GroupConsumer::resume) or goes to another member; meanwhile it
+    /// stays this member's.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{ClientError, group::GroupConsumer};
+    /// # async fn work(sender: &mut GroupConsumer) -> Result<(), ClientError> {
+    /// // The mail server is down: mails wait with this member, and text messages go on.
+    /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
+    ///     sender.pause("mails", partition);
+    /// }
+    /// let texts = sender.poll().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn pause(&mut self, topic: &str, partition: i32) {
+        self.consumer.pause(topic, partition);
+    }
+
+    /// Goes on reading a partition.
+    ///
+    /// ```no_run
+    /// # use ottla_client::group::GroupConsumer;
+    /// # fn look(sender: &mut GroupConsumer) {
+    /// // The mail server is back: mails go on where they were paused.
+    /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
+    ///     sender.resume("mails", partition);
+    /// }
+    /// # }
+    /// ```
+    pub fn resume(&mut self, topic: &str, partition: i32) {
+        self.consumer.resume(topic, partition);
+    }
+
+    /// How many records of one of its partitions are still to come, as of the last answer of its leader.
+    ///
+    /// ```no_run
+    /// # use ottla_client::group::GroupConsumer;
+    /// # fn look(packer: &GroupConsumer) {
+    /// // A warehouse calls more packers before the customers complain.
+    /// if packer.lag("orders", 0).is_some_and(|lag| 1_000 < lag) {
+    ///     println!("more packers are needed");
+    /// }
+    /// # }
+    /// ```
+    pub fn lag(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.consumer.lag(topic, partition)
+    }
+
+    /// Sets the positions that are not set: what the group has committed, or where the configuration says.
+    pub(super) async fn begin(&mut self) -> Result<(), ClientError> {
+        if self.config.from == Position::Latest {
+            self.count_partitions().await?;
+        }
+        let mut topics = Vec::new();
+        for (topic, indexes) in &self.assigned {
+            let has_none = |index: &&i32| self.consumer.position(topic, **index).is_none();
+            let partition_indexes: Vec<i32> = indexes.iter().filter(has_none).copied().collect();
+            if !partition_indexes.is_empty() {
+                let name = Str::from(topic.as_str());
+                topics.push(OffsetFetchRequestTopic { name, partition_indexes });
+            }
+        }
+        if topics.is_empty() {
+            (self.has_begun, self.unset) = (true, None);
+            return Ok(());
+        }
+        let request = OffsetFetchRequest {
+            group_id: Str::from(self.config.group.as_str()),
+            topics: Some(topics),
+            require_stable: true,
+            ..Default::default()
+        };
+        let within = self.client.config().request_timeout;
+        let code = |answer: &OffsetFetchResponse| answer.error_code;
+        let fetched = self.coordinator.ask_once(FETCH, &request, within, code).await?;
+        check(fetched.error_code, None)?;
+        let mut unset = None;
+        for topic in &fetched.topics {
+            for partition in &topic.partitions {
+                check(partition.error_code, None)?;
+                let index = partition.partition_index;
+                // The answer may be to a poll that was dropped, and another has set the position.
+                if self.consumer.position(&topic.name, index).is_some() {
+                    continue;
+                }
+                match partition.committed_offset {
+                    offset @ 0.. => {
+                        self.committed.insert((topic.name.to_string(), index), (offset, Uuid::ZERO));
+                        let at = At::new(offset, partition.committed_leader_epoch);
+                        self.consumer.assign_at(&topic.name, index, at);
+                    }
+                    _ => match self.begin_uncommitted(&topic.name, index).await {
+                        Err(e) if e.is_retriable() => _ = unset.get_or_insert(e),
+                        assigned => assigned?,
+                    },
+                }
+            }
+        }
+        let again = self.client.env().now() + LOOK_AGAIN;
+        (self.has_begun, self.unset) = (true, unset.map(|e| (e, again)));
+        Ok(())
+    }
+
+    /// Begins with a partition for which nothing was committed. One that came while this member was there has nothing that is older
+    /// than the member: it is read from its beginning.
+    async fn begin_uncommitted(&mut self, topic: &str, index: i32) -> Result<(), ClientError> {
+        let is_new = self.counts.get(topic).is_some_and(|count| *count <= index);
+        let from = match self.config.from {
+            Position::Latest if is_new => Position::Earliest,
+            from => from,
+        };
+        self.consumer.assign(topic, index, from).await
+    }
+
+    /// Notes how many partitions the topics have that are new to this member, whether it reads them yet or not.
+    async fn count_partitions(&mut self) -> Result<(), ClientError> {
+        let named = self.config.topics.iter().chain(self.assigned.keys());
+        let new: BTreeSet<String> =
+            named.filter(|topic| !self.counts.contains_key(*topic)).cloned().collect();
+        for topic in new {
+            let count = match self.client.partitions(&topic).await {
+                // A topic that comes later has no record that is older than the member.
+                Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => 0,
+                count => count?,
+            };
+            self.counts.insert(topic, count);
+        }
+        Ok(())
+    }
+}
