@@ -33,7 +33,7 @@ getent passwd ottla >/dev/null || adduser --system --group --home /var/lib/ottla
 install -d -o ottla -g ottla -m 0750 /var/lib/ottla
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
-  systemctl try-restart ottla.service
+  systemctl --no-block try-restart ottla.service
 fi
 """,
     "prerm": """\

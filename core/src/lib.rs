@@ -9,6 +9,7 @@ pub mod framed;
 pub mod group;
 pub mod limits;
 pub mod log;
+pub mod pattern;
 pub mod planted;
 pub mod raft;
 pub mod record;

@@ -91,6 +91,8 @@ pub const REGEX_REFRESH_MIN_MS: u64 = 10_000;
 pub const GROUP_PENDING_MAX: usize = 10_000;
 /// Transactional ids of a cluster: each takes some hundred bytes until it expires.
 pub const TRANSACTIONAL_IDS_MAX: usize = 1_000_000;
+/// A transactional id counts once more for each so many bytes of it.
+pub const TRANSACTIONAL_ID_BYTES: usize = 256;
 /// Longest part of a member's id that its client's own name makes, in bytes.
 pub const MEMBER_ID_NAME_MAX_BYTES: usize = 255;
 

@@ -57,6 +57,15 @@ impl Default for BrokerEpoch {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct PartitionEpoch(pub i32);
 
+/// A partition: its index means nothing without its topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PartitionId {
+    /// The topic's id, which no later topic of its name has.
+    pub topic: Uuid,
+    /// The partition's number in the topic.
+    pub index: i32,
+}
+
 /// A node of the cluster: Kafka's `node.id`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct NodeId(pub i32);

@@ -28,8 +28,8 @@ use ottla_core::{
     },
     limits::GROUP_ANSWER_MAX_BYTES,
     log::retention_clock::Expiry,
-    shard::{Decision, Now, Shard, Ticket},
-    types::{Mono, Timestamp, Uuid},
+    shard::{Decision, Now, Shard, Ticket, Within},
+    types::{Mono, ProducerId, Timestamp, Uuid},
 };
 
 fn config() -> GroupConfig {
@@ -160,7 +160,10 @@ impl Stage {
         for record in decision.records {
             self.out.push_str(&format!("  log {}\n", show_record(&record)));
             self.log.push(record.encode());
-            self.coordinator.replay(&record);
+            match decision.within {
+                None => self.coordinator.replay(&record),
+                Some(within) => self.coordinator.replay_within(within.producer, &record),
+            }
         }
         for (ticket, answer) in decision.replies {
             let who = self.asked.remove(&ticket).expect("a request is answered once");
@@ -322,7 +325,11 @@ impl Stage {
                 };
                 let offsets = places(&text("for", "")).into_iter().map(offset).collect();
                 let (who_commits, knows_epochs) = (identity(), given.contains_key("new"));
-                let within = None;
+                let within = given.contains_key("within").then_some(Within {
+                    producer: ProducerId(1),
+                    epoch: 0,
+                    guard: None,
+                });
                 self.ask(
                     who,
                     Request::Commit(Commit { group, who: who_commits, offsets, knows_epochs, within }),
@@ -331,8 +338,18 @@ impl Stage {
             "fetches" => {
                 let (member, epoch) = (given.get("id").map(|id| (*id).to_owned()), number("epoch", -1));
                 let places = given.get("for").map(|list| places(list));
-                self.ask(who, Request::Fetch(Fetch { group, member, epoch, places, is_stable: false }));
+                self.ask(
+                    who,
+                    Request::Fetch(Fetch {
+                        group,
+                        member,
+                        epoch,
+                        places,
+                        is_stable: given.contains_key("stable"),
+                    }),
+                );
             }
+            "ends" => self.coordinator.transaction_ended(ProducerId(1), given.contains_key("committed")),
             "topics" => self.set_topics(given.keys().next().expect("topics")),
             "reads" => {
                 let epoch = number("epoch", 0);
@@ -696,4 +713,16 @@ fn a_deleted_topic_takes_no_offsets_of_the_next_one() {
         coordinator.handle(time(1), Ticket(2), request, &mut decision);
         assert_eq!(decision.records.is_empty(), is_kept, "{ended:?}: {:?}", decision.records);
     }
+}
+
+#[test]
+fn without_migration_no_classic_member_joins_a_group_of_the_other_protocol() {
+    let mut config = config();
+    config.consumer.migration = Migration::of("disabled").expect("there is such a policy");
+    let mut stage = Stage { coordinator: GroupCoordinator::new(config), ..Stage::new() };
+    stage.coordinator.loaded(time(0));
+    ["0 x topics t:2", "0 a reads topics=t", "0 b joins id=b-1 topics=t"]
+        .into_iter()
+        .for_each(|line| stage.run(line));
+    assert!(stage.out.ends_with("b: INCONSISTENT_GROUP_PROTOCOL (23) \n"), "{}", stage.out);
 }

@@ -166,3 +166,16 @@ fn golden_scripts() {
         Coordinated { coordinator, log, producers: 1_000, out: String::new() }
     });
 }
+
+#[test]
+fn a_long_id_counts_for_several() {
+    let mut coordinator = TransactionCoordinator::new(CONFIG);
+    for (bytes, is_taken) in [(30_000, false), (300, true), (301, false), (10, true), (11, false)] {
+        let begin =
+            Request::Begin { id: "x".repeat(bytes), timeout_ms: 1, known: None, fresh: Some(ProducerId(1)) };
+        let mut out = Default::default();
+        coordinator.handle(time(0), Ticket(0), begin, &mut out);
+        assert_eq!(matches!(out.replies[0].1, Answer::Identity(Ok(_), _)), is_taken, "{bytes}");
+        out.records.iter().for_each(|record| coordinator.replay(record));
+    }
+}

@@ -6,17 +6,19 @@
 mod process;
 
 use std::{
-    io::{BufReader, Write},
     net::TcpStream,
     thread,
     time::{Duration, Instant},
 };
 
-use process::{Server, ask, assert_accepted, batch, directory, frame, in_turn, median, produce, read_answer};
+use process::{
+    Server, ask, assert_accepted, batch, directory, frame, in_turn, median,
+    offsets::{commit, find, string},
+    produce, repeat,
+};
 
 const ROUNDS: usize = 7;
 const REQUESTS: usize = 100_000;
-const WINDOW: usize = 64;
 /// Bytes of a committed offset's key and value as they are stored, for a group and a topic as long as these.
 const RECORD_BYTES: usize = 50;
 const IDLE_GROUPS: usize = 10_000;
@@ -25,34 +27,6 @@ const MEMBERS: usize = 1_000;
 fn main() {
     commits();
     idle();
-}
-
-fn string(text: &str) -> Vec<u8> {
-    [&(text.len() as i16).to_be_bytes()[..], text.as_bytes()].concat()
-}
-
-/// OffsetCommit, version 2, of somebody who is in no group.
-fn commit(group: &str) -> Vec<u8> {
-    let body: [&[u8]; 11] = [
-        &string(group),
-        &(-1i32).to_be_bytes(),
-        &string(""),
-        &(-1i64).to_be_bytes(),
-        &1i32.to_be_bytes(),
-        &string("bench"),
-        &1i32.to_be_bytes(),
-        &0i32.to_be_bytes(),
-        &7i64.to_be_bytes(),
-        &string(""),
-        &[],
-    ];
-    frame(8, 2, &body)
-}
-
-/// Makes the topic of offsets.
-fn find(stream: &mut TcpStream, group: &str) {
-    let found = ask(stream, &frame(10, 0, &[&string(group)]));
-    assert_eq!(found[4..6], [0, 0], "there is a coordinator");
 }
 
 fn broker() -> Server {
@@ -67,22 +41,9 @@ fn broker() -> Server {
 /// Requests a second.
 fn rate(server: &Server, request: &[u8], check: impl Fn(&[u8])) -> f64 {
     let mut stream = TcpStream::connect(&server.address).expect("it listens");
-    stream.set_nodelay(true).expect("it is a socket");
     find(&mut stream, "bench-group");
-    let mut answers = BufReader::with_capacity(64 * 1024, stream.try_clone().expect("a second handle"));
-    let many = request.repeat(WINDOW / 2);
-    let (mut sent, mut answered) = (0, 0);
-    let mut answer = [0; 128];
     let began = Instant::now();
-    while answered < REQUESTS {
-        while sent < REQUESTS && sent + WINDOW / 2 <= answered + WINDOW {
-            stream.write_all(&many).expect("it reads");
-            sent += WINDOW / 2;
-        }
-        read_answer(&mut answers, &mut answer);
-        check(&answer);
-        answered += 1;
-    }
+    repeat(&mut stream, request, REQUESTS, check);
     REQUESTS as f64 / began.elapsed().as_secs_f64()
 }
 

@@ -41,6 +41,31 @@ fn a_directory_belongs_to_one_cluster_and_one_node() {
     node.stop();
 }
 
+/// The metadata of a controller lay in the working directory, and a start from another one began an empty cluster.
+#[test]
+fn the_metadata_directory_is_used_where_no_other_is_named() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let named = format!("metadata.log.dir={}", dir.path().display());
+    let mut node = Node::start(&[named, "listeners=PLAINTEXT://127.0.0.1:0".to_owned()]);
+    node.serves();
+    node.stop();
+    assert!(dir.path().join("__cluster_metadata-0").exists());
+}
+
+#[test]
+fn the_log_names_a_refused_batch() {
+    let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
+    let listener = format!("listeners=PLAINTEXT://127.0.0.1:{at}");
+    let mut node = Node::start(&alone(dir.path(), &[&listener, "message.max.bytes=100"]));
+    node.serves();
+    let input = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&input, "x".repeat(200)).expect("it is written");
+    let written = tool(at, &["produce", "small"]).stdin(input.reopen().expect("it is there")).output();
+    assert!(!written.expect("it runs").status.success());
+    let mut log = BufReader::new(node.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
+    assert!(log.any(|line| line.contains("refused a batch: small-0") && line.contains("MESSAGE_TOO_LARGE")));
+}
+
 #[test]
 fn a_cluster_may_have_any_name() {
     let dir = tempfile::tempdir().expect("a directory");

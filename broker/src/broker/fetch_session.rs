@@ -10,6 +10,13 @@ use ottla_core::{
 };
 use ottla_net::wire::Str;
 
+/// The positions of a partition in an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Told {
+    pub(crate) high_watermark: i64,
+    pub(crate) log_start: i64,
+}
+
 /// A partition as clients name it: by id, or by name where the id is zero.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct FetchKey {
@@ -28,8 +35,8 @@ pub(crate) struct FetchPartition {
     /// Where the log of a follower starts.
     pub(crate) log_start: i64,
     pub(crate) max_bytes: i32,
-    /// High watermark and log start of the last answer; -1 before the first and after an error.
-    pub(crate) told: (i64, i64),
+    /// The last answer; `None` before the first and after an error.
+    pub(crate) told: Option<Told>,
     /// From which offset records were given last, and how many times in a row.
     pub(crate) given: (i64, u32),
 }
@@ -181,7 +188,7 @@ impl FetchSessions {
 
     /// Notes what a session's client was told of a partition, and whether it got data; returns how many times in a row it
     /// got data from the same offset.
-    pub(crate) fn told(&mut self, id: i32, key: &FetchKey, told: (i64, i64), had_data: bool) -> u32 {
+    pub(crate) fn told(&mut self, id: i32, key: &FetchKey, told: Option<Told>, had_data: bool) -> u32 {
         let Some(session) = self.sessions.get_mut(&id) else { return 0 };
         let Some(partition) = session.partitions.get_mut(key) else { return 0 };
         partition.told = told;
@@ -213,7 +220,7 @@ mod tests {
             last_fetched_epoch: -1,
             log_start: -1,
             max_bytes: 1,
-            told: (-1, -1),
+            told: None,
             given: (-1, 0),
         }
     }
@@ -235,7 +242,7 @@ mod tests {
         assert_eq!(next(&mut sessions, 1, true, None), Err(ErrorCode::FetchSessionTopicIdError));
         assert_eq!(next(&mut sessions, 1, false, None), Ok(vec![0, 1]));
         // One that had data is served last.
-        assert_eq!([0; 3].map(|_| sessions.told(7, &key(0), (5, 0), true)), [1, 2, 3]);
+        assert_eq!([0; 3].map(|_| sessions.told(7, &key(0), None, true)), [1, 2, 3]);
         assert_eq!(next(&mut sessions, 2, false, None), Ok(vec![1, 0]));
         assert_eq!(next(&mut sessions, 3, false, Some(key(0))), Ok(vec![1]));
         assert_eq!(next(&mut sessions, -1, false, None), Ok(vec![]));

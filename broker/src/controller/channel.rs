@@ -122,6 +122,11 @@ impl<E: Env> Channel<E> {
         self.peers.close();
     }
 
+    /// The controller, if it is active in this process.
+    fn active_here(&self) -> Option<&Controller<E>> {
+        self.quorum.is_active().then_some(&self.here)
+    }
+
     /// Asks the active controller on another node.
     ///
     /// # Errors
@@ -143,7 +148,8 @@ impl<E: Env> Channel<E> {
     /// The broker is not known or not reached, or does not answer in time.
     pub(crate) async fn ask_broker<Q: Message, A: Message>(
         &self,
-        (node, lane): (NodeId, Lane),
+        node: NodeId,
+        lane: Lane,
         key: ApiKey,
         request: &Q,
         within: Duration,
@@ -162,8 +168,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller does not let it in, or is not reached.
     pub(crate) async fn register(&self, registration: &Registration) -> Result<BrokerEpoch, ErrorCode> {
-        if self.quorum.is_active() {
-            return self.here.register(registration).await;
+        if let Some(here) = self.active_here() {
+            return here.register(registration).await;
         }
         let listener = |e: &Endpoint| Listener {
             name: Str::from(e.listener.clone()),
@@ -205,8 +211,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller does not know this registration, or is not reached.
     pub(crate) async fn heartbeat(&self, beat: &Heartbeat) -> Result<HeartbeatReply, ErrorCode> {
-        if self.quorum.is_active() {
-            return self.here.heartbeat(beat).await;
+        if let Some(here) = self.active_here() {
+            return here.heartbeat(beat).await;
         }
         let request = BrokerHeartbeatRequest {
             broker_id: beat.node.0,
@@ -237,8 +243,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller judges none of them, or is not reached.
     pub(crate) async fn propose(&self, proposals: &[Proposal]) -> Result<Vec<ErrorCode>, ErrorCode> {
-        if self.quorum.is_active() {
-            let outcomes = self.here.propose(self.node, self.epoch(), proposals).await?;
+        if let Some(here) = self.active_here() {
+            let outcomes = here.propose(self.node, self.epoch(), proposals).await?;
             return Ok(outcomes
                 .into_iter()
                 .map(|outcome| outcome.err().unwrap_or(ErrorCode::None))
@@ -273,8 +279,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller does not know this broker, or is not reached.
     pub(crate) async fn producer_ids(&self) -> Result<Range<i64>, ErrorCode> {
-        if self.quorum.is_active() {
-            return self.here.producer_ids(self.node, self.epoch()).await;
+        if let Some(here) = self.active_here() {
+            return here.producer_ids(self.node, self.epoch()).await;
         }
         let request = AllocateProducerIdsRequest { broker_id: self.node.0, broker_epoch: self.epoch().0 };
         let response: AllocateProducerIdsResponse =
@@ -286,8 +292,8 @@ impl<E: Env> Channel<E> {
 
     /// Makes topics.
     pub(crate) async fn create_topics(&self, new: Vec<(NewTopic, Uuid)>) -> Vec<Result<(), Refusal>> {
-        if self.quorum.is_active() {
-            let created = self.here.create_topics(&new, false).await;
+        if let Some(here) = self.active_here() {
+            let created = here.create_topics(&new, false).await;
             return created.into_iter().map(|made| made.map(|_| ())).collect();
         }
         let topic = |(new, _): &(NewTopic, Uuid)| CreatableTopic {

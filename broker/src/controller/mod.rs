@@ -3,6 +3,7 @@
 
 pub(crate) mod channel;
 mod common;
+pub(crate) mod placement;
 pub(crate) mod reach;
 
 use std::{ops::Range, sync::Arc};
@@ -13,6 +14,7 @@ use ottla_core::{
         brokers::{self, Heartbeat, HeartbeatReply, Registration},
         elections::{self, Proposal},
         partitions::allows_unclean,
+        records::Record,
         update_features,
     },
     env::Env,
@@ -45,6 +47,30 @@ impl<E: Env> Controller<E> {
     /// The partition count and replication factor of topics that do not name their own.
     pub(crate) fn defaults(&self) -> TopicDefaults {
         self.settings.latest().topic_defaults
+    }
+
+    /// Reads all that was decided so far, and returns once that is committed.
+    ///
+    /// # Errors
+    /// This node is not the controller.
+    pub(crate) async fn look<T>(&self, look: impl FnOnce(&Image) -> T) -> Result<T, ErrorCode> {
+        self.quorum.command(|image, _, _| (Vec::new(), look(image))).await
+    }
+
+    /// Changes the settings of each resource by itself, or only judges the changes.
+    pub(crate) async fn configure<R>(
+        &self,
+        resources: &[R],
+        validate_only: bool,
+        decide: impl Fn(&Image, &R) -> Result<Vec<Record>, Refusal>,
+    ) -> Vec<Result<(), Refusal>> {
+        let decided = self.quorum.command(|image, _, _| {
+            let mut records = Vec::new();
+            let one = |resource| decide(image, resource).map(|decided| records.extend(decided));
+            let outcomes = resources.iter().map(one).collect();
+            (if validate_only { Vec::new() } else { records }, outcomes)
+        });
+        decided.await.unwrap_or_else(|code| resources.iter().map(|_| controller::refuse(code, "")).collect())
     }
 
     /// Lets a broker in, fenced; returns its epoch.

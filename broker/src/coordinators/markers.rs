@@ -192,8 +192,13 @@ impl<E: Env> Markers<E> {
             transaction_version: ending.version,
         };
         let request = WriteTxnMarkersRequest { markers: markers.iter().map(marker).collect() };
-        let to = (leader, Lane::Markers);
-        let asked = self.common.channel.ask_broker(to, ApiKey::WriteTxnMarkers, &request, 2 * WITHIN);
+        let asked = self.common.channel.ask_broker(
+            leader,
+            Lane::Markers,
+            ApiKey::WriteTxnMarkers,
+            &request,
+            2 * WITHIN,
+        );
         // A marker without an answer is written again.
         let Ok::<WriteTxnMarkersResponse, _>(answer) = asked.await else { return };
         for (waiting, result) in markers.into_iter().zip(&answer.markers) {

@@ -100,6 +100,8 @@ struct Decree<R> {
 
 /// Bytes of a log that are replayed at once: a core takes some milliseconds for them.
 const PIECE_BYTES: u64 = 256 * 1024;
+/// How often the log tells how far a load is.
+const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 /// The pause after an alarm that could not be carried out.
 const ALARM_BACKOFF: Duration = Duration::from_millis(100);
 
@@ -166,8 +168,9 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             self.env.clone().spawn("shard-alarms", self.run_alarms());
         } else {
             let (env, after) = (self.env.clone(), loaded(self.clone()));
-            // Logs are read beside each other, and not where connections are accepted alone.
-            env.spawn_on(self.partition.index as usize, "load-shard", async move {
+            // Logs are read beside each other, and not on the first core, which carries votes and heartbeats.
+            let core = 1 + self.partition.index as usize % (env.cores() - 1).max(1);
+            env.spawn_on(core, "load-shard", async move {
                 self.load(shard).await;
                 after.await;
                 self.run_alarms().await;
@@ -415,8 +418,14 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             tracing::info!("{}-{} is not loaded: {code}", self.partition.topic, self.partition.index);
             return self.end();
         }
-        let mut from = Offset(0);
+        let (mut from, mut said_at) = (Offset(0), self.env.now());
         let read = loop {
+            if PROGRESS_EVERY <= self.env.now().since(said_at) {
+                said_at = self.env.now();
+                let (topic, index, end) =
+                    (&self.partition.topic, self.partition.index, self.partition.last_high_watermark());
+                tracing::info!("{topic}-{index}: the coordinator has loaded up to offset {from} of {end}");
+            }
             match self.read_into(&mut shard, &mut from) {
                 // Heartbeats and clients of this core come in between.
                 Ok(Ok(true)) => self.env.yield_now().await,

@@ -16,17 +16,16 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
     /// How many copies the topic gets: as many as the setting says or, where nobody has set it, no more than this cluster
     /// will have brokers. Who begins before the others have come does not settle for fewer.
     fn copies(&self, topic: &InternalTopic) -> i16 {
-        let (config, quorum) = (&self.common.settings.latest().config, &self.common.channel.quorum);
+        let (defaults, quorum) = (self.common.settings.latest().topic_defaults, &self.common.channel.quorum);
         let (name, wanted) = (topic.name, topic.copies);
-        if config.given(topic.copies_setting).is_some() {
+        if topic.are_copies_given {
             return wanted;
         }
         let voters = &quorum.members().voters;
         let expected = quorum.image().brokers().count().max(voters.len()) as i16;
         let is_alone = expected == 1 && voters.has(quorum.replica());
         // Elsewhere more brokers are to come if topics get more copies.
-        let copies = config.given("default.replication.factor").filter(|_| !is_alone);
-        let copies = copies.and_then(|copies| copies.parse().ok()).unwrap_or(1);
+        let copies = if is_alone { 1 } else { defaults.replication_factor };
         let count = wanted.min(expected.max(copies));
         if count < wanted && !is_alone {
             let why = format!(
@@ -55,7 +54,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
             return Ok(());
         }
         let setting = |name: &str, value: &str| (name.to_owned(), Some(value.to_owned()));
-        let new = NewTopic {
+        let mut new = NewTopic {
             name: name.to_owned(),
             partitions: topic.partitions,
             replication_factor: self.copies(topic),
@@ -66,6 +65,10 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
                 setting("segment.bytes", &topic.segment_bytes.to_string()),
             ],
         };
+        if let Some(min) = topic.min_in_sync {
+            new.configs.push(setting("min.insync.replicas", &min.to_string()));
+            new.configs.push(setting("unclean.leader.election.enable", "false"));
+        }
         let id = Uuid::from_random(|| env.random_u64());
         match self.common.channel.create_topics(vec![(new, id)]).await.pop() {
             Some(Err(refusal)) if refusal.code != ErrorCode::TopicAlreadyExists => {

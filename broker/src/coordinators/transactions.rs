@@ -157,6 +157,17 @@ impl<E: Env> Transactions<E> {
     /// # Errors
     /// The reason why the topic cannot be made.
     pub(crate) async fn ensure_topic(&self) -> Result<(), String> {
+        // A broker of the first release would write no markers, and serve aborted records.
+        if self.coordinators.count() == 0
+            && let Some(older) = self.common.channel.quorum.image().older_broker()
+        {
+            let why = format!(
+                "Transactions begin once all brokers run this release: broker {} does not yet.",
+                older.node
+            );
+            self.common.metrics.warn_once(&why, self.common.env.now());
+            return Err(why);
+        }
         self.coordinators.ensure_topic(&self.common.settings.latest().transactions.topic).await
     }
 
@@ -262,8 +273,13 @@ impl<E: Env> Transactions<E> {
             topics: topics.collect(),
         };
         let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
-        let to = (leader, Lane::Transactions);
-        let asked = self.common.channel.ask_broker(to, ApiKey::AddPartitionsToTxn, &request, WITHIN);
+        let asked = self.common.channel.ask_broker(
+            leader,
+            Lane::Transactions,
+            ApiKey::AddPartitionsToTxn,
+            &request,
+            WITHIN,
+        );
         let answer: AddPartitionsToTxnResponse =
             asked.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
         let mut missing = Partitions::new();

@@ -11,20 +11,20 @@ use super::NO_PANIC;
 pub(crate) const LEVELS: [&str; 6] = ["DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"];
 /// The logger that counts where no other does.
 pub(crate) const ROOT: &str = "root";
-/// The loggers: each counts for all whose names begin with its own.
+/// The loggers: each counts for all whose names begin with its own. `kafka-configs` takes no colon in a name.
 const NAMES: [&str; 13] = [
     ROOT,
     "ottla",
-    "ottla::compaction",
-    "ottla::retention",
-    "ottla_broker::controller",
-    "ottla_broker::coordinators",
-    "ottla_broker::handlers",
-    "ottla_broker::node",
-    "ottla_broker::quorum",
-    "ottla_broker::replication",
-    "ottla_broker::server",
-    "ottla_broker::storage",
+    "ottla.compaction",
+    "ottla.retention",
+    "ottla_broker.controller",
+    "ottla_broker.coordinators",
+    "ottla_broker.handlers",
+    "ottla_broker.node",
+    "ottla_broker.quorum",
+    "ottla_broker.replication",
+    "ottla_broker.server",
+    "ottla_broker.storage",
     "ottla_client",
 ];
 
@@ -41,8 +41,8 @@ pub(crate) struct Loggers {
 }
 
 /// The name by which directives call a logger.
-fn target(name: &str) -> &str {
-    if name == ROOT { "" } else { name }
+fn target(name: &str) -> String {
+    if name == ROOT { String::new() } else { name.replace('.', "::") }
 }
 
 impl Loggers {
@@ -54,7 +54,7 @@ impl Loggers {
 
     /// Returns the logger of this name.
     pub(crate) fn find(name: &str) -> Option<&'static str> {
-        NAMES.into_iter().find(|known| *known == name)
+        NAMES.into_iter().find(|known| *known == name.replace("::", "."))
     }
 
     /// Returns each logger with the level that counts for it.
@@ -65,7 +65,7 @@ impl Loggers {
             .split(',')
             .filter(|directive| !directive.is_empty())
             .map(|directive| directive.split_once('=').unwrap_or(("", directive)));
-        let mut given: Vec<(&str, &str)> = first.collect();
+        let mut given: Vec<(String, &str)> = first.map(|(name, level)| (name.to_owned(), level)).collect();
         given.extend(own.iter().map(|(name, level)| (target(name), &**level)));
         let level = |name: &'static str| {
             let count = given.iter().filter(|(prefix, _)| target(name).starts_with(prefix));
@@ -87,7 +87,7 @@ impl Loggers {
         let Some((first, apply)) = self.log.get() else { return };
         let directive = |(name, level): (&&str, &String)| {
             let level = if level == "FATAL" { "ERROR" } else { level };
-            if *name == ROOT { format!(",{level}") } else { format!(",{name}={level}") }
+            if *name == ROOT { format!(",{level}") } else { format!(",{}={level}", target(name)) }
         };
         // The last one of a name counts.
         apply(&(first.clone() + &own.iter().map(directive).collect::<String>()));
@@ -104,15 +104,16 @@ mod tests {
     fn the_longest_name_counts() {
         let (loggers, told) = (Loggers::default(), Arc::new(Mutex::new(String::new())));
         let level = |name| loggers.levels().into_iter().find(|(known, _)| *known == name).unwrap().1;
+        assert_eq!(Loggers::find("ottla_broker::quorum"), Some("ottla_broker.quorum"));
         assert_eq!(level(ROOT), "ERROR");
         let into = told.clone();
         let apply = move |directives: &str| directives.clone_into(&mut into.lock().unwrap());
         loggers.attach("warn,ottla=info".into(), Box::new(apply));
-        assert_eq!((level(ROOT), level("ottla_broker::quorum")), ("WARN".into(), "INFO".into()));
-        loggers.set(&[(ROOT, Some("FATAL".into())), ("ottla_broker::quorum", Some("TRACE".into()))]);
-        assert_eq!((level(ROOT), level("ottla_broker::quorum")), ("FATAL".into(), "TRACE".into()));
+        assert_eq!((level(ROOT), level("ottla_broker.quorum")), ("WARN".into(), "INFO".into()));
+        loggers.set(&[(ROOT, Some("FATAL".into())), ("ottla_broker.quorum", Some("TRACE".into()))]);
+        assert_eq!((level(ROOT), level("ottla_broker.quorum")), ("FATAL".into(), "TRACE".into()));
         assert_eq!(*told.lock().unwrap(), "warn,ottla=info,ottla_broker::quorum=TRACE,ERROR");
-        loggers.set(&[("ottla_broker::quorum", None)]);
-        assert_eq!(level("ottla_broker::quorum"), "INFO");
+        loggers.set(&[("ottla_broker.quorum", None)]);
+        assert_eq!(level("ottla_broker.quorum"), "INFO");
     }
 }

@@ -55,6 +55,10 @@ pub(crate) struct Settings {
     pub(crate) deletes_topics: bool,
     /// `producer.id.expiration.ms`.
     pub(crate) producer_expiration_ms: i64,
+    /// `max.request.partition.size.limit`.
+    pub(crate) described_partitions_max: i64,
+    /// `broker.rack`.
+    pub(crate) rack: Option<String>,
 }
 
 /// Limits of connections.
@@ -108,6 +112,10 @@ pub(crate) struct InternalTopic {
     pub(crate) copies: i16,
     /// The setting of the copies.
     pub(crate) copies_setting: &'static str,
+    /// Whether the operator has given that setting.
+    pub(crate) are_copies_given: bool,
+    /// The topic's own `min.insync.replicas`, as far as it has copies. A topic that has one allows no unclean election.
+    pub(crate) min_in_sync: Option<i64>,
     pub(crate) segment_bytes: i64,
     /// The noun for those that wait until the topic is there.
     pub(crate) serves: &'static str,
@@ -241,6 +249,8 @@ impl Settings {
             creates_topics_by_use: config.boolean("auto.create.topics.enable"),
             deletes_topics: config.boolean("delete.topic.enable"),
             producer_expiration_ms: config.number("producer.id.expiration.ms"),
+            described_partitions_max: config.number("max.request.partition.size.limit"),
+            rack: config.get("broker.rack").map(str::to_owned),
             config: in_force,
             given,
             changes,
@@ -323,7 +333,9 @@ impl TransactionSettings {
                 partitions,
                 copies: number(COPIES) as i16,
                 copies_setting: COPIES,
+                are_copies_given: config.given(COPIES).is_some(),
                 segment_bytes: number("transaction.state.log.segment.bytes").max(SEGMENT_BYTES_MIN),
+                min_in_sync: Some(number("transaction.state.log.min.isr")),
                 serves: "transaction",
             },
         }
@@ -368,8 +380,10 @@ impl GroupSettings {
                 partitions,
                 copies: number(COPIES) as i16,
                 copies_setting: COPIES,
+                are_copies_given: config.given(COPIES).is_some(),
                 // The setting may be less than any topic can have.
                 segment_bytes: number("offsets.topic.segment.bytes").max(SEGMENT_BYTES_MIN),
+                min_in_sync: None,
                 serves: "group",
             },
         }

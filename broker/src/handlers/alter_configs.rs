@@ -104,28 +104,22 @@ impl<E: Env> Broker<E> {
         let twice: BTreeSet<(i8, &Str)> =
             asked.iter().map(|(kind, name, ..)| (*kind, *name)).filter(|one| !seen.insert(*one)).collect();
         let settings = self.settings.latest();
-        let decided = self.quorum.command(|image, _, _| {
-            let mut records = Vec::new();
-            let one = |(kind, name, well_formed, configs): &Asked<'_, T>| {
-                if twice.contains(&(*kind, *name)) {
-                    return refuse(ErrorCode::InvalidRequest, "Each resource must appear at most once.");
-                }
-                well_formed.clone()?;
-                let decided = decide(image, subject(*kind, name, &settings.config)?, configs)?;
-                if !validate_only {
-                    let set = decided.iter().filter_map(|record| match record {
-                        Record::TopicConfig(config) if config.value.is_some() => Some(config.name.as_str()),
-                        _ => None,
-                    });
-                    warn_of_settings(name, set);
-                    records.extend(decided);
-                }
-                Ok(())
-            };
-            let outcomes = asked.iter().map(one).collect();
-            (records, outcomes)
-        });
-        decided.await.unwrap_or_else(|code| asked.iter().map(|_| refuse(code, "")).collect())
+        let one = |image: &Image, (kind, name, well_formed, configs): &Asked<'_, T>| {
+            if twice.contains(&(*kind, *name)) {
+                return refuse(ErrorCode::InvalidRequest, "Each resource must appear at most once.");
+            }
+            well_formed.clone()?;
+            let decided = decide(image, subject(*kind, name, &settings.config)?, configs)?;
+            if !validate_only {
+                let set = decided.iter().filter_map(|record| match record {
+                    Record::TopicConfig(config) if config.value.is_some() => Some(config.name.as_str()),
+                    _ => None,
+                });
+                warn_of_settings(name, set);
+            }
+            Ok(decided)
+        };
+        self.channel.here.configure(asked, validate_only, one).await
     }
 }
 

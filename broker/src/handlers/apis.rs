@@ -114,6 +114,9 @@ pub(super) fn operations(on: Resource) -> i32 {
     of_resource.fold(0, |bits, api| bits | 1 << api.operation as i32)
 }
 
+/// The row of Produce, which has a way of its own.
+pub(crate) const PRODUCE: &Api = &APIS[ApiKey::Produce as usize];
+
 /// All of them, in the order of their keys.
 #[rustfmt::skip]
 pub(crate) const APIS: &[Api] = &[
@@ -143,16 +146,16 @@ pub(crate) const APIS: &[Api] = &[
     api(ApiKey::EndTxn,                      Clients,   Asked,      Write,           &[TransactionalId]),
     api(ApiKey::WriteTxnMarkers,             Clients,   Asked,      ClusterAction,   &[Cluster]),
     api(ApiKey::TxnOffsetCommit,             Clients,   Asked,      Read,            &[Group]),
-    api(ApiKey::DescribeConfigs,             Clients,   Asked,      DescribeConfigs, &[Cluster, Group, Topic]),
-    api(ApiKey::AlterConfigs,                Clients,   Controller, AlterConfigs,    &[Cluster, Group, Topic]),
+    api(ApiKey::DescribeConfigs,             Both,      Asked,      DescribeConfigs, &[Cluster, Group, Topic]),
+    api(ApiKey::AlterConfigs,                Both,      Controller, AlterConfigs,    &[Cluster, Group, Topic]),
     api(ApiKey::AlterReplicaLogDirs,         Clients,   Asked,      Alter,           &[Cluster]),
     api(ApiKey::DescribeLogDirs,             Clients,   Asked,      Describe,        &[Cluster]),
     api(ApiKey::CreatePartitions,            Clients,   Controller, Alter,           &[Topic]),
     api(ApiKey::DeleteGroups,                Clients,   Asked,      Delete,          &[Group]),
-    api(ApiKey::ElectLeaders,                Clients,   Controller, Alter,           &[Cluster]),
-    api(ApiKey::IncrementalAlterConfigs,     Clients,   Controller, AlterConfigs,    &[Cluster, Group, Topic]),
-    api(ApiKey::AlterPartitionReassignments, Clients,   Controller, Alter,           &[Cluster]),
-    api(ApiKey::ListPartitionReassignments,  Clients,   Controller, Describe,        &[Cluster]),
+    api(ApiKey::ElectLeaders,                Both,      Controller, Alter,           &[Cluster]),
+    api(ApiKey::IncrementalAlterConfigs,     Both,      Controller, AlterConfigs,    &[Cluster, Group, Topic]),
+    api(ApiKey::AlterPartitionReassignments, Both,      Controller, Alter,           &[Cluster]),
+    api(ApiKey::ListPartitionReassignments,  Both,      Controller, Describe,        &[Cluster]),
     api(ApiKey::OffsetDelete,                Clients,   Asked,      Delete,          &[Group]),
     api(ApiKey::Vote,                        Nodes,     Asked,      ClusterAction,   &[Cluster]),
     api(ApiKey::BeginQuorumEpoch,            Nodes,     Asked,      ClusterAction,   &[Cluster]),

@@ -267,9 +267,10 @@ impl<E: Env> Broker<E> {
         let guard = log.guard(producer, epoch);
         if guard.is_some() {
             let speaker = Speaker { id: request.transactional_id.to_string(), producer, epoch };
-            let missing = self.transactions.admit(&speaker, &partitions, 5 <= version).await?;
-            if !missing.is_empty() {
-                return Err(ErrorCode::InvalidTxnState);
+            let missing = self.transactions.admit(&speaker, &partitions, 5 <= version).await;
+            if !missing.as_ref().is_ok_and(|missing| missing.is_empty()) {
+                log.release(producer, epoch, guard);
+                return Err(missing.err().unwrap_or(ErrorCode::InvalidTxnState));
             }
         }
         let who = Identity {

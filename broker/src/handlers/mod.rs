@@ -1,4 +1,4 @@
-//! The way of a request: it is decoded, let in, handled, counted and answered. [`apis`] has a row for each API; its handler
+//! The way of a request: decode, authorize, call, answer with its throttle time, count. [`apis`] has a row for each API; its handler
 //! stands in the file of its family: a request in, a response out. Produce requests, of which many are in flight at once, have
 //! a way of their own ([`produce`]).
 
@@ -76,6 +76,12 @@ fn decode(frame: &Bytes, audience: Audience) -> Result<Decoded, Close> {
     Ok(Decoded::Known(api, Request { key, header, version, body }))
 }
 
+/// Decides whether a peer may perform the operation of an API. Every request passes here, Produce too. Connections have no
+/// principal in this release, so each may do all that its listener serves.
+pub(crate) fn authorize(api: &Api, origin: &Origin) -> Result<(), Close> {
+    api.versions(origin.audience).map(drop).ok_or(Close::Refused(Refusal::UnknownApi))
+}
+
 impl<E: Env> Broker<E> {
     /// Handles one request that is not Produce.
     pub(crate) async fn handle(
@@ -94,6 +100,7 @@ impl<E: Env> Broker<E> {
                 return Ok(());
             }
         };
+        authorize(api, origin)?;
         let is_for_another =
             api.decider == Decider::Controller && !origin.is_forwarded && !self.quorum.is_active();
         let is_for_another = is_for_another && !alter_configs::is_about_loggers(&request);

@@ -3,13 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_core::{
-    controller::{
-        Image, Refusal, TopicImage,
-        elections::elect,
-        partitions::Election,
-        reassign::{current, reassign},
-        records::Record,
-    },
+    controller::{Image, Refusal, TopicImage, partitions::Election, reassign::current},
     env::Env,
     errors::ErrorCode,
     types::NodeId,
@@ -42,32 +36,13 @@ use ottla_net::{
 };
 
 use super::{message, offsets::DEBUGGING_REPLICA};
-use crate::{broker::Broker, ground::peers::Lane};
+use crate::{broker::Broker, controller::placement::Wanted, ground::peers::Lane};
 
 /// Kafka's kinds of elections.
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 /// How long a broker has to tell where its copies end.
 const COPIES_WITHIN: Duration = Duration::from_secs(2);
-
-/// Decides about one after the other, each by what the ones before it have decided.
-fn in_turn<P, T>(
-    image: &Image,
-    places: &[P],
-    mut decide: impl FnMut(&Image, &P) -> Result<Option<Record>, T>,
-) -> (Vec<Record>, Vec<Result<(), T>>) {
-    let (mut image, mut records) = (image.clone(), Vec::new());
-    let one = |place: &P| {
-        let record = decide(&image, place)?;
-        if let Some(record) = record {
-            image.replay(&record);
-            records.push(record);
-        }
-        Ok(())
-    };
-    let outcomes = places.iter().map(one).collect();
-    (records, outcomes)
-}
 
 /// Where a copy of a partition ends.
 struct CopyEnd {
@@ -99,17 +74,15 @@ impl<E: Env> Broker<E> {
             Election::Unclean => self.longest_copies(given.as_deref()).await,
             _ => BTreeMap::new(),
         };
-        let decided = self.quorum.command(|image, _, _| {
-            let entries = given.clone().unwrap_or_else(|| all_entries(image));
-            let (records, outcomes) = in_turn(image, &places(&entries), |image, (topic, index)| {
-                let best = longest.get(&(topic.clone(), *index));
-                let election = best.map_or(election, |node| Election::UncleanBy(*node));
-                elect(image, topic, *index, election).map(Some)
-            });
-            (records, (entries, outcomes))
+        let entries = given.clone().unwrap_or_else(|| all_entries(&self.quorum.image()));
+        let places = places(&entries);
+        let wanted = places.iter().map(|place| {
+            let wish = longest.get(place).map_or(election, |node| Election::UncleanBy(*node));
+            Wanted { topic: &place.0, index: place.1, wish }
         });
-        let (entries, outcomes) = match decided.await {
-            Ok(decided) => decided,
+        let wanted: Vec<_> = wanted.collect();
+        let outcomes = match self.channel.here.elect(&wanted).await {
+            Ok(outcomes) => outcomes,
             Err(code) => {
                 let refusal = Refusal { code, message: String::new() };
                 return no_election(given.unwrap_or_default(), &refusal);
@@ -158,8 +131,10 @@ impl<E: Env> Broker<E> {
         for (node, topics) in asked {
             let request =
                 ListOffsetsRequest { replica_id: DEBUGGING_REPLICA, topics, ..ListOffsetsRequest::default() };
-            let to = (NodeId(node), Lane::Forward);
-            let answer = self.channel.ask_broker(to, ApiKey::ListOffsets, &request, COPIES_WITHIN).await;
+            let answer = self
+                .channel
+                .ask_broker(NodeId(node), Lane::Forward, ApiKey::ListOffsets, &request, COPIES_WITHIN)
+                .await;
             let answer: ListOffsetsResponse = match answer {
                 Ok(answer) => answer,
                 Err(e) => {
@@ -202,20 +177,18 @@ impl<E: Env> Broker<E> {
             return response;
         }
         response.error_message = None;
-        let of = |t: &ReassignableTopic| {
-            let place = |p: &ReassignablePartition| (t.name.clone(), p.partition_index, p.replicas.clone());
-            t.partitions.iter().map(place).collect::<Vec<_>>()
-        };
-        let places: Vec<(Str, i32, Option<Vec<i32>>)> = request.topics.iter().flat_map(of).collect();
+        let places = request.topics.iter().flat_map(|t| {
+            t.partitions.iter().map(|p| Wanted {
+                topic: &t.name,
+                index: p.partition_index,
+                wish: p.replicas.as_deref(),
+            })
+        });
+        let places: Vec<_> = places.collect();
         let decided = if request.timeout_ms <= 0 {
             Err(ErrorCode::RequestTimedOut)
         } else {
-            let decide = |image: &Image| {
-                in_turn(image, &places, |image, (topic, index, target)| {
-                    reassign(image, topic, *index, target.as_deref(), may_change)
-                })
-            };
-            self.quorum.command(|image, _, _| decide(image)).await
+            self.channel.here.reassign(&places, may_change).await
         };
         if decided.is_ok() {
             response.allow_replication_factor_change = may_change;
@@ -250,7 +223,7 @@ impl<E: Env> Broker<E> {
             None => true,
             Some(topics) => topics.iter().any(|t| *t.name == *topic && t.partition_indexes.contains(&index)),
         };
-        let listed = self.quorum.command(|image, _, _| {
+        let listed = self.channel.here.look(|image| {
             let mut topics = Vec::new();
             for topic in image.topics() {
                 let numbered = topic.partitions.iter().enumerate();
@@ -272,7 +245,7 @@ impl<E: Env> Broker<E> {
                     });
                 }
             }
-            (Vec::new(), topics)
+            topics
         });
         match listed.await {
             Ok(topics) => response.topics = topics,

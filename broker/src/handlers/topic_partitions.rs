@@ -48,7 +48,7 @@ impl<E: Env> Broker<E> {
             response.topics = request.topics.iter().map(|topic| refused(&topic.name)).collect();
             return response;
         }
-        let largest = self.settings.latest().config.number("max.request.partition.size.limit");
+        let largest = self.settings.latest().described_partitions_max;
         let mut room = i64::from(request.response_partition_limit).min(largest).max(1) as usize;
         let all = image.topics().map(|topic| topic.name.as_str()).filter(|name| begins_at <= *name);
         let names: Vec<&str> =

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
-    group::{consumer::pattern::Pattern, partition_of},
+    group::partition_of,
+    pattern::Pattern,
     record::marker::Marker,
     transaction::{Answer, Partitions, Request, Speaker, Status},
     types::{ProducerId, Timestamp, TopicName, is_internal},
@@ -247,7 +248,9 @@ impl<E: Env> Broker<E> {
             producer: ProducerId(request.producer_id),
             epoch: request.producer_epoch,
         };
-        let added = match self.offsets_partition(&request.group_id) {
+        // A producer may send offsets before any client has looked for a group's coordinator.
+        let made = self.groups.ensure_topic().await;
+        let added = match made.ok().and(self.offsets_partition(&request.group_id)) {
             _ if speaker.id.is_empty() => Err(ErrorCode::InvalidRequest),
             None => Err(ErrorCode::CoordinatorNotAvailable),
             Some(partitions) => {

@@ -5,10 +5,14 @@ use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use ottla_core::{
     env::{Disk, Env, disk::Trouble},
     log::compaction::{CompactionRules, Step},
-    types::{Mono, Uuid},
+    types::{Mono, PartitionId},
 };
 
-use crate::{broker::Broker, storage::partition::Partition};
+use super::scrub::scrub;
+use crate::{
+    ground::{clock::ComparedClock, metrics::Metrics, published::Published, settings::Settings},
+    storage::{partition::Partition, replicas::ReplicaManager},
+};
 
 /// How often a pause looks whether its setting has changed.
 const LOOK: Duration = Duration::from_secs(1);
@@ -23,13 +27,23 @@ struct Resting {
     rest: Duration,
 }
 
-impl<E: Env> Broker<E> {
+/// The task that compacts the logs of a directory.
+pub(super) struct Cleaner<E: Env> {
+    pub(super) env: E,
+    pub(super) disk: E::Disk,
+    pub(super) settings: Arc<Published<Settings>>,
+    pub(super) clock: Arc<ComparedClock>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) replicas: Arc<ReplicaManager<E>>,
+}
+
+impl<E: Env> Cleaner<E> {
     /// Compacts what is due, again and again for as long as the node lives.
-    pub(crate) async fn run_compaction(self: Arc<Self>) {
+    pub(super) async fn run(self) {
         if !self.settings.latest().compaction.is_on {
             return;
         }
-        let mut resting: BTreeMap<(Uuid, i32), Resting> = BTreeMap::new();
+        let mut resting: BTreeMap<PartitionId, Resting> = BTreeMap::new();
         loop {
             let began = self.env.now();
             // A shorter pause counts at once.
@@ -40,10 +54,10 @@ impl<E: Env> Broker<E> {
                 self.env.sleep(left.min(LOOK)).await;
             }
             let now = self.clock.wall(&self.env);
-            resting.retain(|(topic, index), _| self.replicas.find_by_id(*topic, *index).is_some());
+            resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
             let ratio = |partition: Arc<Partition<E>>| {
                 resting
-                    .get(&(partition.topic_id, partition.index))
+                    .get(&partition.id())
                     .is_none_or(|resting| resting.until <= self.env.now())
                     .then_some(())?;
                 let dirt = partition.dirt(now).filter(|dirt| dirt.is_due)?;
@@ -55,7 +69,7 @@ impl<E: Env> Broker<E> {
                 if self.replicas.flusher.is_full() {
                     break;
                 }
-                let place = (partition.topic_id, partition.index);
+                let place = partition.id();
                 match self.compact(partition).await {
                     Ok(()) => drop(resting.remove(&place)),
                     // Retention has removed a segment meanwhile.
@@ -73,7 +87,7 @@ impl<E: Env> Broker<E> {
                         partition.cannot_compact(partition.compacted_to(), &e);
                         if trouble == Trouble::Failing {
                             // Readers will meet the bad place, too: find it.
-                            self.scrub(partition).await;
+                            scrub(&self.env, partition).await;
                         }
                     }
                 }
@@ -96,7 +110,12 @@ impl<E: Env> Broker<E> {
             return Ok(());
         };
         let to = loop {
-            match run.step().await? {
+            let step = run.step().await;
+            // A segment that was cut meanwhile would look damaged.
+            if step.is_err() && partition.was_cut(run.generation()) {
+                return Ok(());
+            }
+            match step? {
                 Step::Read(bytes) => {
                     let rate = self.settings.latest().compaction.bytes_per_s;
                     let pause = Duration::try_from_secs_f64(bytes as f64 / rate).unwrap_or_default();

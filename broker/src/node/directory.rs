@@ -229,7 +229,7 @@ fn of_kafka(dir: &str, sign: &str) -> StartError {
 }
 
 /// Kafka's vote is JSON.
-fn sign_of_vote<D: Disk>(disk: &D) -> io::Result<Option<&'static str>> {
+pub(super) fn sign_of_vote<D: Disk>(disk: &D) -> io::Result<Option<&'static str>> {
     let is_kafkas = read_file(disk, ELECTION_FILE)?.is_some_and(|vote| vote.starts_with(b"{"));
     Ok(is_kafkas.then_some("its quorum-state is Kafka's"))
 }

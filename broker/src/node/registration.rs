@@ -67,7 +67,7 @@ impl<E: Env> Broker<E> {
             node: self.node.0,
             incarnation: identity.incarnation,
             endpoints: identity.endpoints.clone(),
-            rack: self.settings.latest().config.get("broker.rack").map(str::to_owned),
+            rack: self.settings.latest().rack.clone(),
             directories: vec![identity.directory],
             previous_epoch: self.last_epoch()?,
             in_doubt: in_doubt.clone().map(|(id, doubted)| (*id, doubted.partitions.clone())).collect(),
@@ -242,10 +242,9 @@ impl<E: Env> Broker<E> {
             match self.heartbeat(wants_fence, false).await {
                 Ok(response) if wants_fence || !response.is_fenced => return Ok(()),
                 Err(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
-                    return Err(StartError::Refused(format!(
-                        "node.id: the controller has let go of broker {}, or lets another in with this id: start it again",
-                        self.node
-                    )));
+                    let why = "the controller has let go of it, or lets another in with its node.id: start it again";
+                    let doing = format!("registering broker {}", self.node);
+                    return Err(StartError::Failed { doing, source: std::io::Error::other(why) });
                 }
                 _ => self.env.sleep(BACKOFF / 5).await,
             }
@@ -257,8 +256,8 @@ impl<E: Env> Broker<E> {
     pub(crate) fn name_idle_minimum(&self) {
         const SETTING: &str = "min.insync.replicas";
         let settings = self.settings.latest();
-        let (counts, own) = (self.quorum.image().default_min_in_sync(), settings.config.given(SETTING));
-        if let Some(own) = own.filter(|own| *own != counts.to_string()) {
+        let (counts, own) = (self.quorum.image().default_min_in_sync(), settings.quorum.min_in_sync);
+        if let Some(own) = own.filter(|own| i64::from(*own) != counts as i64) {
             tracing::warn!(
                 "{SETTING}: {counts} counts, not the {own} of this broker: controllers need the setting, or each topic its own"
             );

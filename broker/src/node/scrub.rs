@@ -4,55 +4,57 @@ use std::{sync::Arc, time::Duration};
 
 use ottla_core::{env::Env, limits::SCRUB_BYTES_PER_S, types::Offset};
 
-use crate::{broker::Broker, storage::partition::Partition};
+use crate::storage::{partition::Partition, replicas::ReplicaManager};
 
 /// A process that was just started has better things to read.
 const FIRST_AFTER_MAX: Duration = Duration::from_secs(600);
 
-impl<E: Env> Broker<E> {
-    /// Reads all logs through once in each `ottla.scrub.interval.ms`, for as long as the node lives.
-    pub(crate) async fn run_scrub(self: Arc<Self>) {
-        let interval = self.settings.latest().intervals.scrub;
-        if interval.is_zero() {
-            return;
-        }
-        self.env.sleep(interval.min(FIRST_AFTER_MAX)).await;
-        loop {
-            let began = self.env.now();
-            let mut bytes = 0;
-            for partition in self.replicas.all().into_iter().chain([self.quorum.partition().clone()]) {
-                bytes += self.scrub(&partition).await;
-            }
-            tracing::debug!(bytes, "logs read through");
-            self.env.sleep_until(began + interval).await;
-        }
+/// Reads all logs through once in each `ottla.scrub.interval.ms`, for as long as the node lives.
+pub(super) async fn run<E: Env>(
+    env: E,
+    replicas: Arc<ReplicaManager<E>>,
+    metadata: Arc<Partition<E>>,
+    interval: Duration,
+) {
+    if interval.is_zero() {
+        return;
     }
+    env.sleep(interval.min(FIRST_AFTER_MAX)).await;
+    loop {
+        let began = env.now();
+        let mut bytes = 0;
+        for partition in replicas.all().into_iter().chain([metadata.clone()]) {
+            bytes += scrub(&env, &partition).await;
+        }
+        tracing::debug!(bytes, "logs read through");
+        env.sleep_until(began + interval).await;
+    }
+}
 
-    /// Reads a partition's log through, as far as it is written now; returns how many bytes that were.
-    pub(super) async fn scrub(&self, partition: &Partition<E>) -> u64 {
-        let (mut from, mut bytes) = (Offset(0), 0);
-        let until = partition.ends().map_or(Offset(0), |(end, _)| end);
-        while from < until
-            && let Some(mut scrub) = partition.scrub(from)
-        {
-            loop {
-                // The disk fetches the next piece meanwhile, so that reading it holds up nothing on this core.
-                let pause = |read: u64| Duration::from_micros(1_000_000 * read / SCRUB_BYTES_PER_S);
-                match scrub.step() {
-                    Ok(0) => break,
-                    Ok(read) => {
-                        bytes += read;
-                        self.env.sleep(pause(read)).await;
-                    }
-                    Err(e) => {
-                        partition.scrub_failed(&scrub, &e);
-                        return bytes;
-                    }
+/// Reads a partition's log through, as far as it is written now; returns how many bytes that were.
+pub(super) async fn scrub<E: Env>(env: &E, partition: &Partition<E>) -> u64 {
+    let (mut from, mut bytes) = (Offset(0), 0);
+    let until = partition.ends().map_or(Offset(0), |(end, _)| end);
+    while from < until
+        && let Some(mut scrub) = partition.scrub(from)
+    {
+        loop {
+            // The disk fetches the next piece meanwhile, so that reading it holds up nothing on this core.
+            let pause = |read: u64| Duration::from_micros(1_000_000 * read / SCRUB_BYTES_PER_S);
+            match scrub.step() {
+                Ok(0) => break,
+                Ok(read) => {
+                    bytes += read;
+                    env.sleep(pause(read)).await;
+                }
+                Err(e) => {
+                    partition.scrub_failed(&scrub, &e);
+                    return bytes;
                 }
             }
-            from = scrub.next();
-            scrub.finish();
         }
-        bytes
+        from = scrub.next();
+        scrub.finish();
     }
+    bytes
 }

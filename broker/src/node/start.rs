@@ -29,11 +29,13 @@ use crate::{
         topology::{Audience, ListenerSpec, Topology, address},
     },
     node::{
+        compaction::Cleaner,
         directory::{
             Directory, check_alone, find_directory, format_directory, given_cluster, meta_properties,
         },
         registration::Identity,
         retention::KeptClock,
+        scrub,
     },
     quorum::{self, Quorum},
     server::listener::{ListenerOf, http_address, listen, listen_http},
@@ -283,30 +285,8 @@ impl<E: Env> Broker<E> {
         let mut quorum = Quorum::new(parts, &settings.latest())?;
         if !checkpoints.is_copy {
             quorum.refuse_without_vote()?;
-        }
-        let voters = &quorum.members().voters;
-        let is_only_voter = voters.len() == 1 && voters.has(quorum.replica());
-        if checkpoints.is_copy && !topology.is_standalone {
-            quorum.refuse_copy().await?;
-        }
-        // The only voter keeps its vote: no other node has the metadata that it has committed.
-        if checkpoints.is_copy && !topology.is_standalone && !is_only_voter {
-            // The original may have acknowledged more since: the controller must not take the copy for it.
-            match disk.remove(EPOCH_FILE) {
-                Err(e) if e.kind() != io::ErrorKind::NotFound => {
-                    return Err(StartError::disk("removing broker-epoch", e));
-                }
-                _ => {}
-            }
-            directory.id = Uuid::from_random(|| env.random_u64());
-            let text = meta_properties(directory.cluster.as_ref(), topology.node, directory.id);
-            let written = replace_file(&disk, META_FILE, text.into()).await;
-            written.map_err(|e| StartError::disk("writing meta.properties", e))?;
-            Arc::get_mut(&mut quorum).expect("no task has it yet").give_back_vote(directory.id);
-            if !topology.is_broker {
-                // There are no partitions to be settled first.
-                original::mark(&disk).await?;
-            }
+        } else if !topology.is_standalone {
+            Self::disown_copy(&env, &disk, &topology, &mut directory, &mut quorum).await?;
         }
         let parts = replicas::Parts {
             env: env.clone(),
@@ -373,6 +353,39 @@ impl<E: Env> Broker<E> {
         Ok(Some(Running { broker, addresses, is_broker, formatted, connections }))
     }
 
+    /// Takes the original's vote and broker epoch from a copy of a running node's directory.
+    async fn disown_copy(
+        env: &E,
+        disk: &E::Disk,
+        topology: &Topology,
+        directory: &mut Directory,
+        quorum: &mut Arc<Quorum<E>>,
+    ) -> Result<(), StartError> {
+        quorum.refuse_copy().await?;
+        let voters = &quorum.members().voters;
+        // The only voter keeps its vote: no other node has the metadata that it has committed.
+        if voters.len() == 1 && voters.has(quorum.replica()) {
+            return Ok(());
+        }
+        // The original may have acknowledged more since: the controller must not take the copy for it.
+        match disk.remove(EPOCH_FILE) {
+            Err(e) if e.kind() != io::ErrorKind::NotFound => {
+                return Err(StartError::disk("removing broker-epoch", e));
+            }
+            _ => {}
+        }
+        directory.id = Uuid::from_random(|| env.random_u64());
+        let text = meta_properties(directory.cluster.as_ref(), topology.node, directory.id);
+        let written = replace_file(disk, META_FILE, text.into()).await;
+        written.map_err(|e| StartError::disk("writing meta.properties", e))?;
+        Arc::get_mut(quorum).expect("no task has it yet").give_back_vote(directory.id);
+        if !topology.is_broker {
+            // There are no partitions to be settled first.
+            original::mark(disk).await?;
+        }
+        Ok(())
+    }
+
     /// Takes part in the quorum, joins the cluster, and lets clients in.
     async fn serve(
         self: &Arc<Self>,
@@ -411,7 +424,11 @@ impl<E: Env> Broker<E> {
             }
             self.keep_cluster_id(topology, directory).await
         };
-        let ended = || Err(StartError::Refused(self.quorum.why_ended()));
+        // A supervisor starts a node again after a failure, but not after a refusal.
+        let ended = || match self.quorum.has_lost_log() {
+            true => Err(StartError::disk("joining the cluster", io::Error::other(self.quorum.why_ended()))),
+            false => Err(StartError::Refused(self.quorum.why_ended())),
+        };
         self.quorum.ended.run_until_cancelled(joined).await.unwrap_or_else(ended)?;
         for (listener, spec) in listeners {
             if !topology.is_broker {
@@ -548,8 +565,13 @@ impl<E: Env> Broker<E> {
         self.env.spawn("watch-directory", self.clone().watch_directory());
         self.env.spawn("watch-logs", self.clone().watch_logs());
         self.env.spawn("retention", self.clone().run_retention(clock, intervals.retention));
-        self.env.spawn("scrub", self.clone().run_scrub());
-        self.env.spawn("compaction", self.clone().run_compaction());
+        let (env, replicas) = (self.env.clone(), self.replicas.clone());
+        let metadata = self.quorum.partition().clone();
+        self.env.spawn("scrub", scrub::run(env.clone(), replicas.clone(), metadata, intervals.scrub));
+        let (settings, clock, metrics) = (self.settings.clone(), self.clock.clone(), self.metrics.clone());
+        let cleaner = Cleaner { env, disk: self.disk.clone(), settings, clock, metrics, replicas };
+        // The first core carries votes and heartbeats.
+        self.env.spawn_on(self.env.cores() - 1, "compaction", cleaner.run());
     }
 }
 

@@ -12,7 +12,6 @@ use crate::{
     broker::Broker,
     ground::{StartError, files::META_FILE},
     node::Running,
-    quorum::METADATA_OFFLINE,
 };
 
 /// How often the directory is looked for.
@@ -60,8 +59,7 @@ impl<E: Env> Running<E> {
     /// Whether the node has left the quorum because its disk has failed the metadata log: its process is about to end
     /// ([`Running::failed`]).
     pub fn has_lost_metadata(&self) -> bool {
-        let quorum = &self.broker.quorum;
-        quorum.ended.is_cancelled() && quorum.why_ended().starts_with(METADATA_OFFLINE)
+        self.broker.quorum.has_lost_log()
     }
 
     /// Waits until the node cannot go on: its disk has failed or it has left the quorum, and a new process may do better; or

@@ -55,8 +55,7 @@ impl<E: Env> Quorum<E> {
         }
         while !self.is_over() {
             if let Some(why) = self.partition.offline() {
-                // A new process may do better.
-                self.gives_up(&format!("{METADATA_OFFLINE}: {why}"));
+                self.loses_log(&why);
                 return;
             }
             {
@@ -187,7 +186,7 @@ impl<E: Env> Quorum<E> {
             let is_for_now = matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted);
             if !is_for_now || self.is_over() {
                 tracing::error!("writing the quorum's state failed: {e}");
-                return self.gives_up("the quorum's state cannot be written");
+                return self.loses_log("the quorum's state cannot be written");
             }
             if tries.is_power_of_two() {
                 tracing::error!(
@@ -200,7 +199,7 @@ impl<E: Env> Quorum<E> {
     }
 
     fn writes(&self, epoch: LeaderEpoch, control: Control) -> bool {
-        self.write_members(epoch, &control) || self.gives_up("the voters cannot be written down in the log")
+        self.write_members(epoch, &control) || self.loses_log("the voters cannot be written down in the log")
     }
 
     async fn ask(self: Arc<Self>, voter: ReplicaKey, ballot: Ballot) {
@@ -238,7 +237,7 @@ impl<E: Env> Quorum<E> {
         let change = Control::LeaderChange { leader: self.node, voters: voters.nodes().collect() };
         let batch = control_batch(&[change], Offset(0), epoch, now);
         let began = self.partition.append_own(batch, epoch, now, None);
-        let Ok(began) = began else { return self.gives_up("the epoch cannot be begun in the log") };
+        let Ok(began) = began else { return self.loses_log("the epoch cannot be begun in the log") };
         queue.push_back(Input::EpochBegan(began.base));
         let (from, mut image) = {
             let replayed = self.replayed.lock().expect(NO_PANIC);
@@ -260,7 +259,7 @@ impl<E: Env> Quorum<E> {
         }
         if read.is_err() || unreadable.is_some() {
             tracing::error!("the metadata log cannot be replayed: {read:?} {unreadable:?}");
-            return self.gives_up("the metadata log cannot be replayed");
+            return self.loses_log("the metadata log cannot be replayed");
         }
         let mut sessions = Sessions::new(&image, self.session_timeout, self.env.now());
         if let Some((_, lost)) = *self.lost.lock().expect(NO_PANIC) {
@@ -278,7 +277,7 @@ impl<E: Env> Quorum<E> {
         let min_in_sync = self.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));
         records.extend(brokers::defaults(&active.image, min_in_sync));
         if !records.is_empty() && self.append(&mut active, &records).is_err() {
-            return self.gives_up("the metadata log cannot be written");
+            return self.loses_log("the metadata log cannot be written");
         }
         *self.active.lock().expect(NO_PANIC) = Some(active);
         tracing::info!(%epoch, "this node is the controller");
@@ -298,6 +297,11 @@ impl<E: Env> Quorum<E> {
         self.active.lock().expect(NO_PANIC).take();
         self.wake_waiting();
         false
+    }
+
+    /// Gives up because the disk has failed: a new process may do better.
+    fn loses_log(&self, why: &str) -> bool {
+        self.gives_up(&format!("{METADATA_OFFLINE}: {why}"))
     }
 
     fn step_down(&self) {

@@ -551,6 +551,11 @@ impl<E: Env> Quorum<E> {
         why.unwrap_or_else(|| "the metadata log cannot be read or written: see the log".to_owned())
     }
 
+    /// Whether the node has left the quorum because its disk has failed.
+    pub(crate) fn has_lost_log(&self) -> bool {
+        self.ended.is_cancelled() && self.why_ended().starts_with(METADATA_OFFLINE)
+    }
+
     /// Whether topics that do not say allow unclean elections.
     pub(crate) fn unclean(&self) -> bool {
         self.image().default_unclean().unwrap_or(self.unclean)

@@ -19,7 +19,7 @@ use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
     planted,
-    types::{LeaderEpoch, Mono, NodeId, Offset, Uuid},
+    types::{LeaderEpoch, Mono, NodeId, Offset, PartitionId, Uuid},
 };
 use ottla_net::messages::{
     ApiKey,
@@ -47,9 +47,6 @@ use crate::{
     },
 };
 
-/// A partition, by its topic's id and its number.
-type Key = (Uuid, i32);
-
 /// The position of a partition, as the leader was told it in the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Told {
@@ -68,13 +65,13 @@ impl Told {
 /// One loop: a leader, and whether its partitions wait for the disk.
 pub(crate) struct Fetcher<E: Env> {
     leader: NodeId,
-    partitions: Mutex<BTreeMap<Key, Arc<Partition<E>>>>,
+    partitions: Mutex<BTreeMap<PartitionId, Arc<Partition<E>>>>,
     /// Partitions that the leader may have to be told anew: added, removed, or moved on.
-    dirty: Mutex<BTreeSet<Key>>,
+    dirty: Mutex<BTreeSet<PartitionId>>,
     wake: Notify,
     is_stopped: AtomicBool,
     /// Partitions that failed, until they are fetched again.
-    failing: Mutex<BTreeMap<Key, Failing>>,
+    failing: Mutex<BTreeMap<PartitionId, Failing>>,
     /// Partitions whose new start the leader is told later.
     moved: Mutex<Moved>,
 }
@@ -82,7 +79,7 @@ pub(crate) struct Fetcher<E: Env> {
 /// Partitions whose log starts later than the directory's checkpoint says.
 #[derive(Default)]
 struct Moved {
-    keys: BTreeSet<Key>,
+    keys: BTreeSet<PartitionId>,
     /// A task writes the starts down.
     has_task: bool,
 }
@@ -163,7 +160,7 @@ impl<E: Env> Fetchers<E> {
 
     /// From now on a partition is fetched from `leader`, or from nobody.
     pub(crate) fn assign(self: &Arc<Self>, partition: &Arc<Partition<E>>, leader: Option<NodeId>) {
-        let key = (partition.topic_id, partition.index);
+        let key = partition.id();
         let syncs = partition.config().is_none_or(|config| config.sync_each());
         let mut fetchers = self.loops.lock().expect(NO_PANIC);
         for (place, fetcher) in fetchers.iter() {
@@ -200,14 +197,14 @@ impl<E: Env> Fetchers<E> {
 }
 
 impl<E: Env> Fetcher<E> {
-    fn add(&self, key: Key, partition: &Arc<Partition<E>>) {
+    fn add(&self, key: PartitionId, partition: &Arc<Partition<E>>) {
         self.partitions.lock().expect(NO_PANIC).insert(key, partition.clone());
         self.failing.lock().expect(NO_PANIC).remove(&key);
         self.dirty.lock().expect(NO_PANIC).insert(key);
         self.wake.notify_one();
     }
 
-    fn remove(&self, key: &Key) {
+    fn remove(&self, key: &PartitionId) {
         if self.partitions.lock().expect(NO_PANIC).remove(key).is_some() {
             self.failing.lock().expect(NO_PANIC).remove(key);
             self.dirty.lock().expect(NO_PANIC).insert(*key);
@@ -336,7 +333,7 @@ impl<E: Env> Fetcher<E> {
     }
 
     fn tell_all_anew(&self) {
-        let all: Vec<Key> = self.partitions.lock().expect(NO_PANIC).keys().copied().collect();
+        let all: Vec<PartitionId> = self.partitions.lock().expect(NO_PANIC).keys().copied().collect();
         self.dirty.lock().expect(NO_PANIC).extend(all);
     }
 
@@ -353,7 +350,7 @@ impl<E: Env> Fetcher<E> {
             let Some(at) = wanted.and_then(|partition| partition.follows(self.leader)) else {
                 session.followed.remove(&key);
                 if session.told.remove(&key).is_some() {
-                    forgotten.entry(key.0).or_default().push(key.1);
+                    forgotten.entry(key.topic).or_default().push(key.index);
                 }
                 continue;
             };
@@ -364,8 +361,8 @@ impl<E: Env> Fetcher<E> {
             if session.told.insert(key, told) == Some(told) {
                 continue;
             }
-            topics.entry(key.0).or_default().push(FetchPartition {
-                partition: key.1,
+            topics.entry(key.topic).or_default().push(FetchPartition {
+                partition: key.index,
                 current_leader_epoch: told.epoch.0,
                 fetch_offset: told.from.0,
                 last_fetched_epoch: told.last_epoch.0,
@@ -394,7 +391,7 @@ impl<E: Env> Fetcher<E> {
     }
 
     /// The partitions that are left out for now; those whose pause is over are to be told again.
-    fn paused(&self, now: Mono, dirty: &mut BTreeSet<Key>) -> BTreeSet<Key> {
+    fn paused(&self, now: Mono, dirty: &mut BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
         let mut paused = BTreeSet::new();
         for (key, failing) in self.failing.lock().expect(NO_PANIC).iter_mut() {
             match failing.paused_until {
@@ -411,7 +408,7 @@ impl<E: Env> Fetcher<E> {
 
     /// Leaves a partition out for a while if its records were refused for want of room, and says whether they were. The broker
     /// has logged once that its disk is full: the leader has no part in it.
-    fn wait_for_room(&self, all: &Fetchers<E>, key: Key, code: ErrorCode) -> bool {
+    fn wait_for_room(&self, all: &Fetchers<E>, key: PartitionId, code: ErrorCode) -> bool {
         let is_full = code == ErrorCode::KafkaStorageError && all.flusher.is_full();
         if is_full {
             let mut failing = self.failing.lock().expect(NO_PANIC);
@@ -423,7 +420,7 @@ impl<E: Env> Fetcher<E> {
     /// A partition could not be fetched; returns whether it is left out for a while, since it is not worth asking at once.
     fn note_failure(&self, partition: &Partition<E>, code: ErrorCode, now: Mono) -> bool {
         let mut failing = self.failing.lock().expect(NO_PANIC);
-        let failing = failing.entry((partition.topic_id, partition.index)).or_default();
+        let failing = failing.entry(partition.id()).or_default();
         let Some(pause) = failing.again(code, now) else { return false };
         if code == ErrorCode::CorruptMessage || failing.times.is_power_of_two() {
             tracing::warn!(
@@ -449,7 +446,7 @@ impl<E: Env> Fetcher<E> {
         let mut must_pause = false;
         for topic in &answer.responses {
             for data in &topic.partitions {
-                let key = (topic.topic_id, data.partition_index);
+                let key = PartitionId { topic: topic.topic_id, index: data.partition_index };
                 let Some(partition) = self.partitions.lock().expect(NO_PANIC).get(&key).cloned() else {
                     continue;
                 };
@@ -492,7 +489,7 @@ impl<E: Env> Fetcher<E> {
 
     /// Lets the directory's checkpoint say where a log starts now, and the leader know it then: whoever deletes records is told
     /// once no crash brings them back.
-    fn keep_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: Key) {
+    fn keep_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: PartitionId) {
         let mut moved = self.moved.lock().expect(NO_PANIC);
         moved.keys.insert(key);
         if std::mem::replace(&mut moved.has_task, true) {
@@ -510,7 +507,7 @@ impl<E: Env> Fetcher<E> {
     }
 
     /// The next partitions for the task that writes starts down; `None` ends the task.
-    fn next_moved(&self) -> Option<BTreeSet<Key>> {
+    fn next_moved(&self) -> Option<BTreeSet<PartitionId>> {
         let mut moved = self.moved.lock().expect(NO_PANIC);
         let keys = std::mem::take(&mut moved.keys);
         moved.has_task = !keys.is_empty();
@@ -574,7 +571,7 @@ impl<E: Env> Fetcher<E> {
         if let Some(open) = partition.misses_markers(&records) {
             let (topic, index) = (&partition.topic, partition.index);
             tracing::info!(
-                "{topic}-{index} is cut at {open}: its leader has compacted the end of a transaction that is open here"
+                "{topic}-{index} is cut at {open}: its leader may have removed the end of a transaction that is open here (delete.retention.ms)"
             );
             return partition.cut_to(at.epoch, open, false).await.map(|()| None);
         }
@@ -593,9 +590,9 @@ impl<E: Env> Fetcher<E> {
 struct Session {
     id: i32,
     epoch: i32,
-    told: BTreeMap<Key, Told>,
+    told: BTreeMap<PartitionId, Told>,
     /// The partitions that have been fetched all the time since the connection was made.
-    followed: BTreeSet<Key>,
+    followed: BTreeSet<PartitionId>,
 }
 
 impl Session {

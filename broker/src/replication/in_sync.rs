@@ -12,7 +12,7 @@ use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
     planted,
-    types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, Uuid},
+    types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, PartitionId},
 };
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Partitions by their topic's id and their number.
-type Waiting<E> = BTreeMap<(Uuid, i32), Arc<Partition<E>>>;
+type Waiting<E> = BTreeMap<PartitionId, Arc<Partition<E>>>;
 
 /// Partitions that have proposed something that was not answered.
 pub(crate) struct InSync<E: Env> {
@@ -73,7 +73,7 @@ impl<E: Env> InSync<E> {
             })
         };
         if partition.propose(self.lag_max(), is_eligible).is_some() {
-            let key = (partition.topic_id, partition.index);
+            let key = partition.id();
             self.waiting.lock().expect(NO_PANIC).insert(key, partition.clone());
             self.wake.notify_one();
         }
@@ -110,7 +110,7 @@ impl<E: Env> InSync<E> {
     fn next_proposals(&self) -> (Vec<Proposal>, Vec<Asked<E>>) {
         let (mut proposals, mut asked) = (Vec::new(), Vec::new());
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
-        waiting.retain(|(topic, index), partition| {
+        waiting.retain(|&PartitionId { topic, index }, partition| {
             // A proposal that was decided meanwhile needs no answer.
             let Some(proposal) = partition.proposal() else { return false };
             let mut in_sync = proposal.in_sync;
@@ -119,7 +119,7 @@ impl<E: Env> InSync<E> {
             });
             let (leader_epoch, partition_epoch) = (proposal.leader_epoch, proposal.partition_epoch);
             asked.push(Asked { partition: partition.clone(), leader_epoch, partition_epoch });
-            proposals.push(Proposal { topic: *topic, index: *index, leader_epoch, partition_epoch, in_sync });
+            proposals.push(Proposal { topic, index, leader_epoch, partition_epoch, in_sync });
             true
         });
         (proposals, asked)
@@ -161,7 +161,7 @@ impl<E: Env> InSync<E> {
             (proposal.leader_epoch, proposal.partition_epoch) == (*leader_epoch, *partition_epoch)
         });
         if is_asked {
-            waiting.remove(&(partition.topic_id, partition.index));
+            waiting.remove(&partition.id());
         }
         is_asked
     }

@@ -33,10 +33,11 @@ use tokio::sync::Notify;
 
 use crate::{
     broker::Broker,
-    ground::{metrics::Refusal, peers::NODE_CLIENTS, topology::Audience},
+    ground::{metrics::Refusal, peers::NODE_CLIENTS},
     handlers::{
-        apis::Api,
-        produce::{Known, Produce, Settled},
+        apis::{Api, PRODUCE},
+        authorize,
+        produce::{Known, Produce, Refused, Settled},
         request::{Close, Origin, Reply},
     },
     storage::partition::Partition,
@@ -175,8 +176,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             if self.is_extra {
                 self.check_extra(&frame, key, version)?;
             }
-            let is_for_nodes = self.origin.audience == Audience::Controllers;
-            if key == ApiKey::Produce as i16 && (3..=13).contains(&version) && !is_for_nodes {
+            if key == ApiKey::Produce as i16 && (3..=13).contains(&version) {
+                authorize(PRODUCE, &self.origin)?;
                 let (wall, now) = (self.broker.clock.wall(&self.broker.env), self.broker.env.now());
                 let taken = self.produce.read(frame, &known(&self.broker, &self.origin), wall, now);
                 taken.map_err(|_| Close::Refused(Refusal::Undecodable))?;
@@ -264,7 +265,13 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     fn append(&mut self) {
         if 0 < self.produce.in_flight() {
             self.produce.append(self.broker.env.wall(), &self.signal);
-            self.broker.metrics.refused(Refusal::Batch, self.produce.take_refused());
+            if let Some(Refused { count, first }) = self.produce.take_refused() {
+                let (metrics, host) = (&self.broker.metrics, &*self.origin.host);
+                metrics.refused(Refusal::Batch, count);
+                if metrics.may_log(host, self.broker.env.now()) {
+                    tracing::warn!(host, "refused a batch: {first}");
+                }
+            }
         }
     }
 

@@ -15,7 +15,7 @@ use ottla_client::{Client, ClientConfig};
 use ottla_core::{
     env::{Disk, Env, Usage, disk::Volume, until},
     group::GroupCoordinator,
-    types::{NodeId, Uuid},
+    types::{NodeId, PartitionId},
 };
 
 use crate::{
@@ -210,7 +210,7 @@ impl<E: Env> Broker<E> {
             let topic = partition.topic.as_str();
             let labels = format!("{},partition=\"{}\"", label("topic", topic), partition.index);
             sizes.add(&labels, partition.size_bytes());
-            let (id, counts) = ((partition.topic_id, partition.index), partition.traffic.counts());
+            let (id, counts) = (partition.id(), partition.traffic.counts());
             self.replicas.flusher.topic_traffic.lock().expect(NO_PANIC).take_in(topic, id, counts);
             let known = image.topic_by_id(partition.topic_id);
             let Some((of, known)) =
@@ -297,7 +297,7 @@ impl<E: Env> Broker<E> {
         ];
         let (all, image) = (self.replicas.flusher.traffic.counts(), self.quorum.image());
         let mut topics = self.replicas.flusher.topic_traffic.lock().expect(NO_PANIC);
-        let is_held = |(id, index): &(Uuid, i32)| self.replicas.find_by_id(*id, *index).is_some();
+        let is_held = |id: &PartitionId| self.replicas.find_by_id(id.topic, id.index).is_some();
         topics.keep(|topic| image.topic(topic).is_some(), is_held);
         for (name, help, count) in counters {
             let mut family = Family::counter(name, help).with("", count(&all));

@@ -53,9 +53,11 @@ impl BrokerConfig {
         };
         let sentence = |(name, _): (&String, &String)| {
             let missing = lacks(name)?;
+            let may =
+                if missing.starts_with("limit") { "connect without that limit" } else { "do everything" };
             Some(format!(
                 "{name}: this release has no {missing}. Remove the setting only where every client that reaches the broker \
-                 may do everything"
+                 may {may}"
             ))
         };
         self.0.iter().filter(is_given).filter_map(sentence).collect()

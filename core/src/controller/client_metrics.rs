@@ -1,7 +1,7 @@
 //! Subscriptions to the metrics of clients (KIP-714): which metrics an operator wants of which clients, and how often.
 
 use super::{Refusal, refuse};
-use crate::{errors::ErrorCode, group::consumer::pattern::Pattern};
+use crate::{errors::ErrorCode, pattern::Pattern};
 
 const INTERVAL: &str = "interval.ms";
 const MATCH: &str = "match";

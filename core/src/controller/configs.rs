@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     Image, Refusal, TopicImage, client_metrics,
+    image::{BROKER, GROUP, MIN_IN_SYNC, SUBSCRIPTION, UNCLEAN},
     partitions::{elect_unclean, recount_eligible},
     records::{self, Record},
     refuse,
@@ -13,17 +14,6 @@ use crate::{
     errors::ErrorCode,
     types::{NodeId, TopicName},
 };
-
-/// Kafka's number for a broker as what settings are of.
-pub(super) const BROKER: i32 = 4;
-/// The same for a subscription to metrics of clients.
-pub(super) const SUBSCRIPTION: i32 = 16;
-/// The same for a group.
-pub(super) const GROUP: i32 = 32;
-/// The setting of how many replicas must be in sync, for topics without their own.
-pub(super) const MIN_IN_SYNC: &str = "min.insync.replicas";
-/// The setting by which a replica that lacks records may lead, for topics without their own.
-pub(super) const UNCLEAN: &str = "unclean.leader.election.enable";
 
 /// A change to a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -285,7 +275,7 @@ fn record_broker(image: &Image, node: Option<NodeId>, values: Values) -> Result<
 /// # Errors
 /// There is such a broker.
 pub(super) fn all_read(image: &Image, what: &str) -> Result<(), Refusal> {
-    match image.brokers().find(|broker| broker.newest_kind < records::NEWEST_KIND) {
+    match image.older_broker() {
         Some(older) => refuse(
             ErrorCode::UnsupportedVersion,
             format!(

@@ -1,23 +1,12 @@
 //! Features: what the whole cluster does in one way or another, until an operator changes that (KIP-584).
 
 use super::{
-    Image, Refusal,
+    FEATURES, Image, Refusal,
     configs::all_read,
     records::{Feature, Record},
     refuse,
 };
 use crate::errors::ErrorCode;
-
-/// The features of this release with their lowest and highest levels. Clusters that never said otherwise have the highest.
-/// Where both are the same, Ottla does only as Kafka does at that level.
-pub const FEATURES: [(&str, i16, i16); 5] = [
-    ("eligible.leader.replicas.version", 1, 1),
-    ("group.version", 0, 1),
-    ("kraft.version", 1, 1),
-    // Of Kafka 4.3.
-    ("metadata.version", 30, 30),
-    ("transaction.version", 0, 2),
-];
 
 /// A change of a feature's level that somebody asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]

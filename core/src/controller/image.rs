@@ -2,12 +2,30 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::{
-    configs::{BROKER, GROUP, MIN_IN_SYNC, SUBSCRIPTION, UNCLEAN},
-    features::FEATURES,
-    records::{self, AbsentDirectory, Endpoint, Record, uuid},
-};
+use super::records::{self, AbsentDirectory, Endpoint, Record, uuid};
 use crate::types::{BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, TopicName, Uuid};
+
+/// Kafka's number for a broker as what settings are of.
+pub(super) const BROKER: i32 = 4;
+/// The same for a subscription to metrics of clients.
+pub(super) const SUBSCRIPTION: i32 = 16;
+/// The same for a group.
+pub(super) const GROUP: i32 = 32;
+/// The setting of how many replicas must be in sync, for topics without their own.
+pub(super) const MIN_IN_SYNC: &str = "min.insync.replicas";
+/// The setting by which a replica that lacks records may lead, for topics without their own.
+pub(super) const UNCLEAN: &str = "unclean.leader.election.enable";
+
+/// The features of this release with their lowest and highest levels. Clusters that never said otherwise have the highest.
+/// Where both are the same, Ottla does only as Kafka does at that level.
+pub const FEATURES: [(&str, i16, i16); 5] = [
+    ("eligible.leader.replicas.version", 1, 1),
+    ("group.version", 0, 1),
+    ("kraft.version", 1, 1),
+    // Of Kafka 4.3.
+    ("metadata.version", 30, 30),
+    ("transaction.version", 0, 2),
+];
 
 /// A broker.
 #[derive(Clone, Debug, PartialEq)]
@@ -109,6 +127,11 @@ pub struct Image {
 static NO_CONFIGS: BTreeMap<String, String> = BTreeMap::new();
 
 impl Image {
+    /// A broker that runs an earlier release, if one is registered.
+    pub fn older_broker(&self) -> Option<&BrokerImage> {
+        self.brokers().find(|broker| broker.newest_kind < records::NEWEST_KIND)
+    }
+
     /// The level of a feature; 0 if this release does not know it.
     pub fn feature(&self, name: &str) -> i16 {
         let highest =

@@ -22,8 +22,8 @@ mod topics;
 
 pub use client_metrics::CLIENT_METRICS;
 pub use configs::{ConfigChange, Subject, alter_configs, replace_configs};
-pub use features::{FEATURES, FeatureChange, update_features};
-pub use image::{BrokerImage, Image, PartitionImage, TopicImage};
+pub use features::{FeatureChange, update_features};
+pub use image::{BrokerImage, FEATURES, Image, PartitionImage, TopicImage};
 pub use sessions::Sessions;
 pub use topics::{
     METADATA_TOPIC, NewTopic, TopicDefaults, allocate_producer_ids, create_partitions, create_topics,

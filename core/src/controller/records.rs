@@ -383,8 +383,11 @@ impl Record {
         let (head, body) = bytes.split_first_chunk::<4>().ok_or("a metadata record is cut off")?;
         let (kind, version) =
             (u16::from_be_bytes([head[0], head[1]]), u16::from_be_bytes([head[2], head[3]]));
-        let unknown =
-            || format!("this release does not know metadata records of kind {kind}, version {version}");
+        let unknown = || {
+            format!(
+                "this release does not know metadata records of kind {kind}, version {version}: start a newer one"
+            )
+        };
         if version != VERSION {
             return Err(unknown());
         }

@@ -42,6 +42,9 @@ impl GroupCoordinator {
                 self.stored.remove(&name);
                 self.begin(&name, Live::Classic(Box::new(ClassicGroup::new(&name, now))));
             }
+            Some(Live::Consumers(_)) if self.config.consumer.migration.is_disabled() => {
+                return out.reply(ticket, Joined::refused(ErrorCode::InconsistentGroupProtocol, ""));
+            }
             Some(Live::Consumers(_)) => {
                 let before = self.before(&name);
                 let joined = self.with_consumers(&name, now, out, |group| group.join(&join, &join.image));

@@ -2,13 +2,13 @@
 //!
 //! A segment whose markers abort nothing has no such file. The entries of all segments are in memory, 32 bytes each; the files
 //! are Kafka's: entries of 34 bytes, by where their markers lie. They are believed below the last snapshot of the producers,
-//! from which the rest is found again.
+//! from which the rest is found again. That snapshot counts them, so that a start notices a file that is missing or too short.
 
 use std::io;
 
 use bytes::Bytes;
 
-use super::segment;
+use super::segment::{self, Segment};
 use crate::{
     env::{
         Disk, File, OpenMode,
@@ -17,8 +17,6 @@ use crate::{
     types::{Offset, ProducerId},
 };
 
-/// The ending of the files.
-pub(super) const ENDING: &str = "txnindex";
 const ENTRY_BYTES: usize = 34;
 const VERSION: i16 = 0;
 
@@ -67,7 +65,7 @@ impl AbortedIndex {
     pub(super) fn load<D: Disk>(disk: &D, dir: &str, bases: &[Offset]) -> io::Result<AbortedIndex> {
         let mut entries: Vec<Aborted> = Vec::new();
         for base in bases {
-            let bytes = read_file(disk, &segment::path(dir, *base, ENDING))?.unwrap_or_default();
+            let bytes = read_file(disk, &segment::path(dir, *base, segment::TXNINDEX))?.unwrap_or_default();
             for entry in bytes.chunks_exact(ENTRY_BYTES).map(Aborted::read) {
                 // A marker lies behind the first record. A loss of power may leave zeros: they would abort what the first producer
                 // of all writes.
@@ -92,6 +90,26 @@ impl AbortedIndex {
         self.entries.partition_point(|entry| entry.last < base)
     }
 
+    /// Counts the entries of each segment that has any: its base, end, size and count, 8 bytes each.
+    pub(super) fn census<D: Disk>(&self, segments: &[Segment<D>]) -> Vec<u8> {
+        let rows = segments.iter().map(|s| [s.base.0, s.end.0, s.size as i64, self.count(s.base, s.end)]);
+        rows.filter(|[.., count]| 0 < *count).flatten().flat_map(i64::to_be_bytes).collect()
+    }
+
+    /// Whether entries of a census are missing, other than those of segments that were removed or compacted since.
+    pub(super) fn lacks<D: Disk>(&self, census: &[u8], segments: &[Segment<D>]) -> bool {
+        census.as_chunks().0.as_chunks().0.iter().any(|row| {
+            let [base, end, size, count] = row.map(i64::from_be_bytes);
+            let found = segments.binary_search_by_key(&Offset(base), |s| s.base);
+            found.is_ok_and(|at| size as u64 <= segments[at].size)
+                && self.count(Offset(base), Offset(end)) < count
+        })
+    }
+
+    fn count(&self, from: Offset, to: Offset) -> i64 {
+        self.before(to) as i64 - self.before(from) as i64
+    }
+
     /// Writes what the files lack; returns those that must be synced. `base_of` tells which segment has an offset.
     ///
     /// # Errors
@@ -112,7 +130,7 @@ impl AbortedIndex {
                 entry.write(&mut bytes);
                 count += 1;
             }
-            let file = disk.open(&segment::path(dir, base, ENDING), OpenMode::Create)?;
+            let file = disk.open(&segment::path(dir, base, segment::TXNINDEX), OpenMode::Create)?;
             if file.len()? != at {
                 file.set_len(at)?;
             }
@@ -139,7 +157,7 @@ impl AbortedIndex {
         // A file that keeps them would be believed once the log is long enough again.
         for entry in gone.iter().take(self.in_files.saturating_sub(kept)) {
             let base = base_of(entry.last);
-            match disk.open(&segment::path(dir, base, ENDING), OpenMode::Existing) {
+            match disk.open(&segment::path(dir, base, segment::TXNINDEX), OpenMode::Existing) {
                 Ok(file) => file.set_len(((kept - self.before(base).min(kept)) * ENTRY_BYTES) as u64)?,
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
                 Err(e) => return Err(e),
@@ -213,7 +231,7 @@ mod tests {
         assert_eq!(index.entries, [entries[0], entry(4, 90, 99, 100)]);
         index.begins_at(Offset(50));
         assert_eq!(index.entries, [entry(4, 90, 99, 100)]);
-        let file = disk.open(&segment::path("t-0", Offset(0), ENDING), OpenMode::Create).unwrap();
+        let file = disk.open(&segment::path("t-0", Offset(0), segment::TXNINDEX), OpenMode::Create).unwrap();
         begin_write(&disk, &file, 0, Bytes::from(vec![0; 2 * ENTRY_BYTES])).unwrap();
         assert_eq!(AbortedIndex::load(&disk, "t-0", &[Offset(0)]).unwrap().entries, []);
     }

@@ -11,7 +11,7 @@ use crate::{
     env::{Disk, File},
     limits::LOOKUP_BATCHES_MAX,
     record::{
-        BatchView, Codec,
+        BatchView, Codec, HEADER_BYTES,
         compression::DecompressError,
         stream::{RecordHeads, StreamError},
     },
@@ -25,6 +25,8 @@ pub struct Slice<D: Disk> {
     pub(super) at: u64,
     /// The range's length in bytes.
     pub len: u64,
+    /// Whether compaction has left no record in the first batch.
+    pub begins_empty: bool,
     /// Where in the file what may be read ends: with a whole batch, unlike the range.
     pub(super) until: u64,
     /// The log's latest leader epoch.
@@ -237,10 +239,37 @@ impl<D: Disk> Log<D> {
                 len = if at_least_one { first.size } else { 0 };
             }
             let (file, epoch) = (segment.file(&self.disk)?, self.latest_epoch());
-            let slice = Slice { file, at: first.position, len, until: end, epoch };
+            let slice =
+                Slice { file, at: first.position, len, begins_empty: !first.has_records, until: end, epoch };
             return Ok((0 < len).then_some(slice));
         }
         Ok(None)
+    }
+
+    /// Returns the offset behind the empty batches from `from` on, if something below `limit` follows them; else `from`.
+    ///
+    /// # Errors
+    /// The disk cannot read.
+    pub fn behind_empty(&self, from: Offset, limit: Offset) -> io::Result<Offset> {
+        let (mut next, mut seen) = (from, 0);
+        for segment in &self.segments[self.segment_of(from)..] {
+            self.reads(segment);
+            let Some(first) = segment.find(&self.disk, next)? else { break };
+            segment.walk(&self.disk, first.position, |view, batch| {
+                // Damage is left to the read, which reports it.
+                let is_empty = batch.size == HEADER_BYTES as u64 && view.is_intact();
+                let follows = batch.base_offset == next || seen == 0 && batch.base_offset < next;
+                let goes_on = is_empty && follows && seen < LOOKUP_BATCHES_MAX;
+                if goes_on {
+                    (next, seen) = (batch.last_offset + 1, seen + 1);
+                }
+                goes_on
+            })?;
+            if next != segment.end {
+                break;
+            }
+        }
+        Ok(if next < limit { next } else { from })
     }
 
     /// The aborted transactions that have records in a range that was read from `from` on.
@@ -248,6 +277,7 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// The disk cannot read.
     pub fn aborted_in(&self, from: Offset, slice: &Slice<D>) -> io::Result<Vec<Aborted>> {
+        crate::planted!("transaction/names-nothing-aborted", return Ok(Vec::new()););
         if !self.aborted.concerns(from) {
             return Ok(Vec::new());
         }
@@ -330,7 +360,7 @@ impl<D: Disk> Log<D> {
     ) -> io::Result<Candidate<D>> {
         let file = segment.file(&self.disk)?;
         let (at, len, epoch) = (batch.position, batch.size, self.latest_epoch());
-        let slice = Slice { file, at, len, until: at + len, epoch };
+        let slice = Slice { file, at, len, begins_empty: !batch.has_records, until: at + len, epoch };
         Ok(Candidate { batch: slice, timestamp, from, next: batch.last_offset + 1 })
     }
 }

@@ -297,6 +297,7 @@ impl<D: Disk> Log<D> {
         let settling = self.settling.iter().filter(|(_, marker)| high_watermark <= *marker);
         let first = self.producers.first_open().into_iter().chain(settling.map(|(first, _)| *first)).min();
         planted!("transaction/reads-what-is-open": first = None);
+        planted!("transaction/reads-one-too-many": first = first.map(|first| first + 1));
         first.map_or(high_watermark, |first| first.min(high_watermark)).max(self.log_start)
     }
 
@@ -410,15 +411,7 @@ impl<D: Disk> Log<D> {
     /// Takes a batch whose offsets and epoch are set, at the end of the log.
     fn place(&mut self, batch: Bytes, now: Timestamp) -> io::Result<()> {
         let view = BatchView::new(&batch).expect("it was checked");
-        let mut placed = Placed {
-            position: self.active().size,
-            size: batch.len() as u64,
-            base_offset: view.base_offset(),
-            last_offset: view.last_offset(),
-            max_timestamp: view.max_timestamp(),
-            leader_epoch: view.leader_epoch(),
-            has_records: 0 < view.record_count(),
-        };
+        let mut placed = Placed::of(&view, self.active().size, batch.len());
         assert!(self.log_end <= placed.base_offset, "LOG-3");
         // Before anything is noted: without a descriptor the log stays as it is.
         self.segments.last().expect("a log has an active segment").file(&self.disk)?;
@@ -558,7 +551,8 @@ impl<D: Disk> Log<D> {
             return self.snapshot_dirty.then(|| self.disk.open(&path, OpenMode::Existing)).transpose();
         }
         let file = self.disk.open(&path, OpenMode::Truncate)?;
-        begin_write(&self.disk, &file, 0, self.producers.snapshot().into())?;
+        let snapshot = self.producers.snapshot(&self.aborted.census(&self.segments));
+        begin_write(&self.disk, &file, 0, snapshot.into())?;
         self.snapshots.push(self.log_end);
         (self.snapshot_dirty, self.entries_dirty) = (true, true);
         Ok(Some(file))

@@ -221,7 +221,14 @@ impl ProducerState {
         if is_late {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
-        Ok(is_open || producer.epoch < epoch || producer.coordinator_epoch < 0)
+        let judged = Ok(is_open || producer.epoch < epoch || producer.coordinator_epoch < 0);
+        planted!(
+            "transaction/refuses-a-second-marker",
+            if judged == Ok(false) {
+                return Err(ErrorCode::InvalidTxnState);
+            }
+        );
+        judged
     }
 
     /// Judges a client's batch. A producer that is not known may begin anywhere (KIP-360); so may one whose last
@@ -326,8 +333,8 @@ impl ProducerState {
 
     /// Kafka's snapshot file: version, CRC-32C, one entry a producer with its last batch. The batches
     /// before the last follow behind the entries, where Kafka's reader does not look: with them a
-    /// producer's retries are recognised across a restart too.
-    pub fn snapshot(&self) -> Vec<u8> {
+    /// producer's retries are recognised across a restart too. The log's `trailer` comes last.
+    pub fn snapshot(&self, trailer: &[u8]) -> Vec<u8> {
         let mut out = SNAPSHOT_VERSION.to_be_bytes().to_vec();
         out.extend([0; 4]);
         out.extend((self.producers.len() as i32).to_be_bytes());
@@ -353,14 +360,15 @@ impl ProducerState {
                 out.extend(batch.timestamp.to_be_bytes());
             }
         }
+        out.extend(trailer);
         let crc = record::crc32c(&out[SNAPSHOT_HEADER_BYTES..]);
         out[2..SNAPSHOT_HEADER_BYTES].copy_from_slice(&crc.to_be_bytes());
         out
     }
 
-    /// Reads a snapshot; `None` if it is damaged. One of Kafka's own has no earlier batches.
-    pub fn restore(bytes: &[u8]) -> Option<ProducerState> {
-        planted!("producer/loses-snapshots", return Some(ProducerState::default()););
+    /// Reads a snapshot and its trailer; `None` if it is damaged. One of Kafka's own has no earlier batches.
+    pub fn restore(bytes: &[u8]) -> Option<(ProducerState, &[u8])> {
+        planted!("producer/loses-snapshots", return Some(Default::default()););
         let body = bytes.get(SNAPSHOT_HEADER_BYTES..)?;
         if bytes[..2] != SNAPSHOT_VERSION.to_be_bytes() || bytes[2..6] != record::crc32c(body).to_be_bytes() {
             return None;
@@ -391,7 +399,7 @@ impl ProducerState {
             state.producers.insert(id, producer);
         }
         if rest.is_empty() {
-            return Some(state);
+            return Some((state, rest));
         }
         for producer in state.producers.values_mut() {
             let last = producer.batches().first().copied();
@@ -406,7 +414,7 @@ impl ProducerState {
             }
             last.into_iter().for_each(|last| producer.add(last));
         }
-        Some(state)
+        Some((state, rest))
     }
 }
 
@@ -472,7 +480,7 @@ mod tests {
             Err(ErrorCode::OutOfOrderSequenceNumber)
         );
         assert_eq!(offer(&mut state, 0, 99, 1, 99), Err(ErrorCode::OutOfOrderSequenceNumber));
-        let restored = ProducerState::restore(&state.snapshot()).unwrap();
+        let restored = ProducerState::restore(&state.snapshot(&[])).unwrap().0;
         assert_eq!(restored, state);
     }
 
@@ -516,7 +524,7 @@ mod tests {
     fn a_damaged_snapshot_is_not_believed() {
         let mut state = ProducerState::default();
         offer(&mut state, 3, 7, 1, 0).unwrap();
-        let bytes = state.snapshot();
+        let bytes = state.snapshot(b"trailer");
         for at in 0..bytes.len() {
             let mut damaged = bytes.clone();
             damaged[at] ^= 4;

@@ -16,7 +16,7 @@ use std::{fmt, io, sync::Arc};
 use self::opening::Opening;
 use super::{
     EPOCHS_FILE, Log, LogConfig,
-    aborted::{self, AbortedIndex},
+    aborted::AbortedIndex,
     base_of,
     compaction::CLEANED,
     leader_epochs::LeaderEpochs,
@@ -198,7 +198,7 @@ impl<D: Disk> Log<D> {
             match segment::parse_file_name(&name) {
                 Some((base, "log")) => bases.push(base),
                 Some((offset, "snapshot")) => snapshots.push(offset),
-                Some((base, aborted::ENDING)) => aborting.push(base),
+                Some((base, segment::TXNINDEX)) => aborting.push(base),
                 _ if is_old(&name) => old.push(format!("{dir}/{name}")),
                 // A copy that somebody has made beside the log, say.
                 _ => {}
@@ -264,7 +264,11 @@ impl<D: Disk> Log<D> {
         // Read epochs and producers from where their checkpoints end, not from the beginning of the log.
         log.load_epochs(!is_copy)?;
         log.drop_later_snapshots()?;
-        log.load_producers()?;
+        let census = log.load_producers()?;
+        if log.aborted.lacks(&census, &log.segments) {
+            log.replay_transactions(log.segments[0].base, ProducerState::default())?;
+            step("writing aborted transactions", log.persist_aborted())?;
+        }
         log.advance_start(known.log_start.clamp(log.log_start, log.log_end));
         if is_copy {
             // The copy may be in the page cache alone.
@@ -272,7 +276,7 @@ impl<D: Disk> Log<D> {
         }
         report.last_producer = log.producers.last();
         log.durable_end = log.recovery_point;
-        log.entries_dirty = !known.clean;
+        log.entries_dirty = !known.clean || !log.beside.is_empty();
         // Write the epochs again: the file that was read may be in the page cache alone, and must not cover
         // more than the medium has.
         log.epochs_dirty |= !known.clean;
@@ -321,38 +325,49 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Loads the latest snapshot that the log reaches, replays what follows, removes later ones.
-    pub(super) fn load_producers(&mut self) -> Result<(), OpenError> {
+    /// Loads the latest snapshot that the log reaches, replays what follows, removes later ones. Returns the snapshot's census
+    /// of aborted transactions.
+    pub(super) fn load_producers(&mut self) -> Result<Vec<u8>, OpenError> {
+        let (mut producers, mut census) = Default::default();
         while let Some(&offset) = self.snapshots.last() {
             let path = segment::path(&self.dir, offset, "snapshot");
             let bytes = step("reading a snapshot", read_file(&self.disk, &path))?;
-            let state = bytes.and_then(|bytes| ProducerState::restore(&bytes));
+            let state = bytes.as_deref().and_then(ProducerState::restore);
             if state.is_some() {
                 reached(Situation::SnapshotRestored);
             }
             // Between one below the first segment and that segment producers did what nobody knows any more.
             let is_bridged = (self.segments[0].base..=self.log_end).contains(&offset);
-            if let Some(state) = state.filter(|_| is_bridged) {
-                self.producers = state;
+            if let Some((state, trailer)) = state.filter(|_| is_bridged) {
+                (producers, census) = (state, trailer.to_vec());
                 break;
             }
             step("removing a snapshot", self.disk.remove(&path))?;
             self.snapshots.pop();
         }
         let from = self.snapshots.last().copied().unwrap_or(self.segments[0].base);
+        self.producers = self.replay_transactions(from, producers)?;
+        Ok(census)
+    }
+
+    /// Finds the transactions again that end from an offset on, given the producers there. Returns those at the log's end.
+    fn replay_transactions(
+        &mut self,
+        from: Offset,
+        mut producers: ProducerState,
+    ) -> Result<ProducerState, OpenError> {
         let segments = &self.segments;
         let cut = self.aborted.cut(&self.disk, &self.dir, from, |offset| base_of(segments, offset));
         step("cutting aborted transactions", cut)?;
-        let (mut producers, mut ended) = (std::mem::take(&mut self.producers), Vec::new());
+        let mut ended = Vec::new();
         self.walk_from(from, |view, _| {
             ended.extend(producers.note(view).map(|transaction| (transaction, producers.first_open())));
         })?;
-        self.producers = producers;
         self.settling.clear();
         ended
             .into_iter()
             .for_each(|(transaction, first_open)| self.transaction_ended(transaction, first_open));
-        Ok(())
+        Ok(producers)
     }
 
     fn walk_from(

@@ -130,6 +130,11 @@ impl<D: Disk> Log<D> {
             size: s.size,
             newest_ms: by_time.and_then(|time| newest_ms(s, time)),
         };
+        // Segments go in their order: while the first one stays, the ages of the others do not matter.
+        let is_too_large = self.config.retention_bytes.is_some_and(|bytes| bytes <= self.size_bytes());
+        if !is_too_large {
+            segments_to_delete(&[age(&self.segments[0])], &self.config, high_watermark, time)?;
+        }
         let ages: Vec<SegmentAge> = self.segments.iter().map(age).collect();
         let (mut count, reason) = segments_to_delete(&ages, &self.config, high_watermark, time)?;
         if let (Reason::Time { retention_ms }, Some(time)) = (&reason, time) {
@@ -207,7 +212,7 @@ mod tests {
     use super::*;
     use crate::{
         env::mem::MemDisk,
-        log::{retention_clock::RetentionClock, tests::CONFIG},
+        log::{recovery::Known, retention_clock::RetentionClock, tests::CONFIG},
         record::{Codec, builder::BatchBuilder},
         types::LeaderEpoch,
     };
@@ -313,11 +318,25 @@ mod tests {
         assert!(log.expired(end, after(7 * DAY_MS + 1)).is_some());
     }
 
+    /// After a restart they went with the old record that their segment began with.
+    #[test]
+    fn records_without_a_timestamp_outlive_older_ones_after_a_restart() {
+        let disk = MemDisk::default();
+        let log = log_of(&disk, &[0, -1, 0, 0], TODAY);
+        let (end, config) = (log.log_end(), log.config.clone());
+        let known = Known { recovery_point: end, log_start: Offset(0), clean: true, cache_in_doubt: false };
+        let (opened, _) = Log::open(disk, "t-0", config, known, TODAY).unwrap();
+        for log in [log, opened] {
+            assert_eq!(log.expired(end, after(7 * DAY_MS)).map(|gone| gone.to), Some(Offset(1)));
+            assert_eq!(log.expired(end, after(7 * DAY_MS + 1)).map(|gone| gone.to), Some(end));
+        }
+    }
+
     #[test]
     fn records_without_a_timestamp_count_from_when_they_were_written() {
         let later = |days: i64| Timestamp(TODAY.0 + days * DAY_MS);
         // Alone, and beside a record of long ago, whose segment they are in.
-        for timestamps in [&[-1, -1][..], &[0, -1], &[-1, 1_000]] {
+        for timestamps in [&[-1, -1][..], &[-1, 1_000]] {
             let log = log_of(&MemDisk::default(), timestamps, TODAY);
             let end = log.log_end();
             assert_eq!(log.expired(end, after(7 * DAY_MS)), None, "{timestamps:?}");

@@ -4,7 +4,7 @@
 //! that batches follow each other, that their checksums hold, and that each is of the epoch in which its
 //! offset was written.
 
-use std::io;
+use std::{io, ops::Range};
 
 use super::{Log, leader_epochs::LeaderEpochs, segment};
 use crate::{
@@ -40,32 +40,42 @@ impl<D: Disk> Log<D> {
         let Some(found) = self.segments.iter().find(|s| from <= s.base && 0 < s.readable) else {
             return Ok(None);
         };
-        let path = segment::path(&self.dir, found.base, "log");
-        // A handle of its own: it is open no longer than it is read.
-        let file = self.disk.open(&path, OpenMode::Existing)?;
-        file.prefetch(0, READ_BYTES);
-        Ok(Some(Scrub {
-            file,
-            path,
-            size: found.readable,
-            at: 0,
-            next: found.base,
-            end: found.end.min(self.completed_end),
-            epochs: self.epochs.clone(),
-            generation: self.generation,
-        }))
+        let offsets = found.base..found.end.min(self.completed_end);
+        Scrub::open(&self.disk, &self.dir, offsets, found.readable, self.epochs.clone(), self.generation)
+            .map(Some)
     }
 }
 
 impl<D: Disk> Scrub<D> {
+    /// Opens the segment that has these offsets in its first `size` bytes.
+    pub(super) fn open(
+        disk: &D,
+        dir: &str,
+        offsets: Range<Offset>,
+        size: u64,
+        epochs: LeaderEpochs,
+        generation: u64,
+    ) -> io::Result<Scrub<D>> {
+        let path = segment::path(dir, offsets.start, "log");
+        // A handle of its own: it is open no longer than it is read.
+        let file = disk.open(&path, OpenMode::Existing)?;
+        file.prefetch(0, READ_BYTES);
+        Ok(Scrub { file, path, size, at: 0, next: offsets.start, end: offsets.end, epochs, generation })
+    }
+
     /// Reads on for half a megabyte, which the disk was told to fetch before; returns how many bytes that were, 0 at the end.
     ///
     /// # Errors
     /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], the segment is damaged at [`Scrub::next`].
     pub fn step(&mut self) -> io::Result<u64> {
+        self.sound_batches(READ_BYTES).map(|bytes| bytes.len() as u64)
+    }
+
+    /// Returns the next batches that fit into `window_bytes`, or one that is longer; none at the segment's end.
+    pub(super) fn sound_batches(&mut self, window_bytes: u64) -> io::Result<Vec<u8>> {
         let from = self.at;
         // Where the disk cannot read all of it, one batch at a time shows which.
-        let mut bytes = self.read(READ_BYTES).or_else(|_| self.read(HEADER_BYTES as u64))?;
+        let mut bytes = self.read(window_bytes).or_else(|_| self.read(HEADER_BYTES as u64))?;
         if let Some(size) = BatchView::new(&bytes).and_then(|first| first.size())
             && bytes.len() < size
             && size <= ANSWER_SIZE_MAX_BYTES
@@ -84,7 +94,8 @@ impl<D: Disk> Scrub<D> {
             return Err(self.damaged("the segment ends too early"));
         }
         self.file.prefetch(self.at, READ_BYTES);
-        Ok(self.at - from)
+        bytes.truncate((self.at - from) as usize);
+        Ok(bytes)
     }
 
     fn read(&self, wanted: u64) -> io::Result<Vec<u8>> {

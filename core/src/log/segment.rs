@@ -32,21 +32,29 @@ pub struct Placed {
 }
 
 impl Placed {
-    fn of(view: &BatchView<'_>, position: u64) -> Option<Placed> {
-        Some(Placed {
+    /// Describes a batch of `size` bytes at `position`.
+    pub(super) fn of(view: &BatchView<'_>, position: u64, size: usize) -> Placed {
+        Placed {
             position,
-            size: view.size()? as u64,
+            size: size as u64,
             base_offset: view.base_offset(),
             last_offset: view.last_offset(),
             max_timestamp: view.max_timestamp(),
             leader_epoch: view.leader_epoch(),
             has_records: 0 < view.record_count(),
-        })
+        }
+    }
+
+    /// Whether the batch has records, and none of them has a timestamp.
+    pub(super) fn is_untimed(&self) -> bool {
+        self.has_records && self.max_timestamp < 0
     }
 }
 
 /// The endings of a segment's files.
-pub(super) const ENDINGS: [&str; 4] = ["log", "index", "timeindex", super::aborted::ENDING];
+pub(super) const ENDINGS: [&str; 4] = ["log", "index", "timeindex", TXNINDEX];
+/// The ending of the file of aborted transactions.
+pub(super) const TXNINDEX: &str = "txnindex";
 
 /// Removes the files of a segment, as far as they are there.
 pub(super) fn remove_segment<D: Disk>(disk: &D, dir: &str, base: Offset) -> io::Result<()> {
@@ -89,8 +97,7 @@ pub struct Segment<D: Disk> {
     pub written_at: Option<Timestamp>,
     /// The last run of retention before that, if there was one in this process.
     pub written_after: Option<Mono>,
-    /// Some records have no timestamp. If the segment was sealed before it was opened, only its first batch
-    /// tells.
+    /// Some records have no timestamp. Of a segment that an earlier process wrote, only the first and the last batches tell.
     pub has_untimed: bool,
     /// Offset to position.
     pub offsets: Index<OffsetEntry>,
@@ -235,7 +242,7 @@ impl<D: Disk> Segment<D> {
         }
         if batch.has_records {
             self.first_timestamp.get_or_insert(batch.max_timestamp);
-            self.has_untimed |= batch.max_timestamp < 0;
+            self.has_untimed |= batch.is_untimed();
         }
         if interval_bytes < self.since_entry_bytes {
             self.offsets.push(OffsetEntry { relative, position: batch.position as u32 });
@@ -252,7 +259,7 @@ impl<D: Disk> Segment<D> {
         if self.max_timestamp.is_none_or(|(max, _)| max < batch.max_timestamp) {
             self.max_timestamp = Some((batch.max_timestamp, batch.last_offset));
         }
-        self.has_untimed |= batch.has_records && batch.max_timestamp < 0;
+        self.has_untimed |= batch.is_untimed();
         self.since_entry_bytes = batch.size;
         self.size = batch.position + batch.size;
         self.end = batch.last_offset + 1;
@@ -416,7 +423,7 @@ impl<D: Disk> Segment<D> {
 
     /// The batch whose header, at least, was read from `position`.
     fn placed<'a>(&self, header: &'a [u8], position: u64) -> io::Result<(BatchView<'a>, Placed)> {
-        let placed = BatchView::new(header).and_then(|v| Some((v, Placed::of(&v, position)?)));
+        let placed = BatchView::new(header).and_then(|v| Some((v, Placed::of(&v, position, v.size()?))));
         placed.ok_or_else(|| {
             let message = format!("{} has no batch at {position}", self.path);
             io::Error::new(io::ErrorKind::InvalidData, message)
@@ -430,7 +437,9 @@ impl<D: Disk> Segment<D> {
             return false;
         }
         let age_ms = match self.first_timestamp {
-            Some(first) if 0 <= first => batch.max_timestamp.saturating_sub(first),
+            // A start sees by a segment's first batch whether its records age by their timestamps.
+            Some(0..) if batch.is_untimed() => return true,
+            Some(first @ 0..) => batch.max_timestamp.saturating_sub(first),
             _ => now.0.saturating_sub(self.created.0),
         };
         limits.bytes < self.size + batch.size

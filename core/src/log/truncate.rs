@@ -23,7 +23,7 @@ use crate::{
     record::{
         BatchView,
         batch::batches,
-        retain::{filler, is_filler},
+        retain::{filler, hides_marker, is_filler},
     },
     types::{LeaderEpoch, Offset, Timestamp},
 };
@@ -67,7 +67,7 @@ impl<D: Disk> Log<D> {
             if !goes_on || fetched_in < view.leader_epoch() {
                 return Ok(Err(Unfit::Overlaps));
             }
-            let rest = filler(self.log_end, view.last_offset(), view.leader_epoch());
+            let rest = filler(self.log_end, view.last_offset(), view.leader_epoch(), hides_marker(&view));
             return self.stage_fetched(rest, fetched_in, now);
         }
         let has_gap = self.log_end < view.base_offset();
@@ -90,12 +90,12 @@ impl<D: Disk> Log<D> {
         self.resumed_end = self.log_end;
     }
 
-    /// Where the first transaction begins whose marker fetched batches may lack: it was open when this log was opened, or when it
-    /// went on to follow. No log is compacted behind the start of an open transaction: where its leader's log is, the transaction
-    /// had ended, and the marker may be gone with it. Here it would stay open for ever, or end with its producer's next one.
+    /// Returns where to cut if fetched batches may lack the marker of a transaction that was open when this log was opened, or
+    /// went on to follow. Here it would stay open for ever, or end with its producer's next one. The whole copy goes: a smaller cut
+    /// would open earlier transactions again, and the leader has removed tombstones of that age too.
     pub fn misses_markers(&self, fetched: &[u8]) -> Option<Offset> {
         let first = self.producers.first_open().filter(|first| *first < self.resumed_end)?;
-        batches(fetched).any(|(_, batch)| is_filler(&batch)).then_some(first)
+        batches(fetched).any(|(_, batch)| hides_marker(&batch)).then_some(first.min(self.log_start))
     }
 
     /// Whether writes are staged or in flight.
@@ -180,8 +180,7 @@ impl<D: Disk> Log<D> {
         self.compacted_to = self.compacted_to.min(end);
         self.epochs.truncate_from_end(end);
         (self.epochs_dirty, self.snapshot_dirty) = (true, true);
-        self.producers = Default::default();
-        self.load_producers().map_err(|e| match e {
+        self.load_producers().map(drop).map_err(|e| match e {
             OpenError::Disk { source, .. } => source,
             damaged => io::Error::new(io::ErrorKind::InvalidData, damaged.to_string()),
         })

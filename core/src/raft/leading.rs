@@ -63,19 +63,27 @@ impl Raft {
     /// Commits what a majority of the voters has made durable, once that reaches into its own epoch; all of them, until
     /// the quorum is formed.
     pub(super) fn commit(&mut self, effects: &mut Vec<Effect>) {
-        let Role::Leader { epoch_start: Some(start), voters, .. } = &self.role else { return };
-        let start = *start;
-        let mut ends: Vec<Offset> = voters.values().map(|progress| progress.end).collect();
-        if self.is_voter() {
-            ends.push(self.durable);
-        }
-        ends.sort_unstable_by(|a, b| b.cmp(a));
-        let needed = self.needed();
-        planted!("raft/commits-alone": needed = 1);
-        planted!("raft/commits-earlier-epochs": start = Offset(0));
-        if let Some(end) = ends.get(needed - 1).copied().filter(|end| start < *end) {
+        let Role::Leader { epoch_start: Some(start), .. } = self.role else { return };
+        let committed = self.durable_on(self.needed()).filter(|end| start < *end);
+        if let Some(end) = self.or_planted(committed, start) {
             self.advance(end.min(self.log.offset), effects);
         }
+    }
+
+    /// Returns the end of what so many voters have made durable.
+    fn durable_on(&self, count: usize) -> Option<Offset> {
+        let Role::Leader { voters, .. } = &self.role else { return None };
+        let own = self.is_voter().then_some(self.durable);
+        let mut ends: Vec<Offset> = voters.values().map(|progress| progress.end).chain(own).collect();
+        ends.sort_unstable_by(|a, b| b.cmp(a));
+        ends.get(count - 1).copied()
+    }
+
+    /// Returns `committed`, unless a test has planted a wrong rule.
+    fn or_planted(&self, committed: Option<Offset>, start: Offset) -> Option<Offset> {
+        planted!("raft/commits-alone": committed = self.durable_on(1).filter(|end| start < *end));
+        planted!("raft/commits-earlier-epochs": committed = self.durable_on(self.needed()));
+        committed
     }
 
     pub(super) fn advance(&mut self, high_watermark: Offset, effects: &mut Vec<Effect>) {

@@ -193,9 +193,11 @@ pub fn check(batch: &mut [u8], rules: &Rules, now: Timestamp) -> Result<(), Batc
     let codec = view
         .codec()
         .ok_or_else(|| BatchError::Invalid("The batch names an unknown compression codec.".into()))?;
+    // Sarama up to 1.45.0 leaves the largest timestamp to the broker.
+    let lacks_max = view.max_timestamp() < view.base_timestamp();
     let max_timestamp = if codec == Codec::None {
         check_plain(&view, rules, now)?
-    } else if rules.deep || rules.key_required {
+    } else if rules.deep || rules.key_required || lacks_max {
         check_compressed(codec, &view, rules, now)?
     } else {
         let ends = [view.base_timestamp(), view.max_timestamp()];
@@ -392,6 +394,16 @@ mod tests {
         let mut bytes = batch(Codec::None, &[1]);
         bytes[62] ^= 1;
         assert_eq!(check(&mut bytes, &RULES, NOW), Err(BatchError::Corrupt));
+    }
+
+    #[test]
+    fn a_compressed_batch_without_its_largest_timestamp_gets_it() {
+        let whole = batch(Codec::Gzip, &[NOW.0, NOW.0 + 7, NOW.0 + 1]);
+        let mut bytes = whole.clone();
+        bytes[35..43].copy_from_slice(&(-1i64).to_be_bytes());
+        builder::seal(&mut bytes);
+        assert_eq!(check(&mut bytes, &RULES, NOW), Ok(()));
+        assert_eq!(bytes, whole);
     }
 
     #[test]

@@ -82,8 +82,9 @@ pub fn emptied(batch: &[u8]) -> Bytes {
     rebuild(batch, &[], Header { attributes, base_timestamp, max_timestamp, count: 0 })
 }
 
-/// A batch that stands for offsets whose records are gone: nobody takes them for lost.
-pub fn filler(first: Offset, last: Offset, epoch: LeaderEpoch) -> Bytes {
+/// A batch that stands for offsets whose records are gone: nobody takes them for lost. `hides_marker` says that one of them may
+/// have been the end of a transaction.
+pub fn filler(first: Offset, last: Offset, epoch: LeaderEpoch, hides_marker: bool) -> Bytes {
     let mut header = [0; HEADER_BYTES];
     header[..8].copy_from_slice(&first.0.to_be_bytes());
     header[12..16].copy_from_slice(&epoch.0.to_be_bytes());
@@ -91,12 +92,18 @@ pub fn filler(first: Offset, last: Offset, epoch: LeaderEpoch) -> Bytes {
     header[23..27].copy_from_slice(&((last - first) as i32).to_be_bytes());
     // No producer, no epoch, no sequence number. Its time is that of nothing: any record is newer.
     header[43..57].fill(0xff);
-    rebuild(&header, &[], Header { attributes: 0, base_timestamp: 0, max_timestamp: 0, count: 0 })
+    let base_timestamp = if hides_marker { 0 } else { -1 };
+    rebuild(&header, &[], Header { attributes: 0, base_timestamp, max_timestamp: 0, count: 0 })
 }
 
 /// Whether a batch stands for nothing but its offsets.
 pub fn is_filler(batch: &BatchView<'_>) -> bool {
     batch.record_count() == 0 && batch.producer_id().is_none() && !batch.is_control()
+}
+
+/// Whether a batch is a filler that may stand for a marker. All fillers of earlier releases may.
+pub fn hides_marker(batch: &BatchView<'_>) -> bool {
+    is_filler(batch) && batch.base_timestamp() == 0
 }
 
 /// The fields of a header that change with its records.
@@ -182,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_filler_stands_for_offsets_alone() {
-        let bytes = filler(Offset(5), Offset(90), LeaderEpoch(3));
+        let bytes = filler(Offset(5), Offset(90), LeaderEpoch(3), false);
         let view = BatchView::new(&bytes).unwrap();
         assert!(view.is_intact() && is_filler(&view) && view.magic() == 2);
         assert_eq!((view.base_offset(), view.last_offset()), (Offset(5), Offset(90)));

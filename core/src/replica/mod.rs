@@ -11,6 +11,8 @@
 //!   watermark may still be behind the last leader's.
 //! - A follower leaves that has not had all of the log within `replica.lag.time.max.ms`.
 
+mod mutants;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
@@ -219,18 +221,13 @@ impl Leader {
 
     /// Where what is committed ends, if the leader has kept its log up to `kept`; `None` if nothing commits.
     pub fn committed(&self, kept: Offset) -> Option<Offset> {
-        let has_enough = self.has_enough();
-        planted!("replica/commits-with-too-few": has_enough = true);
-        if !has_enough {
-            return None;
-        }
-        let end_of = |node: NodeId| self.followers.get(&node).map_or(Offset(0), |follower| follower.end);
-        let others = || self.maximal_in_sync().filter(|node| *node != self.me);
-        let least = others().map(end_of).min();
-        planted!("replica/one-copy-is-enough": least = others().map(end_of).max());
-        planted!("replica/proposed-do-not-count": least =
-            others().filter(|node| self.in_sync.contains(&node.0)).map(end_of).min());
-        Some(least.map_or(kept, |end| end.min(kept)))
+        self.has_enough().then(|| self.ends_of(self.maximal_in_sync()).fold(kept, Offset::min))
+    }
+
+    /// Where the logs of the followers among some replicas end.
+    fn ends_of(&self, replicas: impl Iterator<Item = NodeId>) -> impl Iterator<Item = Offset> {
+        let followers = replicas.filter(|node| *node != self.me);
+        followers.map(|node| self.followers.get(&node).map_or(Offset(0), |follower| follower.end))
     }
 
     /// Whether a follower could join now, as far as the log is concerned.

@@ -21,6 +21,7 @@ use std::{
 pub use self::records::Record;
 use crate::{
     errors::ErrorCode,
+    limits::TRANSACTIONAL_ID_BYTES,
     planted,
     shard::{Decided, Now, Shard, Ticket},
     types::{Mono, ProducerId, Timestamp},
@@ -212,7 +213,7 @@ pub struct TransactionConfig {
     pub timeout_max_ms: i32,
     /// `transactional.id.expiration.ms`.
     pub expiration_ms: i64,
-    /// How many transactional ids this coordinator takes.
+    /// How many transactional ids this coordinator takes; a long one counts for several.
     pub ids_max: usize,
 }
 
@@ -221,6 +222,8 @@ pub struct TransactionCoordinator {
     config: TransactionConfig,
     /// Durable: all ids.
     stored: BTreeMap<String, Transaction>,
+    /// The sum of their weights.
+    weight: usize,
     /// The epochs that clients asked to go on from last: who asks again has missed the answer.
     replaced: BTreeMap<String, i16>,
     /// When each open transaction is aborted.
@@ -237,6 +240,7 @@ impl TransactionCoordinator {
         TransactionCoordinator {
             config,
             stored: BTreeMap::new(),
+            weight: 0,
             replaced: BTreeMap::new(),
             timers: BTreeMap::new(),
             due: BTreeSet::new(),
@@ -263,7 +267,7 @@ impl TransactionCoordinator {
             return refused(ErrorCode::InvalidTransactionTimeout);
         }
         let Some(before) = self.stored.get(&id) else {
-            if self.config.ids_max <= self.stored.len() {
+            if self.config.ids_max < self.weight + weight(&id) {
                 return refused(ErrorCode::PolicyViolation);
             }
             let Some(producer) = fresh else { return Answer::NeedsProducer };
@@ -439,6 +443,7 @@ impl TransactionCoordinator {
                 });
             }
             Status::CompleteCommit | Status::CompleteAbort if is_again || !has_own_epoch => {
+                planted!("transaction/refuses-a-second-commit", return refused(ErrorCode::InvalidTxnState););
                 return match is_same(before.status == Status::CompleteCommit) {
                     true => Answer::Identity(Ok(current), None),
                     false => refused(ErrorCode::InvalidTxnState),
@@ -519,6 +524,11 @@ impl TransactionCoordinator {
     }
 }
 
+/// For how many ids an id counts, by the memory that it takes.
+fn weight(id: &str) -> usize {
+    1 + id.len() / TRANSACTIONAL_ID_BYTES
+}
+
 fn after(now: Now, timeout_ms: i32) -> Mono {
     now.mono + Duration::from_millis(u64::try_from(timeout_ms).unwrap_or_default())
 }
@@ -582,7 +592,9 @@ impl Shard for TransactionCoordinator {
             Request::Sweep => Answer::Prepared(self.sweep(now, out)),
             Request::Prepared => {
                 let open = self.stored.iter().filter(|(_, known)| known.status.is_prepared());
-                Answer::Prepared(open.map(|(id, known)| prepared(id, known)).collect())
+                let found = open.map(|(id, known)| prepared(id, known)).collect();
+                planted!("transaction/forgets-what-is-prepared": found = Vec::new());
+                Answer::Prepared(found)
             }
             Request::Complete(speaker) => {
                 self.complete(now, speaker, out);
@@ -616,13 +628,17 @@ impl Shard for TransactionCoordinator {
     fn alarm(&mut self, _: Now, _: &mut Decided<Self>) {}
 
     fn replay(&mut self, record: &Record) {
-        match &record.value {
-            Some(transaction) => drop(self.stored.insert(record.id.clone(), transaction.clone())),
-            None => {
-                self.stored.remove(&record.id);
-                self.replaced.remove(&record.id);
+        let before = match &record.value {
+            Some(transaction) => {
+                self.weight += weight(&record.id);
+                self.stored.insert(record.id.clone(), transaction.clone())
             }
-        }
+            None => {
+                self.replaced.remove(&record.id);
+                self.stored.remove(&record.id)
+            }
+        };
+        self.weight -= before.map_or(0, |_| weight(&record.id));
     }
 
     fn loaded(&mut self, now: Now) {

@@ -3,6 +3,7 @@
 #![allow(dead_code)]
 
 pub(crate) mod cluster;
+pub(crate) mod offsets;
 pub(crate) mod pipeline;
 
 use std::{
@@ -269,4 +270,20 @@ pub(crate) fn ask(stream: &mut TcpStream, request: &[u8]) -> Vec<u8> {
 pub(crate) fn assert_accepted(answer: &[u8]) {
     // Correlation id, one topic by name, one partition with its number, then the error.
     assert_eq!(answer[23..25], [0, 0], "the broker refused");
+}
+
+/// Sends a request `count` times, 64 of them on their way at once, and checks each answer.
+pub(crate) fn repeat(stream: &mut TcpStream, request: &[u8], count: usize, check: impl Fn(&[u8])) {
+    const WINDOW: usize = 64;
+    stream.set_nodelay(true).expect("it is a socket");
+    let mut answers = BufReader::with_capacity(64 * 1024, stream.try_clone().expect("a second handle"));
+    let (many, mut sent, mut answer) = (request.repeat(WINDOW / 2), 0, [0; 128]);
+    for answered in 0..count.next_multiple_of(WINDOW / 2) {
+        while sent < count && sent + WINDOW / 2 <= answered + WINDOW {
+            stream.write_all(&many).expect("it reads");
+            sent += WINDOW / 2;
+        }
+        read_answer(&mut answers, &mut answer);
+        check(&answer);
+    }
 }

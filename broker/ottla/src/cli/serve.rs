@@ -74,6 +74,7 @@ fn settings(arguments: &SettingsArguments) -> Result<(BrokerConfig, Vec<String>)
         env::vars_os().map(|(n, v)| (n.to_string_lossy().into_owned(), v.to_string_lossy().into_owned()));
     let Read { mut config, mut warnings, mut mistakes } =
         BrokerConfig::read(file, environment, &arguments.settings);
+    warnings.extend(use_metadata_dir(&mut config));
     let host = uname().nodename().to_string_lossy().into_owned();
     // A name that nobody finds leads clients nowhere: then the start asks for an address.
     if (host.as_str(), 0).to_socket_addrs().is_ok_and(|mut found| found.next().is_some()) {
@@ -93,6 +94,19 @@ fn settings(arguments: &SettingsArguments) -> Result<(BrokerConfig, Vec<String>)
     mistakes.extend(others.lines().map(str::to_owned));
     mistakes.extend(warnings);
     Err(mistakes)
+}
+
+/// A controller of Kafka may name only `metadata.log.dir`: that is its log directory then. Returns a sentence that says so.
+fn use_metadata_dir(config: &mut BrokerConfig) -> Option<String> {
+    let is_named = ["log.dirs", "log.dir"].iter().any(|name| config.given(name).is_some());
+    let dir = config.given("metadata.log.dir").filter(|dir| !is_named && !dir.is_empty())?.to_owned();
+    let is_used = |dir: &String| std::path::Path::new(dir).join("meta.properties").exists();
+    // Earlier releases took the default.
+    if !is_used(&dir) && config.log_dirs().iter().any(is_used) {
+        return None;
+    }
+    config.set("log.dirs", &dir).ok()?;
+    Some(format!("log.dirs is not given: this node keeps all its data in {dir} (metadata.log.dir)"))
 }
 
 /// Says how a thread panicked, as Rust's own hook does.
@@ -134,7 +148,9 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         std::process::abort();
     }));
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-    let ignored: Vec<&str> = config.ignored().collect();
+    let is_log_dir =
+        |name: &str| name == "metadata.log.dir" && config.given(name) == config.given("log.dirs");
+    let ignored: Vec<&str> = config.ignored().filter(|name| !is_log_dir(name)).collect();
     if !ignored.is_empty() {
         tracing::warn!("these settings of Kafka's have no effect in this release: {}", ignored.join(", "));
     }

@@ -195,7 +195,7 @@ pub(super) fn note_settings(
     };
     for (name, value) in configs.iter().filter(|(name, _)| known(name).is_some()) {
         if !has_effect(name) {
-            note(format!("{name} is kept, and has no effect in this release"));
+            note(format!("{name} has no effect in this release"));
         }
         if name.ends_with("cleanup.policy") && value.contains("compact") {
             note("records without a key are removed once a log is compacted".to_owned());

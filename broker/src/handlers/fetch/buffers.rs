@@ -11,7 +11,7 @@ use ottla_core::{
 use ottla_net::{messages::generated::fetch::FetchRequest, wire::Str};
 
 use crate::{
-    broker::fetch_session::{FetchKey, FetchPartition},
+    broker::fetch_session::{FetchKey, FetchPartition, Told},
     storage::partition::Partition,
 };
 
@@ -63,8 +63,10 @@ impl<E: Env> Answer<E> {
     }
 
     /// Returns the high watermark and the log's start, as a session remembers them.
-    pub(super) fn told(&self) -> (i64, i64) {
-        if self.error.is_none() { (self.high_watermark, self.log_start) } else { (-1, -1) }
+    pub(super) fn told(&self) -> Option<Told> {
+        self.error
+            .is_none()
+            .then_some(Told { high_watermark: self.high_watermark, log_start: self.log_start })
     }
 }
 
@@ -107,7 +109,7 @@ impl<E: Env> FetchBuffers<E> {
                 last_fetched_epoch: p.last_fetched_epoch,
                 log_start: p.log_start_offset,
                 max_bytes: p.partition_max_bytes,
-                told: (-1, -1),
+                told: None,
                 given: (-1, 0),
             }));
         }
@@ -131,7 +133,7 @@ impl<E: Env> FetchBuffers<E> {
 }
 
 /// Marks an entry that a later one of the same request replaced.
-const REPEATED: (i64, i64) = (i64::MIN, i64::MIN);
+const REPEATED: Option<Told> = Some(Told { high_watermark: i64::MIN, log_start: i64::MIN });
 
 impl<E: Env> FetchBuffers<E> {
     pub(super) fn list(&mut self, is_listed: impl Fn(&FetchPartition, &Answer<E>) -> bool) {

@@ -290,10 +290,7 @@ impl<E: Env> Broker<E> {
             }
             Context::Incremental(session) => {
                 buffers.list(|p, a| {
-                    0 < a.len()
-                        || !a.error.is_none()
-                        || a.diverging.is_some()
-                        || p.told != (a.high_watermark, a.log_start)
+                    0 < a.len() || !a.error.is_none() || a.diverging.is_some() || p.told != a.told()
                 });
                 let mut sessions = self.sessions.lock().expect(NO_PANIC);
                 for at in &buffers.listed {

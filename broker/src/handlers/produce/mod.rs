@@ -23,7 +23,7 @@ use ottla_core::{
         recompression::recompress,
     },
     transaction::{Partitions, Speaker},
-    types::{Mono, NodeId, Timestamp, Uuid, is_internal},
+    types::{Mono, NodeId, PartitionId, Timestamp, Uuid, is_internal},
 };
 use ottla_net::{
     header::{encode_response_header, is_flexible},
@@ -37,7 +37,7 @@ use super::request::THROTTLE_MS;
 use crate::{
     ground::metrics::Requests,
     storage::{
-        partition::{Appended, Incoming, Partition},
+        partition::{Appended, Incoming, Partition, Slot},
         replicas::ReplicaManager,
     },
 };
@@ -115,13 +115,13 @@ pub(crate) struct Produce<E: Env> {
     drained: usize,
     spare: Vec<Pending<E>>,
     /// Batches that were refused and not counted yet.
-    refused: u64,
+    refused: Option<Refused>,
     /// Reused to look for what stands twice in a request.
     order: Vec<usize>,
     /// Batches that wait until the coordinator of their transaction has let them in.
     unverified: Vec<Unverified<E>>,
     /// By topic and partition, the last append with acks=0 that was not kept yet when its request was done.
-    unkept: BTreeMap<(Uuid, i32), Unkept<E>>,
+    unkept: BTreeMap<PartitionId, Unkept<E>>,
 }
 
 /// A batch that begins a transaction in its partition.
@@ -176,16 +176,16 @@ impl<E: Env> Produce<E> {
             drain: Vec::new(),
             drained: 0,
             spare: Vec::new(),
-            refused: 0,
+            refused: None,
             order: Vec::new(),
             unverified: Vec::new(),
             unkept: BTreeMap::new(),
         }
     }
 
-    /// How many batches were refused since the last call.
-    pub(crate) fn take_refused(&mut self) -> u64 {
-        std::mem::take(&mut self.refused)
+    /// The batches that were refused since the last call.
+    pub(crate) fn take_refused(&mut self) -> Option<Refused> {
+        self.refused.take()
     }
 
     /// How many requests wait for their answers.
@@ -253,7 +253,7 @@ impl<E: Env> Produce<E> {
         wall: Timestamp,
     ) {
         if let Some((code, why)) = refusal(head, pending) {
-            self.refused += u64::from(why.is_some());
+            why.iter().for_each(|why| Refused::note(&mut self.refused, || why.to_string()));
             for part in &mut pending.parts {
                 part.state = State::Refused(code, why.clone().map(Box::new), -1);
             }
@@ -273,7 +273,9 @@ impl<E: Env> Produce<E> {
             part.state = match partition.as_ref() {
                 None if 13 <= head.version => refuse(replicas.absence_by_id(topic.id, part.index)),
                 None => refuse(replicas.absence(name, part.index)),
-                Some(partition) => self.check_batch(head, partition, records, (number, slot), wall),
+                Some(partition) => {
+                    self.check_batch(head, partition, records, Slot { request: number, part: slot }, wall)
+                }
             };
             part.partition = partition;
         }
@@ -329,7 +331,7 @@ impl<E: Env> Produce<E> {
         head: &Head,
         partition: &Arc<Partition<E>>,
         records: Option<BytesMut>,
-        slot: (usize, usize),
+        slot: Slot,
         wall: Timestamp,
     ) -> State {
         let mut batch = records.unwrap_or_default();
@@ -343,7 +345,7 @@ impl<E: Env> Produce<E> {
                 (view.is_transactional(), producer, view.base_sequence())
             }
             Err(e) => {
-                self.refused += 1;
+                Refused::note(&mut self.refused, || describe(&e, partition));
                 return State::Refused(e.code(), Some(Box::new(e)), -1);
             }
         };
@@ -379,7 +381,8 @@ impl<E: Env> Produce<E> {
         match partition.guard(producer, epoch) {
             None => self.stage(partition, incoming),
             // With an epoch for each transaction, its first batch is the first of all.
-            Some(_) if IMPLICIT_FROM <= head.version && sequence != 0 && !partition.knows(producer) => {
+            guard if IMPLICIT_FROM <= head.version && sequence != 0 && !partition.knows(producer) => {
+                partition.release(producer, epoch, guard);
                 return refuse(ErrorCode::OutOfOrderSequenceNumber);
             }
             guard => {
@@ -421,10 +424,11 @@ impl<E: Env> Produce<E> {
                 }
                 Err(code) => *code,
             };
-            let (number, slot) = incoming.slot;
+            let Slot { request, part } = incoming.slot;
+            partition.release(speaker.producer, speaker.epoch, incoming.guard);
             let blame = Some(Box::new(BatchError::Transaction(code)));
             let state = State::Refused(of_transaction(code, version), blame, -1);
-            self.pending[number - self.answered].parts[slot].state = state;
+            self.pending[request - self.answered].parts[part].state = state;
         }
     }
 
@@ -447,8 +451,8 @@ impl<E: Env> Produce<E> {
         for staged in &mut self.drain[..self.drained] {
             staged.partition.append(&mut staged.batches, wall, signal);
             for incoming in staged.batches.drain(..) {
-                let (number, slot) = incoming.slot;
-                self.pending[number - self.answered].parts[slot].state = match incoming.result {
+                let Slot { request, part } = incoming.slot;
+                self.pending[request - self.answered].parts[part].state = match incoming.result {
                     Ok(appended) => State::Waiting(appended),
                     // The transaction has ended, or this broker leads anew, since the coordinator was asked: it is asked again.
                     Err(ErrorCode::InvalidTxnState) if incoming.guard.is_some() => {
@@ -573,9 +577,26 @@ fn refuse<E: Into<ErrorCode>>(code: E) -> State {
     State::Refused(code.into(), None, -1)
 }
 
+/// Batches that broke a rule.
+pub(crate) struct Refused {
+    pub(crate) count: u64,
+    /// The partition and the mistake of the first, for the log.
+    pub(crate) first: String,
+}
+
+impl Refused {
+    fn note(refused: &mut Option<Refused>, why: impl FnOnce() -> String) {
+        refused.get_or_insert_with(|| Refused { count: 0, first: why() }).count += 1;
+    }
+}
+
+fn describe<E: Env>(e: &BatchError, partition: &Partition<E>) -> String {
+    format!("{}-{}: {e} [{}]", partition.topic, partition.index, e.code())
+}
+
 /// Refuses a batch that breaks a rule, and counts it.
-fn refuse_batch<E: Env>(e: BatchError, partition: &Partition<E>, refused: &mut u64) -> State {
-    *refused += 1;
+fn refuse_batch<E: Env>(e: BatchError, partition: &Partition<E>, refused: &mut Option<Refused>) -> State {
+    Refused::note(refused, || describe(&e, partition));
     let by_log = !matches!(e, BatchError::TooLarge | BatchError::Corrupt);
     let log_start = if by_log { log_start(partition) } else { -1 };
     State::Refused(e.code(), Some(Box::new(e)), log_start)
@@ -619,11 +640,11 @@ impl<E: Env> Pending<E> {
     }
 
     /// Returns the appended batches that are not kept yet.
-    fn unkept(&self) -> impl Iterator<Item = ((Uuid, i32), Unkept<E>)> {
+    fn unkept(&self) -> impl Iterator<Item = (PartitionId, Unkept<E>)> {
         self.parts.iter().filter_map(|part| match (&part.state, &part.partition) {
             (State::Waiting(appended), Some(partition)) => {
                 let (partition, deadline) = (partition.clone(), self.sync_deadline);
-                Some(((partition.topic_id, part.index), Unkept { partition, appended: *appended, deadline }))
+                Some((partition.id(), Unkept { partition, appended: *appended, deadline }))
             }
             _ => None,
         })

@@ -41,7 +41,7 @@ use crate::{
         StartError,
         files::{EPOCH_FILE, META_FILE},
     },
-    node::directory::meta_properties,
+    node::directory::{meta_properties, sign_of_vote},
     quorum::{self, METADATA_TOPIC, image::records_of, snapshots},
     storage::{
         original,
@@ -219,14 +219,20 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
     let Some(found) = found else {
         return refused(format!("{path} is not a copy of a log directory: it has no {META_FILE}"));
     };
+    let values = String::from_utf8(found).ok().and_then(|text| parse_properties(&text).ok());
+    let values: BTreeMap<String, String> = values.unwrap_or_default().into_iter().collect();
+    // Kafka's lock is of another kind than Ottla's: the directory may even be in use.
+    if let Some(sign) = step("reading the vote", path, sign_of_vote(&disk))? {
+        return refused(format!(
+            "{path} belongs to Apache Kafka ({sign}): copy its topics with MirrorMaker 2"
+        ));
+    }
     disk.lock(".lock").map_err(|e| match e.kind() {
         std::io::ErrorKind::WouldBlock => StartError::Refused(format!(
             "{path} is in use by another process: restore a copy of it, or stop that process first"
         )),
         _ => StartError::disk(&format!("locking {path}"), e),
     })?;
-    let values = String::from_utf8(found).ok().and_then(|text| parse_properties(&text).ok());
-    let values: BTreeMap<String, String> = values.unwrap_or_default().into_iter().collect();
     let version = values.get("version").map(String::as_str);
     let is_unfinished = version == Some(UNFINISHED);
     let node = values.get("node.id").and_then(|id| id.parse().ok()).map(NodeId);

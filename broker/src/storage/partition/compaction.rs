@@ -8,6 +8,7 @@ use ottla_core::{
         Log,
         compaction::{Compaction, CompactionRules, Dirt, Replaced, Replacement},
     },
+    planted,
     types::{Offset, Timestamp},
 };
 
@@ -17,7 +18,10 @@ impl<E: Env> Inner<E> {
     /// Up to where the log may be compacted: what is committed and decided, and what a start after a crash believes. It reads
     /// the rest again, and would take a compacted segment for one that goes too far.
     fn compactable_to(&self, log: &Log<E::Disk>) -> Offset {
-        log.last_stable(self.high_watermark).min(self.kept_recovery_point)
+        let (stable, kept) = (log.last_stable(self.high_watermark), self.kept_recovery_point);
+        planted!("compaction/passes-what-is-open": stable = self.high_watermark);
+        planted!("compaction/passes-the-checkpoint": kept = stable);
+        stable.min(kept)
     }
 }
 
@@ -61,6 +65,11 @@ impl<E: Env> Partition<E> {
         {
             log.compacted(to);
         }
+    }
+
+    /// Whether the log was cut since it had this generation.
+    pub(crate) fn was_cut(&self, generation: u64) -> bool {
+        self.lock().log.as_ref().is_ok_and(|log| log.generation() != generation)
     }
 
     /// Up to where the log was compacted.

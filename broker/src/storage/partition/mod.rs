@@ -37,7 +37,7 @@ use ottla_core::{
     planted,
     record::BatchView,
     situations::{Situation, reached},
-    types::{LeaderEpoch, Offset, Timestamp, TopicName, Uuid},
+    types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicName, Uuid},
 };
 use tokio::sync::Notify;
 
@@ -116,8 +116,7 @@ struct Inner<E: Env> {
 pub(crate) struct Incoming {
     /// The batch, checked.
     pub(crate) batch: BytesMut,
-    /// The number of the request, and the position of the partition in it.
-    pub(crate) slot: (usize, usize),
+    pub(crate) slot: Slot,
     /// Whether all in-sync replicas must have the batch before it is acknowledged, or only this one.
     pub(crate) for_all: bool,
     /// Proves that the batch begins a transaction that its coordinator knows.
@@ -161,7 +160,20 @@ pub(crate) struct Positions {
     pub(crate) is_current: bool,
 }
 
+/// The place of a batch among the requests of its connection.
+#[derive(Clone, Copy)]
+pub(crate) struct Slot {
+    /// The number of the request.
+    pub(crate) request: usize,
+    /// The position of the partition in the request.
+    pub(crate) part: usize,
+}
+
 impl<E: Env> Partition<E> {
+    pub(crate) fn id(&self) -> PartitionId {
+        PartitionId { topic: self.topic_id, index: self.index }
+    }
+
     /// A partition that follows nobody yet, with its log opened and synced; `high_watermark` as far as it is known.
     pub(crate) fn new(
         env: E,
@@ -434,7 +446,7 @@ impl<E: Env> Partition<E> {
     /// The log is offline, another broker leads, `from` lies outside of the log, or the disk cannot read.
     pub(crate) fn read(
         &self,
-        from: Offset,
+        mut from: Offset,
         max_bytes: u64,
         at_least_one: bool,
         is_stable: bool,
@@ -442,7 +454,13 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let positions = inner.led()?;
         let limit = if is_stable { positions.last_stable } else { positions.high_watermark };
-        let slice = inner.read_to(limit, from, max_bytes, at_least_one)?;
+        let mut slice = inner.read_to(limit, from, max_bytes, at_least_one)?;
+        // Kafka leaves gaps where Ottla has empty batches. Some clients never get past a response that has only those.
+        if slice.as_ref().is_some_and(|slice| slice.begins_empty) {
+            let behind = inner.log.as_ref().expect("it has positions").behind_empty(from, limit);
+            from = behind.map_err(|e| inner.cannot_read(from, &e))?;
+            slice = inner.read_to(limit, from, max_bytes, at_least_one)?;
+        }
         let log = inner.log.as_ref().expect("it has positions");
         let aborted = match &slice {
             Some(slice) if is_stable => log.aborted_in(from, slice),
@@ -737,7 +755,7 @@ impl<E: Env> Inner<E> {
         self.waiters.tell(Reached::Written, completed);
         self.waiters.tell(Reached::Kept, kept);
         if let Role::Leader(leader) = &self.role
-            && let Some(committed) = leader.committed(kept)
+            && let Some(committed) = leader.committed_or_planted(kept)
         {
             if self.high_watermark < committed && leader.proposal().is_some() {
                 reached(Situation::CommitsUnderProposal);

@@ -166,7 +166,7 @@ impl<E: Env> Partition<E> {
         planted!(
             "replica/cuts-at-high-watermark",
             if image.leader != Some(me) {
-                self.cut_at_high_watermark().await;
+                self.planted_cut_at_high_watermark().await;
             }
         );
         let mut inner = self.lock();
@@ -197,7 +197,7 @@ impl<E: Env> Partition<E> {
     }
 
     /// Truncates the log at the high watermark, as followers did before KIP-101: a fault that tests plant.
-    async fn cut_at_high_watermark(self: &Arc<Self>) {
+    async fn planted_cut_at_high_watermark(self: &Arc<Self>) {
         let (epoch, high_watermark) = {
             let mut inner = self.lock();
             inner.is_changing = false;

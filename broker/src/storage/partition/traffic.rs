@@ -5,7 +5,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use ottla_core::types::Uuid;
+use ottla_core::types::PartitionId;
 
 /// Counts since the broker began to hold the partition.
 #[derive(Debug, Default)]
@@ -66,13 +66,13 @@ impl TrafficCounts {
 /// anew, with all that is left of it.
 #[derive(Debug, Default)]
 pub(crate) struct TopicTraffic {
-    seen: BTreeMap<(Uuid, i32), TrafficCounts>,
+    seen: BTreeMap<PartitionId, TrafficCounts>,
     topics: BTreeMap<String, TrafficCounts>,
 }
 
 impl TopicTraffic {
     /// Takes in the counts of a partition.
-    pub(crate) fn take_in(&mut self, topic: &str, partition: (Uuid, i32), counts: TrafficCounts) {
+    pub(crate) fn take_in(&mut self, topic: &str, partition: PartitionId, counts: TrafficCounts) {
         let before = self.seen.insert(partition, counts).unwrap_or_default();
         if !self.topics.contains_key(topic) {
             self.topics.insert(topic.to_owned(), TrafficCounts::default());
@@ -81,7 +81,7 @@ impl TopicTraffic {
     }
 
     /// Forgets topics and partitions that are no more.
-    pub(crate) fn keep(&mut self, is_topic: impl Fn(&str) -> bool, is_held: impl Fn(&(Uuid, i32)) -> bool) {
+    pub(crate) fn keep(&mut self, is_topic: impl Fn(&str) -> bool, is_held: impl Fn(&PartitionId) -> bool) {
         self.topics.retain(|topic, _| is_topic(topic));
         self.seen.retain(|partition, _| is_held(partition));
     }
@@ -151,7 +151,7 @@ mod tests {
     fn what_a_topic_has_seen_never_falls() {
         let (mut traffic, all) =
             (TopicTraffic::default(), |records| TrafficCounts { records, ..Default::default() });
-        let [first, second] = [0, 1].map(|index| (Uuid::ZERO, index));
+        let [first, second] = [0, 1].map(|index| PartitionId { topic: Default::default(), index });
         traffic.take_in("t", first, all(10));
         traffic.take_in("t", second, all(5));
         // One goes to another broker, and comes back with counts that begin anew.

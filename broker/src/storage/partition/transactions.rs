@@ -29,14 +29,37 @@ pub(crate) struct Ending {
 /// ends.
 #[derive(Default)]
 pub(crate) struct Verified {
-    guards: BTreeMap<(ProducerId, i16), u64>,
+    guards: BTreeMap<(ProducerId, i16), Guard>,
     count: u64,
+}
+
+struct Guard {
+    number: u64,
+    /// The requests that took the guard and were not refused.
+    holders: usize,
 }
 
 impl Verified {
     /// The partition has another leader, or another epoch: markers may come that this broker does not see.
     pub(super) fn forget(&mut self) {
         self.guards.clear();
+    }
+
+    /// Returns the producer's guard. Requests that are on their way at the same time share it.
+    fn take(&mut self, producer: ProducerId, epoch: i16) -> u64 {
+        self.count += 1;
+        let guard = self.guards.entry((producer, epoch)).or_insert(Guard { number: self.count, holders: 0 });
+        guard.holders += 1;
+        guard.number
+    }
+
+    fn release(&mut self, producer: ProducerId, epoch: i16, number: Option<u64>) {
+        if let Some(guard) = self.guards.get_mut(&(producer, epoch)).filter(|g| Some(g.number) == number) {
+            guard.holders -= 1;
+            if guard.holders == 0 {
+                self.guards.remove(&(producer, epoch));
+            }
+        }
     }
 
     /// A marker ends the transactions of a producer up to its epoch. From version 2 on that is the epoch of the next one, which
@@ -62,7 +85,9 @@ impl Verified {
         let is_open = known.is_open_in(producer, epoch);
         planted!("transaction/lets-anybody-write", return true;);
         match batch.is_transactional() {
-            true => is_open || guard.is_some() && self.guards.get(&(producer, epoch)).copied() == guard,
+            true => {
+                is_open || guard.is_some() && self.guards.get(&(producer, epoch)).map(|g| g.number) == guard
+            }
             false => !known.is_open(producer),
         }
     }
@@ -75,15 +100,12 @@ impl<E: Env> Partition<E> {
         if inner.log.as_ref().is_ok_and(|log| log.producers().is_open_in(producer, epoch)) {
             return None;
         }
-        let verified = &mut inner.verified;
-        // Requests that are on their way at the same time share it.
-        if let Some(guard) = verified.guards.get(&(producer, epoch)) {
-            return Some(*guard);
-        }
-        verified.count += 1;
-        let guard = verified.count;
-        verified.guards.insert((producer, epoch), guard);
-        Some(guard)
+        Some(inner.verified.take(producer, epoch))
+    }
+
+    /// Gives back the guard of a request that was refused: no marker would take it away.
+    pub(crate) fn release(&self, producer: ProducerId, epoch: i16, guard: Option<u64>) {
+        self.lock().verified.release(producer, epoch, guard);
     }
 
     /// Whether a producer has written here, as far as that is known.
@@ -120,13 +142,29 @@ impl<E: Env> Partition<E> {
         Ok(Appended { base: end, end, epoch: leader_epoch, log_start, append_time: -1 })
     }
 
-    /// The producers that have written here, as tools describe them.
+    /// The producers that have written here, as tools describe them. Followers answer too (KIP-664).
     ///
     /// # Errors
-    /// The log is offline, or another broker leads.
+    /// The log is offline.
     pub(crate) fn producers(&self) -> Result<Vec<ActiveProducer>, ErrorCode> {
         let inner = self.lock();
-        inner.led()?;
         Ok(inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?.producers().active().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_guard_goes_with_the_last_request_that_is_refused() {
+        let (mut verified, producer) = (Verified::default(), ProducerId(7));
+        let earlier = verified.take(producer, 0);
+        verified.forget();
+        let [first, second] = [(); 2].map(|()| verified.take(producer, 0));
+        for (guard, left) in [(earlier, 1), (first, 1), (second, 0)] {
+            verified.release(producer, 0, Some(guard));
+            assert_eq!(verified.guards.len(), left);
+        }
     }
 }

@@ -89,10 +89,17 @@ pub(crate) struct Offline {
     pub(crate) way_out: &'static str,
 }
 
+/// The lines of a log in the directory's checkpoints.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Checkpointed {
+    pub(crate) recovery_point: Offset,
+    pub(crate) log_start: Offset,
+}
+
 impl Offline {
-    /// A log that was in use; `known` has its recovery point and its start.
-    pub(crate) fn new(why: impl Into<String>, trouble: Trouble, known: (Offset, Offset)) -> Offline {
-        let (recovery_point, log_start) = known;
+    /// A log that was in use.
+    pub(crate) fn new(why: impl Into<String>, trouble: Trouble, known: Checkpointed) -> Offline {
+        let Checkpointed { recovery_point, log_start } = known;
         Offline {
             why: why.into(),
             recovery_point,
@@ -106,7 +113,7 @@ impl Offline {
     }
 
     /// A log that could not be opened.
-    pub(crate) fn unopened(why: impl Into<String>, trouble: Trouble, known: (Offset, Offset)) -> Offline {
+    pub(crate) fn unopened(why: impl Into<String>, trouble: Trouble, known: Checkpointed) -> Offline {
         Offline { may_open: trouble == Trouble::Failing, ..Offline::new(why, trouble, known) }
     }
 }
@@ -401,7 +408,10 @@ impl<E: Env> Inner<E> {
     fn take_offline(&mut self, why: &str, trouble: Trouble) {
         let Ok(log) = &self.log else { return };
         // The log is opened again by what the directory's checkpoints say: a full disk may not have taken the last ones.
-        let kept = (log.recovery_point().min(self.kept_recovery_point), log.log_start().min(self.kept_start));
+        let kept = Checkpointed {
+            recovery_point: log.recovery_point().min(self.kept_recovery_point),
+            log_start: log.log_start().min(self.kept_start),
+        };
         self.log = Err(Offline::new(why, trouble, kept));
         self.waiters.tell_all();
     }

@@ -37,7 +37,7 @@ use crate::{
     ground::{NO_PANIC, StartError, published::Published, settings::Settings},
     storage::{
         flusher::Flusher,
-        partition::{Offline, Partition},
+        partition::{Offline, Partition, trouble::Checkpointed},
     },
 };
 
@@ -343,7 +343,8 @@ impl<E: Env> ReplicaManager<E> {
             });
             if let Err((trouble, e)) = result {
                 tracing::error!("syncing {} failed: {e}; it is offline", open.dir());
-                let known = (open.recovery_point(), open.log_start());
+                let known =
+                    Checkpointed { recovery_point: open.recovery_point(), log_start: open.log_start() };
                 **log = Err(Offline::new(format!("syncing failed: {e}"), trouble, known));
             }
         }
@@ -391,7 +392,9 @@ impl<E: Env> ReplicaManager<E> {
     ) -> Result<(Log<E::Disk>, Report), Offline> {
         let dir = directory(topic.name.as_str(), index);
         let Known { recovery_point, log_start, .. } = known;
-        let offline = |why: String, trouble| Offline::unopened(why, trouble, (recovery_point, log_start));
+        let offline = |why: String, trouble| {
+            Offline::unopened(why, trouble, Checkpointed { recovery_point, log_start })
+        };
         // Leave a directory that cannot be listed as it is.
         let exists = is_dir(&self.disk, &dir)
             .map_err(|e| offline(format!("{dir} cannot be listed: {e}"), Trouble::of(&e)))?;
@@ -401,10 +404,9 @@ impl<E: Env> ReplicaManager<E> {
                 Ok(false) => {
                     // The next try moves it aside.
                     let why = format!("{dir} belongs to an earlier topic with this name");
-                    let nothing = (Offset(0), Offset(0));
                     return Err(Offline {
                         is_unmade: true,
-                        ..Offline::unopened(why, Trouble::Failing, nothing)
+                        ..Offline::unopened(why, Trouble::Failing, Checkpointed::default())
                     });
                 }
                 Err(e) if e.kind() == io::ErrorKind::InvalidFilename => {
@@ -447,7 +449,11 @@ impl<E: Env> ReplicaManager<E> {
     fn make(&self, topic: &TopicImage, index: i32, start: Offset) -> Result<Log<E::Disk>, Offline> {
         self.create_log(topic, index, start).map_err(|e| Offline {
             is_unmade: true,
-            ..Offline::unopened(e.to_string(), Trouble::of(&e), (Offset(0), start))
+            ..Offline::unopened(
+                e.to_string(),
+                Trouble::of(&e),
+                Checkpointed { recovery_point: Offset(0), log_start: start },
+            )
         })
     }
 
@@ -723,7 +729,7 @@ impl<E: Env> ReplicaManager<E> {
 /// A partition that cannot be made yet.
 fn unforgotten() -> Offline {
     let why = "the checkpoints cannot be written, and speak of an earlier partition of its name";
-    Offline { is_unmade: true, ..Offline::new(why, Trouble::Full, (Offset(0), Offset(0))) }
+    Offline { is_unmade: true, ..Offline::new(why, Trouble::Full, Checkpointed::default()) }
 }
 
 /// The advice to an operator about a log without its first segments that no other broker has.

@@ -3,7 +3,6 @@
 use super::{
     Beaten, Group, Heartbeat, Refused,
     live::bytes,
-    pattern::Pattern,
     stored::{AWAY, Change, Current, Held, MemberState, Stored, Subscription, member_tombstones},
 };
 use crate::{
@@ -13,6 +12,7 @@ use crate::{
         records::CommittedOffset,
     },
     limits::{GROUP_MAX_BYTES, REGEXES_MAX},
+    pattern::Pattern,
 };
 
 /// As whom a member is heard of.

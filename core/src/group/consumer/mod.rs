@@ -13,7 +13,6 @@ pub mod assignor;
 pub(super) mod classics;
 mod live;
 mod members;
-pub mod pattern;
 mod reconcile;
 pub mod stored;
 
@@ -24,7 +23,6 @@ use std::{
 
 use assignor::{Assignor, Reader};
 pub use live::Live;
-use pattern::Pattern;
 use stored::{Change, Current, Places, Resolved, Stored};
 
 use super::{GroupConfig, records::Record};
@@ -32,6 +30,7 @@ use crate::{
     controller::Image,
     errors::ErrorCode,
     limits::REGEX_REFRESH_MIN_MS,
+    pattern::Pattern,
     planted,
     shard::Now,
     types::{Mono, Uuid},
@@ -123,6 +122,11 @@ pub struct Migration {
 }
 
 impl Migration {
+    /// Whether no group may have members of both protocols.
+    pub fn is_disabled(self) -> bool {
+        !self.upgrades && !self.downgrades
+    }
+
     /// Reads the setting; `None` if there is no such policy.
     pub fn of(policy: &str) -> Option<Migration> {
         let (upgrades, downgrades) = match policy.to_ascii_lowercase().as_str() {

@@ -4,13 +4,12 @@ use twox_hash::XxHash3_128;
 
 use crate::{planted, types::Offset};
 
-/// A key, and the offset behind its last record; 0 where a place is free, so that a table costs no time before it is used.
-#[derive(Clone, Copy, Default)]
-struct Place {
-    /// The key's hash. Nobody who writes keys knows the seed, so that nobody can make two that are taken for one.
-    key: (u64, u64),
-    behind: i64,
-}
+/// The hash of a key. Writers do not know the seed, so they cannot make two keys that are taken for one.
+type Hash = (u64, u64);
+
+/// A key, and the offset behind its last record; 0 where a place is free. `vec!` takes zeroed pages from the kernel for a tuple,
+/// but would fill them for a struct: that holds a core, and the partition's lock, for as long as 100 MB take.
+type Place = (Hash, i64);
 
 /// How many places so many keys need.
 fn places_for(keys: usize) -> usize {
@@ -33,11 +32,11 @@ impl Latest {
     }
 
     /// Where a key lies, or would lie.
-    fn find(&self, key: &[u8]) -> (usize, (u64, u64)) {
+    fn find(&self, key: &[u8]) -> (usize, Hash) {
         let hash = XxHash3_128::oneshot_with_seed(self.seed, key);
         let key = (hash as u64, (hash >> 64) as u64);
         let mut at = key.0 as usize & (self.places.len() - 1);
-        while self.places[at].behind != 0 && self.places[at].key != key {
+        while self.places[at].1 != 0 && self.places[at].0 != key {
             at = (at + 1) & (self.places.len() - 1);
         }
         (at, key)
@@ -55,18 +54,18 @@ impl Latest {
     /// Notes a key; offsets ascend. One that finds no room has replaced nothing.
     pub(super) fn note(&mut self, key: &[u8], offset: Offset) {
         let (at, key) = self.find(key);
-        if self.places[at].behind == 0 {
+        if self.places[at].1 == 0 {
             if self.places.len() / 8 * 7 <= self.count {
                 return;
             }
             self.count += 1;
         }
-        self.places[at] = Place { key, behind: offset.0 + 1 };
+        self.places[at] = (key, offset.0 + 1);
     }
 
     /// Whether a later record has the key.
     pub(super) fn is_replaced(&self, key: &[u8], offset: Offset) -> bool {
-        let behind = self.places[self.find(key).0].behind;
+        let behind = self.places[self.find(key).0].1;
         planted!("compaction/removes-the-last": behind = if behind == 0 { 0 } else { behind + 1 });
         offset.0 + 1 < behind
     }

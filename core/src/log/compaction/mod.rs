@@ -112,7 +112,8 @@ impl<D: Disk> Log<D> {
         let end = found.last().map_or(self.log_start, |last| last.end);
         let records = usize::try_from(end - cleaned.max(self.segments[0].base)).unwrap_or_default();
         Compaction::new(
-            (self.disk.clone(), self.dir.clone()),
+            self.disk.clone(),
+            self.dir.clone(),
             self.config.clone(),
             found.iter().map(source).collect(),
             Latest::new(rules.seed, records, rules.memory_bytes),
@@ -121,6 +122,7 @@ impl<D: Disk> Log<D> {
                 cleaned,
                 aborted: self.aborted.between(self.segments[0].base, end),
                 last_of_producers: self.producers.last_offsets().collect::<BTreeSet<_>>(),
+                epochs: self.epochs.clone(),
                 generation: self.generation,
             },
         )
@@ -175,7 +177,7 @@ impl<D: Disk> Log<D> {
     pub fn retire(&self, replaced: &Replaced) -> io::Result<Vec<String>> {
         let mut renamed = Vec::new();
         if replaced.generation == self.generation {
-            let aborted = segment::path(&self.dir, replaced.base, super::aborted::ENDING);
+            let aborted = segment::path(&self.dir, replaced.base, segment::TXNINDEX);
             renamed.extend(segment::rename_deleted(&self.disk, &aborted)?);
         }
         let is_there = |base: &Offset| self.segments.binary_search_by_key(base, |s| s.base).is_ok();

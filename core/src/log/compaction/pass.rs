@@ -13,20 +13,21 @@ use bytes::Bytes;
 
 use super::{CLEANED, CompactionRules, Replacement, discard, latest::Latest};
 use crate::{
-    env::{Disk, File, OpenMode},
-    limits::ANSWER_SIZE_MAX_BYTES,
+    env::{Disk, OpenMode},
     log::{
         LogConfig,
         aborted::Aborted,
         index::Index,
+        leader_epochs::LeaderEpochs,
         retention_clock::Expiry,
+        scrub::Scrub,
         segment::{self, Placed, Segment},
     },
     planted,
     record::{
         BatchView,
         batch::{batches, records},
-        retain::{delete_horizon, emptied, filler, is_filler, plain, retain},
+        retain::{delete_horizon, emptied, filler, hides_marker, is_filler, plain, retain},
     },
     types::{LeaderEpoch, Offset, ProducerId, Timestamp},
 };
@@ -58,6 +59,7 @@ pub(super) struct Known {
     pub(super) aborted: Vec<Aborted>,
     /// Where the last batch of each producer ends.
     pub(super) last_of_producers: BTreeSet<Offset>,
+    pub(super) epochs: LeaderEpochs,
     pub(super) generation: u64,
 }
 
@@ -78,47 +80,12 @@ enum Fate {
     Goes,
 }
 
-/// Reads the whole batches of a segment, a window at a time.
-struct Reader<F> {
-    file: F,
-    path: String,
-    size: u64,
-    at: u64,
-}
-
-impl<F: File> Reader<F> {
-    /// The next batches; empty at the segment's end.
-    fn next(&mut self) -> io::Result<Vec<u8>> {
-        let mut bytes = self.read(READ_BYTES)?;
-        if let Some(size) = BatchView::new(&bytes).and_then(|first| first.size())
-            && bytes.len() < size
-            && size <= ANSWER_SIZE_MAX_BYTES
-        {
-            bytes = self.read(size as u64)?;
-        }
-        let mut whole = 0;
-        for (at, batch) in batches(&bytes) {
-            if batch.magic() != 2 || !batch.is_intact() {
-                break;
-            }
-            whole = at + batch.size().expect("it is whole");
-        }
-        if whole == 0 && self.at < self.size {
-            let message = format!("{} is damaged at byte {}: it is not compacted", self.path, self.at);
-            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
-        }
-        bytes.truncate(whole);
-        self.at += whole as u64;
-        self.file.prefetch(self.at, READ_BYTES);
-        Ok(bytes)
-    }
-
-    fn read(&self, wanted: u64) -> io::Result<Vec<u8>> {
-        let mut bytes = vec![0; wanted.min(self.size - self.at) as usize];
-        let read = self.file.read_at(self.at, &mut bytes)?;
-        bytes.truncate(read);
-        Ok(bytes)
-    }
+/// Offsets of one leader epoch whose records are gone.
+struct Gap {
+    first: Offset,
+    last: Offset,
+    epoch: LeaderEpoch,
+    hides_marker: bool,
 }
 
 /// A segment that is being written.
@@ -129,8 +96,7 @@ struct Output<D: Disk> {
     pending_bytes: u64,
     /// Bytes written since the last sync.
     unsynced_bytes: u64,
-    /// Offsets whose records are gone, and the epoch of their leader.
-    gap: Option<(Offset, Offset, LeaderEpoch)>,
+    gap: Option<Gap>,
     /// The segment differs from what was read.
     is_changed: bool,
 }
@@ -139,15 +105,7 @@ impl<D: Disk> Output<D> {
     fn add(&mut self, batch: Bytes, interval_bytes: u64) {
         self.close_gap(interval_bytes);
         let view = BatchView::new(&batch).expect("it is whole");
-        let placed = Placed {
-            position: self.segment.size,
-            size: batch.len() as u64,
-            base_offset: view.base_offset(),
-            last_offset: view.last_offset(),
-            max_timestamp: view.max_timestamp(),
-            leader_epoch: view.leader_epoch(),
-            has_records: 0 < view.record_count(),
-        };
+        let placed = Placed::of(&view, self.segment.size, batch.len());
         self.segment.note(&placed, interval_bytes);
         self.pending_bytes += placed.size;
         self.pending.push(batch);
@@ -155,18 +113,21 @@ impl<D: Disk> Output<D> {
 
     fn pass_over(&mut self, batch: &BatchView<'_>, interval_bytes: u64) {
         let (first, last, epoch) = (batch.base_offset(), batch.last_offset(), batch.leader_epoch());
+        let hides_marker = batch.is_control() || hides_marker(batch);
         match &mut self.gap {
-            Some((from, to, of)) if *of == epoch && last - *from <= i32::MAX.into() => *to = last,
+            Some(gap) if gap.epoch == epoch && last - gap.first <= i32::MAX.into() => {
+                (gap.last, gap.hides_marker) = (last, gap.hides_marker || hides_marker);
+            }
             _ => {
                 self.close_gap(interval_bytes);
-                self.gap = Some((first, last, epoch));
+                self.gap = Some(Gap { first, last, epoch, hides_marker });
             }
         }
     }
 
     fn close_gap(&mut self, interval_bytes: u64) {
-        if let Some((first, last, epoch)) = self.gap.take() {
-            self.add(filler(first, last, epoch), interval_bytes);
+        if let Some(Gap { first, last, epoch, hides_marker }) = self.gap.take() {
+            self.add(filler(first, last, epoch, hides_marker), interval_bytes);
         }
     }
 
@@ -211,7 +172,9 @@ pub struct Compaction<D: Disk> {
     /// The next segment to read, in whichever pass.
     at: usize,
     is_noted: bool,
-    reader: Option<Reader<D::File>>,
+    /// Checks what no checksum covers, too: a wrong offset would decide which record of a key stays.
+    reader: Option<Scrub<D>>,
+    epochs: LeaderEpochs,
     output: Option<Output<D>>,
     /// Records that went for want of a key.
     keyless: AtomicU64,
@@ -224,7 +187,8 @@ impl<D: Disk> Compaction<D> {
     }
 
     pub(super) fn new(
-        (disk, dir): (D, String),
+        disk: D,
+        dir: String,
         config: Arc<LogConfig>,
         sources: Vec<Source>,
         latest: Latest,
@@ -254,6 +218,7 @@ impl<D: Disk> Compaction<D> {
             at,
             is_noted: false,
             reader: None,
+            epochs: known.epochs,
             output: None,
             keyless: AtomicU64::new(0),
         }
@@ -275,16 +240,14 @@ impl<D: Disk> Compaction<D> {
         self.write_again().await
     }
 
-    /// Opens the segment that is read next; `None` behind the last one.
-    fn reader(&mut self) -> io::Result<Option<&mut Reader<D::File>>> {
-        if self.reader.is_none() {
-            let Some(source) = self.sources.get(self.at) else { return Ok(None) };
-            let path = segment::path(&self.dir, source.base, "log");
-            let file = self.disk.open(&path, OpenMode::Existing)?;
-            file.prefetch(0, READ_BYTES);
-            self.reader = Some(Reader { file, path, size: source.size, at: 0 });
+    /// Returns the next batches of the segment that is read; none at its end, and behind the last one.
+    fn read(&mut self) -> io::Result<Vec<u8>> {
+        if let (None, Some(Source { base, end, size, .. })) = (&self.reader, self.sources.get(self.at)) {
+            let epochs = self.epochs.clone();
+            self.reader =
+                Some(Scrub::open(&self.disk, &self.dir, *base..*end, *size, epochs, self.generation)?);
         }
-        Ok(self.reader.as_mut())
+        self.reader.as_mut().map_or(Ok(Vec::new()), |reader| reader.sound_batches(READ_BYTES))
     }
 
     fn end_of_segment(&mut self) {
@@ -294,7 +257,7 @@ impl<D: Disk> Compaction<D> {
 
     /// The first pass: notes the keys of some batches.
     fn note(&mut self) -> io::Result<u64> {
-        let bytes = self.reader()?.map_or(Ok(Vec::new()), Reader::next)?;
+        let bytes = self.read()?;
         if bytes.is_empty() {
             self.end_of_segment();
             if self.sources.len() <= self.at {
@@ -346,7 +309,7 @@ impl<D: Disk> Compaction<D> {
             }
             self.output = Some(self.create(self.sources[self.at].base)?);
         }
-        let bytes = self.reader()?.map_or(Ok(Vec::new()), Reader::next)?;
+        let bytes = self.read()?;
         let mut output = self.output.take().expect("it was made");
         let interval_bytes = self.config.index_interval_bytes;
         for (at, view) in batches(&bytes) {
@@ -406,6 +369,7 @@ impl<D: Disk> Compaction<D> {
             [output.segment.offsets.persist(&self.disk)?, output.segment.times.persist(&self.disk)?];
         let output = self.output.take().expect("it was written");
         let files = indexes.into_iter().flatten().chain([output.file]).collect();
+        planted!("compaction/syncs-nothing": files = Vec::new());
         let (segment, generation) = (output.segment, self.generation);
         Ok(Step::Replace(Box::new(Replacement { segment, written_at, files, generation })))
     }

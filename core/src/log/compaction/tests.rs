@@ -19,7 +19,7 @@ use crate::{
         batch::{attributes, batches, records},
         builder::seal,
         marker::Marker,
-        retain::plain,
+        retain::{hides_marker, is_filler, plain},
     },
     types::{LeaderEpoch, Mono, ProducerId},
 };
@@ -38,6 +38,8 @@ enum Act {
     /// With memory for so many entries, and so much later; whether power is lost after so many steps.
     Compact(usize, i64, Option<usize>),
     Restart,
+    /// An operator removes the files with this ending while the broker is stopped.
+    Remove(&'static str),
 }
 
 fn act() -> impl Strategy<Value = Act> {
@@ -49,6 +51,7 @@ fn act() -> impl Strategy<Value = Act> {
         1 => Just(Act::Epoch),
         3 => (0..40usize, 0..1_500i64, prop::option::of(0..40usize)).prop_map(|(m, t, s)| Act::Compact(m, t, s)),
         1 => Just(Act::Restart),
+        1 => prop::sample::select(vec!["txnindex", "index"]).prop_map(Act::Remove),
     ]
 }
 
@@ -215,6 +218,7 @@ impl Bench {
         while next < self.log.log_end() {
             let mut slice = self.log.read(next, 10_000, true, self.log.completed_end()).unwrap().unwrap();
             slice.check(next).unwrap();
+            let aborted = self.log.aborted_in(next, &slice).unwrap();
             let bytes = slice.region().read().unwrap();
             for (_, batch) in batches(&bytes) {
                 assert!(batch.is_intact());
@@ -222,7 +226,10 @@ impl Bench {
                 next = batch.last_offset() + 1;
                 if batch.is_control() {
                     let marker = Marker::of(&batch).unwrap();
-                    found.extend(within.drain(..).filter(|_| marker.is_committed));
+                    for (pair, is_aborted) in within.drain(..) {
+                        assert_ne!(marker.is_committed, is_aborted, "the index agrees with the markers");
+                        found.extend(marker.is_committed.then_some(pair));
+                    }
                     continue;
                 }
                 for record in records(&plain(&batch).unwrap()) {
@@ -231,7 +238,10 @@ impl Bench {
                     let timestamp = batch.base_timestamp() + record.timestamp_delta;
                     assert_eq!(self.written[&offset.0], (key, value, timestamp));
                     match batch.is_transactional() {
-                        true => within.push((key, value)),
+                        true => within.push((
+                            (key, value),
+                            aborted.iter().any(|a| (a.first..a.last).contains(&offset)),
+                        )),
                         false => _ = found.insert(key, value),
                     }
                 }
@@ -264,6 +274,13 @@ impl Bench {
                 self.now += later_ms;
                 self.checkpoint();
                 self.compact(keys, power_lasts);
+            }
+            Act::Remove(ending) => {
+                self.checkpoint();
+                for name in self.disk.list(DIR).unwrap().iter().filter(|name| name.ends_with(ending)) {
+                    self.disk.remove(&format!("{DIR}/{name}")).unwrap();
+                }
+                self.reopen();
             }
             Act::Restart => {
                 self.checkpoint();
@@ -311,6 +328,41 @@ fn a_log_becomes_as_small_as_its_keys() {
     let names = bench.disk.list(DIR).unwrap();
     assert!(names.iter().all(|name| !name.contains(CLEANED)));
     assert_eq!(names.iter().filter(|name| name.ends_with(".log")).count(), bench.log.segments.len());
+}
+
+/// kafkajs asked for ever for the same offset where a response had only an empty batch.
+#[test]
+fn a_consumer_is_led_past_empty_batches() {
+    let mut bench = overwritten();
+    bench.compact(100, None);
+    let (log, end) = (&bench.log, bench.log.log_end());
+    let begins_empty = |from| log.read(from, 1, true, end).unwrap().unwrap().begins_empty;
+    let first = log.behind_empty(Offset(5), end).unwrap();
+    assert!(begins_empty(first + -1) && !begins_empty(first));
+    assert_eq!(log.behind_empty(Offset(5), first).unwrap(), Offset(5), "nothing else can be read");
+}
+
+#[test]
+fn a_run_is_due_by_the_ratio_and_the_lags() {
+    let mut bench = overwritten();
+    let (end, now) = (bench.log.log_end(), Timestamp(bench.now));
+    // The records are 0 to 1,200 ms old, and a quarter of them is new.
+    bench.log.compacted(Offset(900));
+    for (min_cleanable_ratio, min_compaction_lag_ms, max_compaction_lag_ms, expected) in [
+        (0.2, 0, i64::MAX, Some(true)),
+        (0.3, 0, i64::MAX, Some(false)),
+        (0.3, 0, 200, Some(true)),
+        (0.2, 200, i64::MAX, Some(false)),
+        (0.0, 400, i64::MAX, None),
+    ] {
+        bench.log.config = Arc::new(LogConfig {
+            min_cleanable_ratio,
+            min_compaction_lag_ms,
+            max_compaction_lag_ms,
+            ..COMPACTED
+        });
+        assert_eq!(bench.log.dirt(end, now).map(|dirt| dirt.is_due), expected, "{:?}", bench.log.config);
+    }
 }
 
 /// Where a first batch has gone, what stands for its offsets has no time either.
@@ -400,10 +452,15 @@ fn a_follower_goes_on_within_what_its_leader_has_compacted() {
 
 #[test]
 fn damage_stops_a_compaction_before_anything_is_replaced() {
+    // The checksum covers neither a batch's offset nor its leader epoch.
+    [200, 7, 15].into_iter().for_each(is_stopped_by_damage);
+}
+
+fn is_stopped_by_damage(at: u64) {
     let bench = overwritten();
     let size = bench.log.size_bytes();
     let file = bench.disk.open("t-0/00000000000000000000.log", OpenMode::Existing).unwrap();
-    assert!(ready(&mut bench.disk.submit(&file, 200, &mut vec![vec![0x55; 8].into()])).is_some());
+    assert!(ready(&mut bench.disk.submit(&file, at, &mut vec![vec![0x55].into()])).is_some());
     let rules = CompactionRules {
         now: Timestamp(bench.now),
         expiry: Expiry::by(Timestamp(bench.now)),
@@ -509,6 +566,13 @@ fn a_follower_that_was_away_asks_for_markers_again() {
         (0..40).for_each(|n| leader.act(Act::Write(vec![(11, n + 1)], false)));
         leader.checkpoint();
         leader.compact(100, None);
+        if round == 0 {
+            // While the marker is there, a follower keeps its copy.
+            let all = leader.log.read(Offset(0), 100_000, true, leader.log.log_end()).unwrap().unwrap();
+            let all = all.region().read().unwrap();
+            assert!(batches(&all).any(|(_, batch)| is_filler(&batch)));
+            assert!(!batches(&all).any(|(_, batch)| hides_marker(&batch)));
+        }
         leader.now += round * COMPACTED.delete_retention_ms;
     }
     let next = fetch(&leader, follower.log.log_end());

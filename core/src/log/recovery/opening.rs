@@ -172,7 +172,9 @@ impl<D: Disk> Opening<'_, D> {
         let (mut end, mut max, mut reached) = (segment.end, segment.max_timestamp, from);
         // The index of a segment that was compacted since says otherwise.
         let (mut is_its, mut last_at) = (true, from);
+        let mut has_untimed = false;
         let walked = segment.walk(self.disk, from, |_, batch| {
+            has_untimed |= batch.is_untimed();
             if let Some(entry) = entry.filter(|_| batch.position == from) {
                 is_its = batch.last_offset == segment.base + i64::from(entry.relative);
             }
@@ -183,6 +185,7 @@ impl<D: Disk> Opening<'_, D> {
             }
             true
         });
+        segment.has_untimed |= has_untimed;
         step("reading the last batches of a segment", walked)?;
         if !is_its {
             return Err(self.damaged(segment.base, from, "its index is of another segment"));
@@ -392,15 +395,7 @@ impl<F: File> BatchReader<'_, F> {
         if view.leader_epoch() < epoch {
             return wrong("leader epochs go back");
         }
-        let placed = Placed {
-            position: self.at,
-            size: size as u64,
-            base_offset: view.base_offset(),
-            last_offset: view.last_offset(),
-            max_timestamp: view.max_timestamp(),
-            leader_epoch: view.leader_epoch(),
-            has_records: 0 < view.record_count(),
-        };
+        let placed = Placed::of(&view, self.at, size);
         self.at += size as u64;
         Ok(Next::Batch(placed))
     }
