@@ -25,7 +25,7 @@ pub enum Target {
     Controller,
 }
 
-/// Faults of a kind: `2 power`, `all power`, `crash leader`, `1 disk replicas @6`.
+/// Faults of a kind: `2 power`, `all power`, `crash leader`, `1 disk replicas @6`, `2 crash follower 8s`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Faults {
     /// How many nodes meet it; `None` for all.
@@ -36,6 +36,8 @@ pub struct Faults {
     pub target: Target,
     /// The second of the run in which the first is hit.
     pub at_s: u64,
+    /// How long each lasts, if not as the question says.
+    pub for_ms: Option<u64>,
 }
 
 /// When faults begin, unless they say otherwise.
@@ -47,13 +49,14 @@ impl FromStr for Faults {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Faults, String> {
-        let mut faults = Faults { count: Some(1), harm: Harm::Process, target: Target::Any, at_s: AT_S };
+        let mut faults =
+            Faults { count: Some(1), harm: Harm::Process, target: Target::Any, at_s: AT_S, for_ms: None };
         let mut has_harm = false;
         for word in text.split_whitespace() {
             match word {
                 "all" => faults.count = None,
                 "leader" => faults.target = Target::Leader,
-                "follower" => faults.target = Target::Follower,
+                "follower" | "followers" => faults.target = Target::Follower,
                 "replicas" => faults.target = Target::Replicas,
                 "controller" => faults.target = Target::Controller,
                 "crash" | "power" | "disk" | "pause" | "isolate" | "cut" => {
@@ -70,6 +73,9 @@ impl FromStr for Faults {
                 _ => match (word.parse(), word.strip_prefix('@').map(str::parse)) {
                     (Ok(count), _) if 0 < count => faults.count = Some(count),
                     (_, Some(Ok(at_s))) if (1..=LAST_S).contains(&at_s) => faults.at_s = at_s,
+                    (Err(_), None) if let Ok(time) = humantime::parse_duration(word) => {
+                        faults.for_ms = Some(time.as_millis().try_into().unwrap_or(u64::MAX));
+                    }
                     _ => return Err(format!("«{word}»: {GRAMMAR}")),
                 },
             }
@@ -79,13 +85,15 @@ impl FromStr for Faults {
 }
 
 const GRAMMAR: &str = "give a number or «all», then crash, power, disk, pause, isolate or cut, then leader, follower, replicas \
-                       or controller, and @ with a second from 1 to 60; only the harm is needed";
+                       or controller, @ with a second from 1 to 60, and a duration such as 8s; only the harm is needed";
 
 /// A question.
 #[derive(Clone, Debug)]
 pub struct Question {
     /// 1, or 3 to 9.
     pub nodes: usize,
+    /// The replicas of each partition.
+    pub replicas: usize,
     /// The configuration, which says what is promised.
     pub configuration: Configuration,
     /// The faults.
@@ -102,19 +110,25 @@ impl Question {
     /// # Errors
     /// There are fewer nodes than faults, or the plan does not fit together.
     pub fn plan(&self, seed: u64) -> Result<Plan, String> {
+        if self.nodes < self.replicas {
+            return Err(format!("replicas is {}: there are {} nodes", self.replicas, self.nodes));
+        }
         let mut draw = Draws::new(seed).stream("ask", 0);
         let partition = draw.below(3) as i32;
-        let mut events = Vec::new();
+        let (mut events, mut end_ms) = (Vec::new(), 0_u64);
         for faults in &self.faults {
             let at_ms = faults.at_s * 1_000 + draw.below(400);
+            let for_ms = faults.for_ms.unwrap_or(self.for_ms);
+            end_ms = end_ms.max(at_ms.saturating_add(self.within_ms).saturating_add(for_ms));
             let Some(count) = faults.count else {
-                events.extend(self.all(faults.harm, at_ms)?);
+                events.push(Event { at_ms, fault: of_all(faults.harm, for_ms)? });
                 continue;
             };
             let most = match faults.target {
                 Target::Any => self.nodes,
-                Target::Replicas => self.nodes.min(3),
-                Target::Leader | Target::Follower | Target::Controller => 1,
+                Target::Replicas => self.replicas,
+                Target::Follower => self.replicas.saturating_sub(1),
+                Target::Leader | Target::Controller => 1,
             };
             if most < count {
                 return Err(format!("{count} nodes: at most {most} are {:?}", faults.target));
@@ -125,33 +139,30 @@ impl Question {
                 let node = nodes.swap_remove(draw.below(nodes.len() as u64) as usize);
                 let who = match faults.target {
                     Target::Any => {
-                        events.push(Event { at_ms, fault: aimed(node, faults.harm, self.for_ms) });
+                        events.push(Event { at_ms, fault: aimed(node, faults.harm, for_ms) });
                         continue;
                     }
                     Target::Leader => Who::Leader(partition),
                     Target::Replicas if n == 0 => Who::Leader(partition),
                     Target::Replicas => Who::Follower(partition, n - 1),
-                    Target::Follower => Who::Follower(partition, 0),
+                    Target::Follower => Who::Follower(partition, n),
                     Target::Controller => Who::Controller,
                 };
-                events
-                    .push(Event { at_ms, fault: Fault::At { who, harm: faults.harm, for_ms: self.for_ms } });
+                events.push(Event { at_ms, fault: Fault::At { who, harm: faults.harm, for_ms } });
             }
         }
         events.sort_by_key(|event| event.at_ms);
-        let last_s = events.last().map_or(0, |event| event.at_ms.div_ceil(1_000));
-        let seconds = last_s + self.for_ms.div_ceil(1_000) + 4;
-        let plan = Plan { nodes: self.nodes, seconds, events, ..self.configuration.plan(seed) };
+        let (nodes, replicas, seconds) = (self.nodes, self.replicas, end_ms.div_ceil(1_000) + 4);
+        let plan = Plan { nodes, replicas, seconds, events, ..self.configuration.plan(seed) };
         plan.validate().map(|()| plan)
     }
+}
 
-    fn all(&self, harm: Harm, at_ms: u64) -> Result<Vec<Event>, String> {
-        let how = match harm {
-            Harm::Process => Crash::Process,
-            Harm::Power => Crash::Power,
-            _ => return Err("all nodes can crash or lose power, and nothing else".into()),
-        };
-        Ok(vec![Event { at_ms, fault: Fault::AllDown { how, for_ms: self.for_ms } }])
+fn of_all(harm: Harm, for_ms: u64) -> Result<Fault, String> {
+    match harm {
+        Harm::Process => Ok(Fault::AllDown { how: Crash::Process, for_ms }),
+        Harm::Power => Ok(Fault::AllDown { how: Crash::Power, for_ms }),
+        _ => Err("all nodes can crash or lose power, and nothing else".into()),
     }
 }
 

@@ -38,8 +38,9 @@ pub fn explain(plan: &Plan, page: &Page) -> Vec<String> {
     lines.extend(promise(id).map(|promise| format!("promised: {promise}")));
     // What happened to the record says more than the faults, which only let it happen.
     let lost = page.life.iter().rposition(|step| step.is_loss());
-    let last =
-        plan.events.iter().rev().find(|event| u128::from(event.at_ms) <= page.verdict.simulated.as_millis());
+    // A run that an assertion has ended does not tell its time.
+    let end_ms = page.verdict.simulated.as_millis();
+    let last = plan.events.iter().rev().find(|event| end_ms == 0 || u128::from(event.at_ms) <= end_ms);
     match (lost, last) {
         (Some(at), _) => {
             lines.push(format!("by:       {}", page.life[at]));

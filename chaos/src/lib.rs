@@ -19,9 +19,9 @@ pub mod readers;
 pub mod report;
 pub mod run;
 pub mod shrink;
+pub mod transactions;
 
 mod serve;
-mod transactions;
 mod workload;
 
 pub use plan::Plan;

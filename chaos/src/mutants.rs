@@ -50,7 +50,7 @@ pub enum Plans {
     LostDisks,
     /// Plans of several nodes in which partitions move.
     Moves,
-    /// Plans of several nodes with transactions.
+    /// Plans of several nodes with many transactions.
     Transactions,
 }
 
@@ -116,7 +116,7 @@ const fn transaction(name: &'static str, source: &'static str, within: usize) ->
 }
 
 /// Transactions that are there in part, or not at all, or never end.
-const TRANSACTIONS: &[&str] = &["LOST", "ABORTED", "TORN", "TWICE", "COPIED", "STUCK"];
+const TRANSACTIONS: &[&str] = &["LOST", "ABORTED", "TORN", "TWICE", "COPIED", "ZOMBIE", "READ OPEN", "STUCK"];
 
 /// All of them.
 pub const ALL: &[Mutant] = &[
@@ -246,19 +246,40 @@ pub const ALL: &[Mutant] = &[
     transaction("group/commits-aborted-offsets", "offsets without the records that were made of them", 0),
     transaction("transaction/aborts-without-fencing", "KAFKA-6119, KAFKA-5231", 0),
     transaction("transaction/begins-before-the-end", "KAFKA-18575: the next begins before the markers", 0),
-    transaction("transaction/believes-any-epoch", "KAFKA-9600: a zombie ends a transaction", 0),
-    transaction("transaction/keeps-the-epoch", "KAFKA-17754: before KIP-890 (Jepsen, Bufstream, 2024)", 0),
-    transaction("transaction/late-markers", "KAFKA-19446: a late marker ends the next transaction", 0),
-    transaction("transaction/lets-anybody-write", "KAFKA-14402: records behind the end (KIP-890)", 0),
+    transaction("transaction/believes-any-epoch", "KAFKA-9600: a zombie ends a transaction", 30),
+    transaction(
+        "transaction/forgets-what-is-prepared",
+        "Redpanda #6018: the next coordinator writes no markers",
+        0,
+    ),
+    transaction("transaction/keeps-the-epoch", "KAFKA-17754: before KIP-890 (Jepsen, Bufstream, 2024)", 30),
+    transaction("transaction/late-markers", "KAFKA-19446: a late marker ends the next transaction", 30),
+    transaction("transaction/lets-anybody-write", "KAFKA-14402: a record between verification and marker", 0),
     transaction("transaction/markers-of-old-coordinators", "KAFKA-9144: a coordinator of before", 0),
+    transaction(
+        "transaction/names-nothing-aborted",
+        "KAFKA-5376: a fetch without its aborted transactions",
+        0,
+    ),
+    transaction("transaction/reads-one-too-many", "Redpanda #3036: the last stable offset is off by one", 30),
     transaction("transaction/reads-what-is-open", "KAFKA-9807: reads beyond the last stable offset", 0),
-    transaction("transaction/verifies-nothing", "KIP-890, part 1: a coordinator that agrees to all", 0),
+    transaction("transaction/refuses-a-second-commit", "Redpanda #3616: a commit is reported as refused", 30),
+    transaction("transaction/refuses-a-second-marker", "KAFKA-19999: a marker's retry never succeeds", 0),
+    transaction("transaction/verifies-nothing", "KIP-890, part 1: a coordinator that agrees to all", 30),
     breaking(
         mutant("compaction/removes-the-last", "compaction that leaves no record of a key", Plans::Group, 20),
         &["LOG-8", "GROUP"],
     ),
     transaction("compaction/counts-what-was-aborted", "aborted offsets take the place of committed ones", 0),
-    transaction("compaction/forgets-markers", "KAFKA-9491: transactions that never end, by compaction", 0),
+    transaction("compaction/passes-what-is-open", "KAFKA-13194: compaction beyond the last stable offset", 0),
+    mutant(
+        "compaction/passes-the-checkpoint",
+        "compaction of segments that recovery reads again",
+        Plans::One,
+        0,
+    ),
+    mutant("compaction/syncs-nothing", "KAFKA-15312: a rename before the sync of the content", Plans::One, 0),
+    transaction("compaction/forgets-markers", "KAFKA-8351: transactions that never end, by compaction", 0),
     breaking(
         mutant("group/waits-for-nobody", "KIP-848: partitions in two hands (KAFKA-16147)", Plans::Group, 100),
         &["GROUP-1"],

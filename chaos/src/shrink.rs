@@ -146,6 +146,8 @@ fn change(change: impl Fn(&mut Plan) + 'static) -> Simpler {
 fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
     let mut all: Vec<(&'static str, Simpler)> = vec![
         ("no members", change(|plan| (0..plan.members.len()).rev().for_each(|at| without_member(plan, at)))),
+        ("no writers of transactions", change(|plan| plan.transactional = 0)),
+        ("no zombies", change(|plan| plan.zombies = 0)),
         ("three nodes", change(|plan| with_nodes(plan, 3))),
     ];
     for at in (0..plan.members.len()).rev() {

@@ -379,3 +379,67 @@ mod reports {
         rest.split_once(',').and_then(|(seed, _)| seed.parse().ok()).expect("a seed")
     }
 }
+
+mod transactions {
+    use std::collections::BTreeMap;
+
+    use ottla_chaos::transactions::check::{Written, check};
+
+    #[test]
+    fn each_anomaly_has_its_name() {
+        let transaction = |is_committed, values: &[&str]| Written {
+            records: values.iter().map(|value| (0, (*value).to_owned())).collect(),
+            is_committed,
+            ..Written::default()
+        };
+        let found = |written: &[&str], copied: &[&str]| {
+            [written, copied].map(|values| {
+                BTreeMap::from([(0, values.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>())])
+            })
+        };
+        let judged = |transactions: &[Written], written: &[&str], copied: &[&str]| {
+            let judged = check(transactions, &found(written, copied));
+            judged.map_or_else(|why| why.split(':').next().unwrap().to_owned(), |()| "holds".to_owned())
+        };
+        let all = [
+            transaction(Some(true), &["a", "b"]),
+            transaction(Some(false), &["c"]),
+            transaction(None, &["d", "e"]),
+        ];
+        assert_eq!(judged(&all, &["a", "b"], &["a", "b"]), "holds");
+        assert_eq!(judged(&all, &["a", "b", "d", "e"], &["a", "b", "d", "e"]), "holds");
+        assert_eq!(judged(&all, &["a"], &["a"]), "LOST");
+        assert_eq!(judged(&all, &["a", "b", "c"], &["a", "b", "c"]), "ABORTED");
+        assert_eq!(judged(&all, &["a", "b", "d"], &["a", "b", "d"]), "TORN");
+        assert_eq!(judged(&all, &["a", "b", "a"], &["a", "b", "a"]), "TWICE");
+        assert_eq!(judged(&all, &["a", "b"], &["a"]), "COPIED");
+        assert_eq!(judged(&all, &["a", "b"], &["a", "b", "b"]), "COPIED");
+        let early = |of: &Written| [Written { read_early: Some("a".into()), ..of.clone() }];
+        assert_eq!(judged(&early(&all[0]), &["a", "b"], &["a", "b"]), "READ OPEN");
+        assert_eq!(judged(&[Written { zombie: Some("c".into()), ..all[1].clone() }], &[], &[]), "ZOMBIE");
+    }
+}
+
+#[test]
+fn every_field_of_a_plan_can_be_set() {
+    let plan = ottla_chaos::Plan::short(3);
+    let events = "[(at_ms: 5, fault: Pause(node: 1, for_ms: 7))]";
+    let fields = [
+        ("replicas", "2"),
+        ("oracle", "Everything"),
+        ("clients.every_ms", "3"),
+        ("clients.1.acks", "0"),
+        ("quorum.is_found", "true"),
+        ("members", "[]"),
+        ("events", events),
+        ("events.for_ms", "9"),
+    ];
+    let set = plan.with(fields).expect("all fit");
+    assert_eq!(set.clients.iter().map(|c| (c.every_ms, c.acks)).collect::<Vec<_>>(), [(3, -1), (3, 0)]);
+    assert_eq!((set.replicas(), set.quorum.is_found, set.members.len()), (2, true, 0));
+    assert_eq!(set.events[0].fault, ottla_chaos::plan::Fault::Pause { node: 1, for_ms: 9 });
+    for (field, value) in [("acks", "1"), ("clients.2.acks", "1"), ("flush", "7"), ("rebalance_s", "0")] {
+        let why = plan.with([(field, value)]).expect_err("it is refused");
+        assert!(why.contains(field), "{why}");
+    }
+}

@@ -1,6 +1,10 @@
 //! `chaos ask`: what a configuration promises under faults, counted in runs.
 
-use std::{path::Path, process::ExitCode, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
 
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -12,7 +16,7 @@ use ottla_chaos::{
     run::run,
 };
 
-use super::{exit_code, explain::explain_plan, in_parallel};
+use super::{exit_code, explain::explain_plan, in_parallel, with_fields};
 
 #[derive(Clone, Copy, ValueEnum)]
 enum FlushArgument {
@@ -24,12 +28,24 @@ enum FlushArgument {
 
 #[derive(Args)]
 pub(super) struct Ask {
-    /// Faults, as in `2 power`, `crash leader`, `all power` or `disk replicas @6`; may be given more than once.
-    #[arg(long = "fault", required = true, value_name = "FAULTS")]
+    /// Faults, as in `2 power`, `crash leader`, `all power` or `2 cut followers @6 8s`; may be given more than once.
+    ///
+    /// A number or `all`; the harm: crash, power, disk, pause, isolate (from all), cut (from other nodes); the target: leader,
+    /// followers, replicas (of one partition), controller; @ and the second; a duration. Only the harm is needed.
+    #[arg(long = "fault", required_unless_present = "file", value_name = "FAULTS")]
     faults: Vec<Faults>,
-    /// The number of nodes: 1, or 3 to 9. Partitions have three replicas, if there are so many.
+    /// A file with such faults, one a line; `#` begins a comment.
+    #[arg(long = "faults", value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// The number of nodes: 1, or 3 to 9.
     #[arg(long, default_value_t = 5)]
     nodes: usize,
+    /// The replicas of each partition; three by default, if there are so many nodes.
+    #[arg(long)]
+    replicas: Option<usize>,
+    /// Sets any other field of the plans, as in `--set session_ms=9000 --set clients.idempotent=false`.
+    #[arg(long = "set", value_name = "FIELD=VALUE")]
+    set: Vec<String>,
     /// The producers' `acks`: 0, 1 or all.
     #[arg(long, default_value = "all", value_parser = acks)]
     acks: i16,
@@ -49,7 +65,7 @@ pub(super) struct Ask {
     #[arg(long = "for", default_value = "3s", value_parser = humantime::parse_duration)]
     lasts: Duration,
     /// Runs in which all faults hit.
-    #[arg(long, default_value_t = 100)]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..1_000_000_000))]
     runs: u64,
     /// The first seed.
     #[arg(long, default_value_t = 1)]
@@ -84,6 +100,8 @@ const TRIES: u64 = 4;
 struct Seen {
     runs: u64,
     missed: u64,
+    /// Runs with a partition that cannot be read in the end: whether it has its records is not known.
+    unreadable: u64,
     /// For each answer how many runs say no, and the first plan that does.
     violated: [(u64, Option<Plan>); ANSWERS.len()],
     other: Option<(u64, String)>,
@@ -100,10 +118,14 @@ impl Seen {
         self.silences.push(verdict.silence);
         let id = |text: &str| text.split(':').next().unwrap_or_default().to_owned();
         let ids: Vec<String> = verdict.violations.iter().map(|text| id(text)).collect();
+        self.unreadable += u64::from(ids.iter().any(|id| id == "UNREADABLE"));
         for ((count, first), (_, known)) in self.violated.iter_mut().zip(ANSWERS) {
             if ids.iter().any(|id| known.contains(&&**id)) {
                 *count += 1;
-                first.get_or_insert_with(|| plan.clone());
+                // The answer does not depend on which thread was faster.
+                if first.as_ref().is_none_or(|first| plan.seed < first.seed) {
+                    *first = Some(plan.clone());
+                }
             }
         }
         let is_known = |id: &String| ANSWERS.iter().any(|(_, known)| known.contains(&&**id));
@@ -114,9 +136,24 @@ impl Seen {
 }
 
 impl Ask {
+    /// The faults of the command line and of the file.
+    fn all_faults(&self) -> Result<Vec<Faults>, String> {
+        let mut all = self.faults.clone();
+        let Some(file) = &self.file else { return Ok(all) };
+        let text = std::fs::read_to_string(file).map_err(|e| format!("{}: {e}", file.display()))?;
+        for (at, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
+            let line = line.split('#').next().unwrap_or_default().trim();
+            if !line.is_empty() {
+                all.push(line.parse().map_err(|e| format!("{}, line {}: {e}", file.display(), at + 1))?);
+            }
+        }
+        if all.is_empty() { Err(format!("{} names no fault", file.display())) } else { Ok(all) }
+    }
+
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
         let question = Question {
             nodes: self.nodes,
+            replicas: self.replicas.unwrap_or(self.nodes.min(3)),
             configuration: Configuration {
                 acks: self.acks,
                 min_in_sync: self.min_in_sync,
@@ -126,12 +163,13 @@ impl Ask {
                     FlushArgument::PageCache => Flush::PageCache,
                 },
             },
-            faults: self.faults.clone(),
+            faults: self.all_faults()?,
             within_ms: self.within.as_millis() as u64,
             for_ms: self.lasts.as_millis() as u64,
         };
+        let plan_of = |seed| with_fields(&question.plan(seed)?, &self.set);
         // A question that makes no sense is refused at once.
-        question.plan(self.from)?;
+        plan_of(self.from)?;
         let bar = ProgressBar::new(self.runs);
         bar.set_style(
             ProgressStyle::with_template("{bar:30} {pos}/{len} runs, {eta} left").expect("a legal template"),
@@ -141,7 +179,7 @@ impl Ask {
         while seen.runs < self.runs && next < self.from + TRIES * self.runs {
             let seeds = next..(next + self.runs - seen.runs);
             next = seeds.end;
-            let work = |seed| question.plan(seed).map(|plan| (run(&plan, 0), plan));
+            let work = |seed| plan_of(seed).map(|plan| (run(&plan, 0), plan));
             in_parallel(self.jobs, seeds, work, |done| {
                 if let Ok((verdict, plan)) = done {
                     seen.take(plan, &verdict);
@@ -150,6 +188,12 @@ impl Ask {
             });
         }
         bar.finish_and_clear();
+        if seen.runs == 0 {
+            return Err(format!(
+                "in each of {} runs a fault found nobody to hit: let it come at another time",
+                seen.missed
+            ));
+        }
         tell(&mut seen);
         let (_, loss) = &seen.violated[0];
         if let Some(plan) = loss {
@@ -174,11 +218,16 @@ fn tell(seen: &mut Seen) {
             missed => format!(", and {missed} in which some found nobody"),
         }
     );
-    let below =
-        format!("less than {:.1} % of such runs show any (95 % confidence)", 100.0 * bound(seen.runs));
+    let read = seen.runs - seen.unreadable;
+    let bound = format!("less than {:.1} % of such runs show any (95 % confidence)", 100.0 * bound(read));
+    let none = match seen.unreadable {
+        0 => format!("none; {bound}"),
+        _ if read == 0 => "not known: in each run a partition stays without a leader".to_owned(),
+        _ => format!("none in the {read} runs that could be read in the end; {bound}"),
+    };
     for ((count, first), (name, _)) in seen.violated.iter().zip(ANSWERS) {
         match first {
-            None => println!("{name:<15} none; {below}"),
+            None => println!("{name:<15} {none}"),
             Some(plan) => {
                 println!("{name:<15} in {count} of {} runs, first with seed {}", seen.runs, plan.seed)
             }

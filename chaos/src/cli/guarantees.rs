@@ -5,6 +5,7 @@ use std::{fmt::Write as _, path::PathBuf, process::ExitCode};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
+    Plan,
     guarantees::{Cell, Class},
     plan::Flush,
     run,
@@ -29,10 +30,16 @@ pub(super) struct Guarantees {
     /// Prints the plan of this seed for the first of those cells, and runs nothing.
     #[arg(long)]
     plan: Option<u64>,
+    /// Makes the table of transactions instead, which docs/transactions.md has.
+    #[arg(long)]
+    transactions: bool,
 }
 
 /// A guarantee: its sentence, and what violates it.
-const GUARANTEES: [(&str, &[&str]); 4] = [
+type Guarantee = (&'static str, &'static [&'static str]);
+
+/// The guarantees of records. The first one is about loss.
+const RECORDS: [Guarantee; 4] = [
     (
         "An acknowledged record is read in the end, where it was acknowledged",
         &["LOST", "CHANGED", "UNREADABLE"],
@@ -44,6 +51,11 @@ const GUARANTEES: [(&str, &[&str]); 4] = [
     ("Offsets are dense, and nothing is there that nobody sent", &["GAP", "FABRICATED"]),
     ("Fifteen seconds after the last fault everything is served again", &["STUCK"]),
 ];
+/// The guarantee of transactions.
+const TRANSACTIONS: [Guarantee; 1] = [(
+    "Each transaction ends, and is read whole and once or not at all, as its client was told",
+    &["LOST", "CHANGED", "TORN", "TWICE", "ABORTED", "READ OPEN", "ZOMBIE", "COPIED", "STUCK", "UNREADABLE"],
+)];
 /// Seeds that are tried for one in which all faults happen, at most.
 const TRIES: u64 = 6;
 
@@ -51,7 +63,7 @@ const TRIES: u64 = 6;
 #[derive(Default)]
 struct Seen {
     seeds: u64,
-    violated: [Option<(u64, u64)>; GUARANTEES.len()],
+    violated: [Option<(u64, u64)>; RECORDS.len()],
     /// The first violation that no configuration may show, with its seed.
     broken: Option<(u64, String)>,
 }
@@ -69,13 +81,15 @@ fn configuration(cell: &Cell) -> String {
 impl Guarantees {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
         let name = |cell: &Cell| format!("{} {}", configuration(cell), cell.class.name());
-        let cells: Vec<Cell> =
-            Cell::all().into_iter().filter(|cell| name(cell).contains(&self.only)).collect();
+        let mut cells = Cell::all();
+        cells.retain(|cell| name(cell).contains(&self.only));
+        // Transactions need acks=all, and promise nothing after an unclean election.
+        cells.retain(|cell| !self.transactions || cell.acks == -1 && !cell.unclean);
         if cells.is_empty() {
             return Err(format!("no cell has {} in its name", self.only));
         }
         if let Some(seed) = self.plan {
-            print!("{}", cells[0].plan(seed));
+            print!("{}", self.plan(&cells[0], seed));
             return Ok(ExitCode::SUCCESS);
         }
         let bar = ProgressBar::new(cells.len() as u64);
@@ -90,7 +104,10 @@ impl Guarantees {
         bar.finish_and_clear();
         seen.sort_by_key(|(at, _)| *at);
         let rows: Vec<(Cell, Seen)> = seen.into_iter().map(|(at, seen)| (cells[at], seen)).collect();
-        let page = page(&rows, self.seeds);
+        let page = match self.transactions {
+            true => table(&by_configuration(&rows), 0),
+            false => page(&rows, self.seeds),
+        };
         print!("{page}");
         let surprises: Vec<String> = rows.iter().flat_map(|(cell, seen)| surprises(cell, seen)).collect();
         surprises.iter().for_each(|surprise| println!("{surprise}"));
@@ -100,17 +117,23 @@ impl Guarantees {
         Ok(exit_code(surprises.is_empty()))
     }
 
+    fn plan(&self, cell: &Cell, seed: u64) -> Plan {
+        let writers = usize::from(self.transactions);
+        Plan { transactional: writers, zombies: writers, ..cell.plan(seed) }
+    }
+
     fn look(&self, cell: &Cell) -> Seen {
+        let guarantees: &[Guarantee] = if self.transactions { &TRANSACTIONS } else { &RECORDS };
         let mut seen = Seen::default();
         for seed in 0..TRIES * self.seeds {
             if self.seeds <= seen.seeds {
                 break;
             }
-            let plan = cell.plan(seed);
+            let plan = self.plan(cell, seed);
             let verdict = run(&plan, 0);
             // A broken assertion or invariant is what no configuration may show.
             let is_guarantee = |text: &str| {
-                GUARANTEES.iter().any(|(_, ids)| ids.iter().any(|id| text.split(':').next() == Some(id)))
+                guarantees.iter().any(|(_, ids)| ids.iter().any(|id| text.split(':').next() == Some(id)))
             };
             if let Some(text) = verdict.violations.iter().find(|text| !is_guarantee(text)) {
                 seen.broken.get_or_insert((seed, text.clone()));
@@ -118,7 +141,7 @@ impl Guarantees {
                 continue;
             }
             seen.seeds += 1;
-            for (at, (_, ids)) in GUARANTEES.iter().enumerate() {
+            for (at, (_, ids)) in guarantees.iter().enumerate() {
                 let is_violated = |text: &String| ids.iter().any(|id| text.split(':').next() == Some(id));
                 if verdict.violations.iter().any(is_violated) {
                     seen.violated[at].get_or_insert((seed, 0)).1 += 1;
@@ -144,7 +167,7 @@ fn surprises(cell: &Cell, seen: &Seen) -> Vec<String> {
     for (at, violated) in seen.violated.iter().enumerate().skip(1) {
         // Where a record may be lost nothing else is promised of it.
         if let (Some((seed, _)), false) = (violated, cell.may_lose()) {
-            all.push(format!("{name}: seed {seed}: not so: {}", GUARANTEES[at].0));
+            all.push(format!("{name}: seed {seed}: not so: {}", RECORDS[at].0));
         }
     }
     all
@@ -174,48 +197,58 @@ cargo chaos replay plan.ron
 ```
 "
     );
-    for (at, (guarantee, _)) in GUARANTEES.iter().enumerate() {
+    for (at, (guarantee, _)) in RECORDS.iter().enumerate() {
         let _ = write!(page, "\n## {guarantee}\n\n");
         // The order of records is promised to idempotent producers, which have acks=all.
-        let rows: Vec<_> = rows
-            .chunk_by(|(a, _), (b, _)| configuration(a) == configuration(b))
-            .filter(|row| at != 1 || row[0].0.acks == -1)
-            .collect();
+        let mut rows = by_configuration(rows);
+        rows.retain(|row| at != 1 || row[0].0.acks == -1);
         // Where nothing holds, one sentence tells it for all rows.
         let is_violated = |wanted: i16| {
             let mut of = rows.iter().filter(|row| row[0].0.acks == wanted).peekable();
             of.peek().is_some() && of.all(|row| violations(row, at) == row.len())
         };
         let violated: Vec<i16> = [0, 1].into_iter().filter(|acks| is_violated(*acks)).collect();
-        let told: Vec<_> =
-            rows.iter().filter(|row| !violated.contains(&row[0].0.acks) && 0 < violations(row, at)).collect();
-        if told.is_empty() {
+        rows.retain(|row| !violated.contains(&row[0].0.acks) && 0 < violations(row, at));
+        if rows.is_empty() && violated.is_empty() {
             let _ = writeln!(page, "Holds in every configuration, under each class of faults.");
-            continue;
         }
         for acks in violated {
             let _ = writeln!(page, "With `acks={acks}` records were lost under each class of faults.");
         }
-        let _ = write!(
-            page,
-            "Configurations that are not listed hold under each class.\n\n| acks | min.insync | unclean | flush |"
-        );
-        Class::ALL.iter().for_each(|class| page.push_str(&format!(" {} |", class.name())));
-        let _ = write!(page, "\n|{}\n", "---|".repeat(4 + Class::ALL.len()));
-        for row in told {
-            let cell = &row[0].0;
-            let flush = if cell.flush == Flush::Each { "each" } else { "page cache" };
-            let unclean = if cell.unclean { "on" } else { "off" };
-            let _ = write!(page, "| {} | {} | {unclean} | {flush} |", acks(cell.acks), cell.min_in_sync);
-            for (_, seen) in *row {
-                let told = match seen.violated[at] {
-                    Some((seed, count)) => format!("**violated**, seed {seed} ({count} of {})", seen.seeds),
-                    None => "holds".to_owned(),
-                };
-                let _ = write!(page, " {told} |");
-            }
-            page.push('\n');
+        if !rows.is_empty() {
+            let _ = write!(
+                page,
+                "Configurations that are not listed hold under each class.\n\n{}",
+                table(&rows, at)
+            );
         }
     }
     page
+}
+
+fn by_configuration(cells: &[(Cell, Seen)]) -> Vec<&[(Cell, Seen)]> {
+    cells.chunk_by(|(a, _), (b, _)| configuration(a) == configuration(b)).collect()
+}
+
+/// The table of a guarantee, with a column for each class of faults that was run.
+fn table(rows: &[&[(Cell, Seen)]], guarantee: usize) -> String {
+    let classes: Vec<Class> = rows[0].iter().map(|(cell, _)| cell.class).collect();
+    let names: String = classes.iter().flat_map(|class| [" ", class.name(), " |"]).collect();
+    let mut table =
+        format!("| acks | min.insync | unclean | flush |{names}\n|{}\n", "---|".repeat(4 + classes.len()));
+    for row in rows {
+        let cell = &row[0].0;
+        let flush = if cell.flush == Flush::Each { "each" } else { "page cache" };
+        let unclean = if cell.unclean { "on" } else { "off" };
+        let _ = write!(table, "| {} | {} | {unclean} | {flush} |", acks(cell.acks), cell.min_in_sync);
+        for (_, seen) in *row {
+            let told = match seen.violated[guarantee] {
+                Some((seed, count)) => format!("**violated**, seed {seed} ({count} of {})", seen.seeds),
+                None => "holds".to_owned(),
+            };
+            let _ = write!(table, " {told} |");
+        }
+        table.push('\n');
+    }
+    table
 }

@@ -29,7 +29,9 @@ use ottla_sim::world::Counts;
 use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{Draw, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, write};
+use super::{
+    Draw, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, unlike_the_plan, write,
+};
 
 #[derive(Args)]
 pub(super) struct Hunt {
@@ -71,6 +73,8 @@ struct Total {
     groups: GroupStats,
     seen: Seen,
     acknowledged: u64,
+    missed: u64,
+    softened: u64,
     simulated: f64,
     runs: u64,
     failed: BTreeMap<u64, String>,
@@ -202,6 +206,8 @@ impl Hunt {
         total.seen.generations += verdict.seen.generations;
         total.seen.commits += verdict.seen.commits;
         total.acknowledged += verdict.acknowledged;
+        total.missed += verdict.missed;
+        total.softened += verdict.softened;
         total.spent += verdict.spent;
         total.simulated += verdict.simulated.as_secs_f64();
         total.reached.resize(Situation::ALL.len(), Default::default());
@@ -209,7 +215,7 @@ impl Hunt {
             total.iter_mut().zip(reached).for_each(|(total, count)| *total = total.saturating_add(*count));
         }
         if self.json {
-            println!("{}", json(seed, verdict));
+            println!("{}", json(plan, verdict));
         }
         if let Some(violation) = &verdict.violation {
             total.failed.insert(seed, violation.clone());
@@ -258,6 +264,7 @@ impl Hunt {
         println!("{}", total.spent);
         println!("{:?}", total.counts);
         println!("{:?} {:?}", total.groups, total.seen);
+        unlike_the_plan(total.missed, total.softened).iter().for_each(|told| println!("{told}"));
         self.tell_reached(&total.reached);
         let first = total
             .failed

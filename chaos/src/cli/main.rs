@@ -97,7 +97,7 @@ struct Draw {
     /// The number of nodes: as the seed says, one, or several.
     #[arg(long, value_enum, default_value_t = Nodes::Any)]
     nodes: Nodes,
-    /// Sets a field of the plan, as in `--set flush=PageCache --set oracle=Everything`.
+    /// Sets a field of the plan, as in `--set flush=PageCache --set clients.acks=1 --set clients.0.every_ms=5`.
     #[arg(long = "set", value_name = "FIELD=VALUE")]
     set: Vec<String>,
 }
@@ -160,11 +160,14 @@ impl Draw {
 
     /// The plan with the fields that were set.
     fn change(&self, plan: Plan) -> Result<Plan, String> {
-        self.set.iter().try_fold(plan, |plan, set| {
-            let (field, value) = set.split_once('=').ok_or_else(|| format!("{set} is not FIELD=VALUE"))?;
-            plan.with(field, value)
-        })
+        with_fields(&plan, &self.set)
     }
+}
+
+/// The plan with the values of `--set`.
+fn with_fields(plan: &Plan, set: &[String]) -> Result<Plan, String> {
+    let fields = set.iter().map(|set| set.split_once('=').ok_or_else(|| format!("{set} is not FIELD=VALUE")));
+    plan.with(fields.collect::<Result<Vec<_>, _>>()?)
 }
 
 fn main() -> ExitCode {
@@ -196,7 +199,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
             if !telling.json {
                 print!("{plan}");
             }
-            tell(plan.seed, &run(&plan, telling.keep()), &telling)
+            tell(&plan, &run(&plan, telling.keep()), &telling)
         }),
         Command::Explain(explain) => explain.carry_out(),
         Command::Ask(ask) => ask.carry_out(),
@@ -206,7 +209,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         Command::Live(live) => live.carry_out(),
         Command::Mutants(mutants) => mutants.carry_out(),
         Command::Replay { file, telling } => {
-            read(&file).map(|plan| tell(plan.seed, &run(&plan, telling.keep()), &telling))
+            read(&file).map(|plan| tell(&plan, &run(&plan, telling.keep()), &telling))
         }
         Command::Report { file, output } => read(&file).and_then(|plan| {
             let output = output.unwrap_or_else(|| file.with_extension("html"));
@@ -256,14 +259,14 @@ fn exit_code(holds: bool) -> ExitCode {
     if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn tell(seed: u64, verdict: &Verdict, telling: &Telling) -> ExitCode {
+fn tell(plan: &Plan, verdict: &Verdict, telling: &Telling) -> ExitCode {
     if telling.json {
-        println!("{}", json(seed, verdict));
+        println!("{}", json(plan, verdict));
     } else {
         telling.tell_trace(verdict);
         println!("{:?}", verdict.counts);
         println!("{:?} {:?}", verdict.groups, verdict.seen);
-        if let Some(told) = unlike_the_plan(verdict) {
+        if let Some(told) = unlike_the_plan(verdict.missed, verdict.softened) {
             println!("{told}");
         }
         verdict.violations.iter().skip(1).for_each(|violation| println!("also {violation}"));
@@ -273,11 +276,11 @@ fn tell(seed: u64, verdict: &Verdict, telling: &Telling) -> ExitCode {
 }
 
 /// Says which faults were others than the plan has.
-fn unlike_the_plan(v: &Verdict) -> Option<String> {
+fn unlike_the_plan(missed: u64, softened: u64) -> Option<String> {
     let told = [
-        (v.missed, "found nobody to hit"),
+        (missed, "found nobody to hit"),
         (
-            v.softened,
+            softened,
             "did less harm than planned, since no promise covers it (--set oracle=Everything does all)",
         ),
     ];
@@ -298,9 +301,10 @@ fn sentence(v: &Verdict) -> String {
     )
 }
 
-fn json(seed: u64, v: &Verdict) -> serde_json::Value {
+fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {
     serde_json::json!({
-        "seed": seed,
+        "seed": plan.seed,
+        "plan": v.violation.as_ref().map(|_| plan.to_string()),
         "holds": v.violation.is_none(),
         "id": v.id(),
         "violation": v.violation,

@@ -2,7 +2,6 @@
 
 use std::{
     env,
-    io::Write as _,
     path::Path,
     process::{Command, ExitCode, Stdio},
     sync::OnceLock,
@@ -13,7 +12,7 @@ use clap::Args;
 use ottla_chaos::mutants::{ALL, Mutant};
 use serde::{Deserialize, Serialize};
 
-use super::exit_code;
+use super::{exit_code, in_parallel};
 
 #[derive(Args)]
 pub(super) struct Mutants {
@@ -71,32 +70,21 @@ impl Mutants {
             "{:<36} {:>8} {:>8}  found as, by the seed; where it comes from",
             "mutant", "seeds", "seconds"
         );
-        let mut lines = chosen.chunks(self.jobs.max(1)).flat_map(|some| {
-            let running = some.iter().map(|(at, mutant)| {
-                let mut command = Command::new(&own);
-                command.args(["mutants", "--search", &at.to_string()]);
-                command.args(["--ranges", &self.ranges.to_string(), "--seeds", &self.seeds.to_string()]);
-                (command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn(), *mutant)
-            });
-            let running: Vec<_> = running.collect();
-            running.into_iter().map(|(child, mutant)| {
-                let output = child.and_then(std::process::Child::wait_with_output);
-                let text = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-                let found: Result<Vec<Found>, String> = text
-                    .map_err(|e| e.to_string())
-                    .and_then(|text| serde_json::from_str(&text).map_err(|e| e.to_string()));
-                let is_found = found.as_ref().is_ok_and(|found| found.iter().any(|f| f.what.is_some()));
-                (line(mutant, found.as_deref()), is_found, mutant.schedule.is_some())
-            })
-        });
+        let search = |(at, mutant): &(usize, &'static Mutant)| {
+            let mut command = Command::new(&own);
+            command.args(["mutants", "--search", &at.to_string()]);
+            command.args(["--ranges", &self.ranges.to_string(), "--seeds", &self.seeds.to_string()]);
+            let output = command.stderr(Stdio::null()).output().map_err(|e| e.to_string());
+            let found: Result<Vec<Found>, String> =
+                output.and_then(|output| serde_json::from_slice(&output.stdout).map_err(|e| e.to_string()));
+            (*mutant, found)
+        };
         let (mut all, mut count) = (true, 0);
-        for (line, is_found, has_schedule) in lines.by_ref() {
-            println!("{line}");
-            // A table that grows is looked at while it does.
-            let _ = std::io::stdout().flush();
-            (all, count) = (all && (is_found || has_schedule), count + usize::from(is_found));
-        }
-        drop(lines);
+        in_parallel(self.jobs, chosen.iter(), search, |(mutant, found)| {
+            println!("{}", line(mutant, found.as_deref()));
+            let is_found = found.is_ok_and(|found| found.iter().any(|f| f.what.is_some()));
+            (all, count) = (all && (is_found || mutant.schedule.is_some()), count + usize::from(is_found));
+        });
         println!("{count} of {} found", chosen.len());
         Ok(exit_code(all))
     }
@@ -183,7 +171,7 @@ fn line(mutant: &Mutant, found: Result<&[Found], &String>) -> String {
 fn build_and_go_on() -> Result<ExitCode, String> {
     let cargo = env::var("CARGO").unwrap_or_else(|_| "cargo".into());
     let mut command = Command::new(cargo);
-    command.args(["run", "--quiet", "--profile", "sim", "-p", "ottla-chaos", "--features", "mutants"]);
+    command.args(["run", "--profile", "sim", "-p", "ottla-chaos", "--features", "mutants"]);
     command.args(["--target-dir", TARGET_DIR, "--"]).args(env::args().skip(1));
     let status = command.status().map_err(|e| format!("cargo does not run: {e}"))?;
     Ok(status.code().and_then(|code| u8::try_from(code).ok()).map_or(exit_code(false), ExitCode::from))

@@ -148,9 +148,9 @@ impl Plan {
         }
     }
 
-    /// In a quarter of the seeds some clients write transactions. Where a leader may lack what was committed, nothing is promised
-    /// of them.
+    /// Every seed has a zombie. In a quarter of the seeds other clients write transactions too, and many more of them.
     fn draw_transactions(&mut self, draw: &mut Stream) {
+        self.zombies = 1;
         if draw.below(4) == 0 && !self.unclean {
             self.transactional = draw.range(1, 3) as usize;
         }

@@ -2,7 +2,9 @@
 
 mod draw;
 mod later;
+mod set;
 mod text;
+mod validate;
 mod words;
 
 use std::fmt;
@@ -22,8 +24,11 @@ pub struct Plan {
     pub nodes: usize,
     /// Simulated seconds under faults.
     pub seconds: u64,
-    /// Partitions of the topic that is judged; each has a replica on three nodes, if there are so many.
+    /// Partitions of the topic that is judged.
     pub partitions: i32,
+    /// The replicas of each partition, if there are so many nodes. The oracle `Promise` needs 3.
+    #[serde(default = "three")]
+    pub replicas: usize,
     /// `min.insync.replicas`.
     pub min_in_sync: usize,
     /// `unclean.leader.election.enable`.
@@ -58,6 +63,10 @@ pub struct Plan {
     /// Clients that write transactions; one more copies what they have committed.
     #[serde(default)]
     pub transactional: usize,
+    /// More such clients, of either version of the protocol. Their requests come late or twice, and they go on after they
+    /// were replaced.
+    #[serde(default)]
+    pub zombies: usize,
     /// The members of the group that reads the topic.
     pub members: Vec<MemberPlan>,
     /// Milliseconds between two recovery checkpoints.
@@ -77,6 +86,11 @@ pub struct Plan {
 /// A latency of before plans had one.
 fn one() -> u64 {
     1
+}
+
+/// The replicas of before plans named them.
+fn three() -> usize {
+    3
 }
 
 /// When a record is on disk.
@@ -287,9 +301,6 @@ pub enum Fault {
     MemberReset { member: usize },
 }
 
-/// The longest time that a plan can have, in milliseconds: a day.
-const LONGEST_MS: u64 = 86_400_000;
-
 impl Fault {
     /// How long the fault lasts, in milliseconds; `None` for one that is over at once.
     pub(crate) fn lasts_ms(&mut self) -> Option<&mut u64> {
@@ -397,7 +408,12 @@ pub enum Harm {
 impl Plan {
     /// How many replicas a partition has.
     pub fn replicas(&self) -> usize {
-        self.nodes.min(3)
+        self.nodes.min(self.replicas)
+    }
+
+    /// How many clients write transactions.
+    pub fn writers(&self) -> usize {
+        self.transactional + self.zombies
     }
 
     /// Reads the text of a plan.
@@ -408,164 +424,6 @@ impl Plan {
         let plan: Plan = ron::from_str(text).map_err(|e| format!("no plan: line {e}"))?;
         plan.validate()?;
         Ok(plan)
-    }
-
-    /// The same plan with another value in a field, as its text has it.
-    ///
-    /// # Errors
-    /// There is no such field on a line of its own, or the value is none for it.
-    pub fn with(&self, field: &str, value: &str) -> Result<Plan, String> {
-        let begin = format!("    {field}: ");
-        let text = self.to_string();
-        let is_field = |line: &&str| line.starts_with(&begin) && line.ends_with(',');
-        let old = text
-            .lines()
-            .find(is_field)
-            .ok_or_else(|| format!("a plan has no field {field} that can be set"))?;
-        Plan::parse(&text.replacen(old, &format!("{begin}{value},"), 1))
-            .map_err(|e| format!("{field}={value}: {e}"))
-    }
-
-    /// Looks whether its numbers fit together.
-    ///
-    /// # Errors
-    /// A sentence that names what does not fit.
-    pub fn validate(&self) -> Result<(), String> {
-        if !matches!(self.nodes, 1 | 3..=9) {
-            return Err(format!("nodes is {}: a plan has 1 node, or 3 to 9", self.nodes));
-        }
-        if self.min_in_sync == 0 || self.replicas() < self.min_in_sync {
-            let (min, replicas) = (self.min_in_sync, self.replicas());
-            return Err(format!("min_in_sync is {min}: partitions have {replicas} replicas"));
-        }
-        if self.partitions != self.clients.len() as i32 || self.clients.is_empty() {
-            let (partitions, clients) = (self.partitions, self.clients.len());
-            return Err(format!("partitions is {partitions}, and there are {clients} clients: one each"));
-        }
-        if let Some(client) = self.clients.iter().find(|c| !(-1..=1).contains(&c.acks)) {
-            return Err(format!("acks is {}: it is 0, 1 or -1", client.acks));
-        }
-        if 0 < self.retained_bytes + self.retained_ms && !self.members.is_empty() {
-            return Err(
-                "retained_bytes or retained_ms is set, and there are members: they would miss what they \
-                 never read"
-                    .into(),
-            );
-        }
-        if 0 < self.retained_bytes && 0 < self.retained_ms {
-            return Err("retained_bytes and retained_ms are set: what went by which is not known".into());
-        }
-        if self.latency_ms == 0 {
-            return Err("latency_ms is 1 at least".into());
-        }
-        let bounds = [
-            ("seconds", self.seconds, 1..=86_400),
-            ("segment_ms", self.segment_ms, 1..=u64::MAX),
-            ("message_bytes", self.message_bytes, 1_024..=100_000_000),
-            ("checkpoint_ms", self.checkpoint_ms, 1..=LONGEST_MS),
-            ("session_ms", self.session_ms, 100..=LONGEST_MS),
-            ("lag_ms", self.lag_ms, 1..=LONGEST_MS),
-            ("rebalance_s", self.rebalance_s, 1..=LONGEST_MS),
-        ];
-        for (name, value, bound) in bounds {
-            if !bound.contains(&value) {
-                let (least, most) = (bound.start(), bound.end());
-                return Err(format!("{name} is {value}: it is {least} to {most}"));
-            }
-        }
-        let ats = self.events.iter().filter(|event| matches!(event.fault, Fault::AtEvent { .. })).count();
-        if 1 < ats {
-            return Err("a plan has one fault AtEvent at most".into());
-        }
-        if self.clients.iter().any(|c| c.every_ms == 0 || c.value_bytes == 0) {
-            return Err("every_ms and value_bytes of a client are more than 0".into());
-        }
-        if self.members.iter().any(|m| m.heartbeat_ms == 0 || m.work_ms == 0 || m.commits_one_in == 0) {
-            return Err("heartbeat_ms, work_ms and commits_one_in of a member are more than 0".into());
-        }
-        self.events.iter().try_for_each(|event| self.validate_fault(event))
-    }
-
-    fn validate_fault(&self, event: &Event) -> Result<(), String> {
-        let lasts_ms = { event.fault }.lasts_ms().map_or(0, |ms| *ms);
-        if LONGEST_MS < event.at_ms.max(lasts_ms) {
-            return Err(format!("{event:?}: at_ms and for_ms are {LONGEST_MS} at most"));
-        }
-        let (nodes, partitions, members) = (1..=self.nodes, 0..self.partitions, 0..self.members.len());
-        let fits = match event.fault {
-            Fault::Down { node, .. }
-            | Fault::Pause { node, .. }
-            | Fault::Isolate { node, .. }
-            | Fault::Reset { node }
-            | Fault::Jump { node, .. }
-            | Fault::Cut { node, .. }
-            | Fault::WrongClock { node, .. }
-            | Fault::SlowSyncs { node, .. }
-            | Fault::NoRoom { node, .. }
-            | Fault::FailedOnce { node, .. }
-            | Fault::FullDisk { node } => nodes.contains(&node),
-            Fault::At { who, harm, .. } => {
-                let is_there = match who {
-                    Who::Leader(index) | Who::LastInSync(index) => partitions.contains(&index),
-                    Who::Follower(index, n) => partitions.contains(&index) && n + 1 < self.replicas(),
-                    Who::Controller => 3 <= self.nodes,
-                    Who::Coordinator => !self.members.is_empty(),
-                };
-                is_there && (harm != Harm::Disk || 3 <= self.nodes)
-            }
-            Fault::LoseDisk { node, .. }
-            | Fault::Damage { node, .. }
-            | Fault::Copy { node, .. }
-            | Fault::RemoveVoter { node } => nodes.contains(&node) && 3 <= self.nodes,
-            Fault::Rot { node, partition } | Fault::BadSector { node, partition } => {
-                nodes.contains(&node) && partitions.contains(&partition) && 3 <= self.nodes
-            }
-            Fault::FailedSyncs { node, one_in }
-            | Fault::FailedWrites { node, one_in }
-            | Fault::TakenRoom { node, one_in, .. }
-            | Fault::FailedReads { node, one_in } => nodes.contains(&node) && 0 < one_in,
-            Fault::Block { from, to, .. } => nodes.contains(&from) && nodes.contains(&to) && from != to,
-            Fault::Reassign { partition, .. } | Fault::GiveUp { partition } => {
-                partitions.contains(&partition) && 3 <= self.nodes
-            }
-            Fault::MemberDown { member, .. }
-            | Fault::MemberPause { member, .. }
-            | Fault::MemberReset { member } => members.contains(&member),
-            Fault::SwapDisks { node, other, .. } => {
-                nodes.contains(&node) && nodes.contains(&other) && node != other
-            }
-            Fault::StaleDisk { node, .. } => nodes.contains(&node),
-            Fault::Trim { partition } => partitions.contains(&partition) && self.members.is_empty(),
-            Fault::Configure { setting } => match setting {
-                Setting::MinInSync(min) => (self.min_in_sync..=self.replicas()).contains(&min),
-                Setting::SegmentMs(ms) => 1 <= ms,
-                Setting::MessageBytes(bytes) => 1_024 <= bytes,
-                Setting::Compression(_) => true,
-            },
-            Fault::ConfigureBrokers { node, setting } => {
-                let is_legal = match setting {
-                    // Kafka takes it for all brokers only.
-                    BrokerSetting::MinInSync(min) => {
-                        node == 0 && (self.min_in_sync..=self.replicas()).contains(&min)
-                    }
-                    BrokerSetting::SegmentMs(ms) => 1 <= ms,
-                    BrokerSetting::CleanerBytes(_) | BrokerSetting::CleanerRate(_) => true,
-                };
-                is_legal && node <= self.nodes
-            }
-            Fault::AllDown { .. }
-            | Fault::NoReads { .. }
-            | Fault::Roll { .. }
-            | Fault::SideTopic { .. }
-            | Fault::SideTopics { .. } => true,
-            Fault::AtEvent { harm, .. } => harm != Harm::Disk && harm != Harm::Cut,
-            Fault::Elect | Fault::SplitVote { .. } | Fault::Swizzle { .. } => 3 <= self.nodes,
-        };
-        if fits {
-            Ok(())
-        } else {
-            Err(format!("{event:?} does not fit: no such node, partition or member, or no such value"))
-        }
     }
 }
 

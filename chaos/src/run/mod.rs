@@ -185,6 +185,8 @@ fn gravity(violation: &str) -> usize {
             "REPEATED or REORDERED",
             "ABORTED",
             "TWICE",
+            "ZOMBIE",
+            "READ OPEN",
             "COPIED",
             "REFUSED",
             "INCONSISTENT",
@@ -275,8 +277,8 @@ fn reader_name(reader: usize) -> String {
 
 /// The clients that write transactions, and the one that copies them.
 fn transactional_names(plan: &Plan) -> Vec<String> {
-    let copier = (0 < plan.transactional).then(|| "copier".to_owned());
-    (0..plan.transactional).map(|at| format!("t{at}")).chain(copier).collect()
+    let copier = (0 < plan.writers()).then(|| "copier".to_owned());
+    (0..plan.writers()).map(|at| format!("t{at}")).chain(copier).collect()
 }
 
 fn client_name(client: usize) -> String {
@@ -342,6 +344,7 @@ pub(crate) fn settings(
         ("offsets.topic.replication.factor", plan.replicas().to_string()),
         ("offsets.topic.num.partitions", "2".to_owned()),
         ("transaction.state.log.replication.factor", plan.replicas().to_string()),
+        ("transaction.state.log.min.isr", plan.min_in_sync.to_string()),
         ("transaction.state.log.num.partitions", "2".to_owned()),
         ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000".to_owned()),
         // A client that asks for the topic too early would create it in another shape.
@@ -530,7 +533,8 @@ impl<'a> Run<'a> {
         let mut read = read_back(world, &Target::of(plan), !plan.members.is_empty()).await?;
         read.kept.generations.extend(self.invariants.generations());
         self.goes_on(read.unreadable.clone().map_or(Ok(()), Err))?;
-        if 0 < plan.transactional {
+        // Where a leader may lack what was committed, nothing is promised of transactions.
+        if 0 < plan.writers() && (!plan.unclean || plan.oracle == Oracle::Everything) {
             let bootstrap = Target::of(plan).bootstrap;
             let judged = transactions::judge(world, bootstrap, plan.transactional, &self.transactions).await;
             self.goes_on(judged)?;
@@ -658,9 +662,11 @@ impl<'a> Run<'a> {
         }
         for (at, client) in transactional_names(plan).iter().enumerate() {
             let (env, stop) = (world.boot(client), stop.clone());
+            let transactions = self.transactions.clone();
             if at < plan.transactional {
-                let transactions = self.transactions.clone();
                 world.spawn(client, transactions::write(env, target.clone(), at, transactions, stop));
+            } else if at < plan.writers() {
+                world.spawn(client, transactions::zombie::write(env, target.clone(), at, transactions, stop));
             } else {
                 world.spawn(client, transactions::copy(env, target.bootstrap.clone(), Some(stop)));
             }

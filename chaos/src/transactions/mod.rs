@@ -1,8 +1,10 @@
-//! Clients that write transactions, one that copies what they have committed, and what must be there in the end: each
-//! committed record once, nothing of what was aborted, and the same in the copy.
+//! Clients that write transactions, and one that copies what they have committed.
+
+pub mod check;
+mod wire;
+pub(crate) mod zombie;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -20,9 +22,10 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::World;
 
+use self::check::{Found, Written, check};
 use crate::{
     NO_PANIC,
-    workload::{Target, name, slot},
+    workload::{Target, slot},
 };
 
 /// Where transactions are written, and where they are copied to.
@@ -30,13 +33,6 @@ const TOPICS: [&str; 2] = ["written", "copied"];
 const PARTITIONS: i32 = 2;
 /// The name under which the copying client keeps how far it is.
 const COPIER: &str = "copier";
-
-/// A transaction, and whether it was committed, as far as its client knows.
-pub(crate) struct Written {
-    /// Partition and value.
-    records: Vec<(i32, String)>,
-    is_committed: Option<bool>,
-}
 
 /// All transactions of a run.
 pub(crate) type Transactions = Arc<Mutex<Vec<Written>>>;
@@ -55,6 +51,25 @@ fn config() -> ProducerConfig {
     ProducerConfig { linger, delivery_timeout, ..ProducerConfig::default() }
 }
 
+async fn create_topics<E: Env>(client: &Client<E>, to: &Target) {
+    for topic in TOPICS {
+        let is_there = |made: &Result<(), ClientError>| {
+            let text = made.as_ref().err().map(ToString::to_string);
+            text.is_none_or(|why| why.contains("TOPIC_ALREADY_EXISTS"))
+        };
+        while !is_there(&client.create_topic(topic, PARTITIONS, to.replicas, &[]).await) {
+            client.env().sleep(Duration::from_millis(100)).await;
+        }
+    }
+}
+
+/// Notes that a transaction begins, and returns its number.
+fn begin(transactions: &Transactions) -> usize {
+    let mut all = transactions.lock().expect(NO_PANIC);
+    all.push(Written::default());
+    all.len() - 1
+}
+
 /// Writes one transaction after the other until it is told to stop.
 pub(crate) async fn write<E: Env>(
     env: E,
@@ -64,15 +79,7 @@ pub(crate) async fn write<E: Env>(
     stop: Arc<AtomicBool>,
 ) {
     let client = client(&env, &to.bootstrap);
-    for topic in TOPICS {
-        let is_there = |made: &Result<(), ClientError>| {
-            let text = made.as_ref().err().map(ToString::to_string);
-            text.is_none_or(|why| why.contains("TOPIC_ALREADY_EXISTS"))
-        };
-        while !is_there(&client.create_topic(topic, PARTITIONS, to.replicas, &[]).await) {
-            env.sleep(Duration::from_millis(100)).await;
-        }
-    }
+    create_topics(&client, &to).await;
     while !stop.load(Ordering::Relaxed) {
         let Ok(mut producer) = TransactionalProducer::create(client.clone(), &writer(at), config()).await
         else {
@@ -93,11 +100,7 @@ async fn write_one<E: Env>(
     transactions: &Transactions,
 ) -> bool {
     producer.begin().expect("none is open");
-    let number = {
-        let mut all = transactions.lock().expect(NO_PANIC);
-        all.push(Written { records: Vec::new(), is_committed: None });
-        all.len() - 1
-    };
+    let number = begin(transactions);
     for n in 0..=env.random_u64() % 5 {
         let (partition, value) =
             ((env.random_u64() % PARTITIONS as u64) as i32, format!("t{at}-{number:05}-{n}"));
@@ -190,10 +193,7 @@ async fn copy_some<E: Env>(
     Ok(false)
 }
 
-/// The committed records of both topics in the end, by partition.
-type Found = [BTreeMap<i32, Vec<String>>; 2];
-
-/// Ends what is open, copies the rest, and reads both topics.
+/// Ends what writers have left open, copies the rest, and reads both topics. Transactions of zombies end by their time-out.
 async fn finish<E: Env>(env: E, bootstrap: String, writers: usize) -> Result<Found, String> {
     let client = client(&env, &bootstrap);
     let deadline = env.now() + Duration::from_secs(60);
@@ -242,84 +242,11 @@ pub(crate) async fn judge(
     world.spawn("finisher", async move {
         *sender.lock().expect(NO_PANIC) = Some(finish(finisher, bootstrap, writers).await);
     });
-    for _ in 0..60_000 {
+    for _ in 0..18_000 {
         if let Some(found) = receiver() {
             return check(&transactions.lock().expect(NO_PANIC), &found?);
         }
         world.sleep(Duration::from_millis(10)).await;
     }
-    Err("STUCK: committed records cannot be copied within ten minutes".into())
-}
-
-/// Compares what is there with what clients were told.
-fn check(transactions: &[Written], [written, copied]: &Found) -> Result<(), String> {
-    for (partition, values) in written {
-        let mut seen = BTreeSet::new();
-        if let Some(twice) = values.iter().find(|value| !seen.insert(*value)) {
-            return Err(format!("TWICE: partition {partition} has {twice} of a transaction twice"));
-        }
-    }
-    let is_there = |(partition, value): &(i32, String)| written[partition].contains(value);
-    for transaction in transactions {
-        let there = transaction.records.iter().find(|record| is_there(record)).map(|(_, value)| value);
-        let missing = transaction.records.iter().find(|record| !is_there(record)).map(|(_, value)| value);
-        match (transaction.is_committed, there, missing) {
-            (Some(true), _, Some(missing)) => {
-                return Err(format!("LOST: {} was committed, and is missing", name(missing.as_bytes())));
-            }
-            (Some(false), Some(there), _) => {
-                return Err(format!("ABORTED: {} was aborted, and is read", name(there.as_bytes())));
-            }
-            (None, Some(there), Some(missing)) => {
-                return Err(format!("TORN: {there} is there, and {missing} of its transaction is not"));
-            }
-            _ => {}
-        }
-    }
-    for (partition, values) in written {
-        let copies = &copied[partition];
-        if values != copies {
-            let at = values.iter().zip(copies).take_while(|(value, copy)| value == copy).count();
-            let (value, copy) = (values.get(at), copies.get(at));
-            return Err(format!(
-                "COPIED: at record {at} of partition {partition} is {value:?}, and its copy {copy:?}"
-            ));
-        }
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_anomaly_has_its_name() {
-        let transaction = |is_committed, values: &[&str]| Written {
-            records: values.iter().map(|value| (0, (*value).to_owned())).collect(),
-            is_committed,
-        };
-        let found = |written: &[&str], copied: &[&str]| {
-            [written, copied].map(|values| {
-                BTreeMap::from([(0, values.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>())])
-            })
-        };
-        let judged = |transactions: &[Written], written: &[&str], copied: &[&str]| {
-            let judged = check(transactions, &found(written, copied));
-            judged.map_or_else(|why| why.split(':').next().unwrap().to_owned(), |()| "holds".to_owned())
-        };
-        let all = [
-            transaction(Some(true), &["a", "b"]),
-            transaction(Some(false), &["c"]),
-            transaction(None, &["d", "e"]),
-        ];
-        assert_eq!(judged(&all, &["a", "b"], &["a", "b"]), "holds");
-        assert_eq!(judged(&all, &["a", "b", "d", "e"], &["a", "b", "d", "e"]), "holds");
-        assert_eq!(judged(&all, &["a"], &["a"]), "LOST");
-        assert_eq!(judged(&all, &["a", "b", "c"], &["a", "b", "c"]), "ABORTED");
-        assert_eq!(judged(&all, &["a", "b", "d"], &["a", "b", "d"]), "TORN");
-        assert_eq!(judged(&all, &["a", "b", "a"], &["a", "b", "a"]), "TWICE");
-        assert_eq!(judged(&all, &["a", "b"], &["a"]), "COPIED");
-        assert_eq!(judged(&all, &["a", "b"], &["a", "b", "b"]), "COPIED");
-    }
+    Err("STUCK: committed records cannot be copied within three minutes".into())
 }

@@ -1,0 +1,65 @@
+//! Changes fields of a plan by their names, in the plan's text.
+
+use super::Plan;
+
+impl Plan {
+    /// Returns the plan with other values in some fields, written as in the plan's text. A field is one of the plan (`flush`,
+    /// `events`), one inside of it (`quorum.is_found`), one of all items of a list (`clients.acks`), or of one (`clients.0.acks`).
+    ///
+    /// # Errors
+    /// The plan has no such field, or the values do not fit.
+    pub fn with<'a>(&self, fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Plan, String> {
+        let mut plan = self.clone();
+        for (field, value) in fields {
+            let text = replace(&plan.to_string(), field, value).ok_or_else(|| {
+                format!("this plan has no field {field}: `run` prints them all; name inner ones as in clients.acks")
+            })?;
+            plan = ron::from_str(&text).map_err(|e| format!("{field}={value}: {}", e.code))?;
+        }
+        plan.validate().map(|()| plan)
+    }
+}
+
+fn replace(text: &str, field: &str, value: &str) -> Option<String> {
+    let path: Vec<&str> = field.split('.').collect();
+    let outer = format!("\n    {}: ", path[0]);
+    let (before, rest) = text.split_once(&outer)?;
+    let (old, after) = split_value(rest);
+    let (item, name) = match path[1..] {
+        [] => return Some(format!("{before}{outer}{value}{after}")),
+        [name] => (None, name),
+        [item, name] => (Some(item.parse::<usize>().ok()?), name),
+        _ => return None,
+    };
+    let mut is_found = false;
+    // The first line has the bracket, and each further one an item or a field.
+    let lines = old.lines().enumerate().map(|(at, line)| {
+        let changed = replace_in_line(line, name, value)
+            .filter(|_| item.is_none_or(|item| at.checked_sub(1) == Some(item)));
+        is_found |= changed.is_some();
+        changed.unwrap_or_else(|| line.to_owned())
+    });
+    let new = lines.collect::<Vec<_>>().join("\n");
+    is_found.then(|| format!("{before}{outer}{new}{after}"))
+}
+
+fn replace_in_line(line: &str, name: &str, value: &str) -> Option<String> {
+    [format!("({name}: "), format!(" {name}: ")].iter().find_map(|label| {
+        let (before, rest) = line.split_once(label)?;
+        Some(format!("{before}{label}{value}{}", split_value(rest).1))
+    })
+}
+
+/// Splits a text behind the value that it begins with.
+fn split_value(text: &str) -> (&str, &str) {
+    let mut depth = 0;
+    let end = text.find(|c| {
+        match c {
+            '(' | '[' => depth += 1,
+            ')' | ']' => depth -= 1,
+            _ => {}
+        }
+        depth < 0 || depth == 0 && c == ','
+    });
+    text.split_at(end.unwrap_or(text.len()))
+}
