@@ -10,8 +10,8 @@ class Count {
         var settings = new Properties();
         settings.putAll(Map.of(
             "application.id", "count", "bootstrap.servers", arguments[0],
-            "processing.guarantee", "exactly_once_v2", "commit.interval.ms", "100",
-            "statestore.cache.max.bytes", "0", "state.dir", arguments[2],
+            "processing.guarantee", "exactly_once_v2", "commit.interval.ms", 100 + Integer.parseInt(arguments[2]),
+            "statestore.cache.max.bytes", "0", "state.dir", arguments[3],
             "consumer.session.timeout.ms", "6000", "consumer.auto.offset.reset", "earliest"));
         var text = Serdes.String();
         var builder = new StreamsBuilder();

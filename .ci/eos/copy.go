@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 
 func main() {
 	all := context.Background()
+	holdMs, err := strconv.Atoi(os.Args[3])
+	end(err)
 	session, err := kgo.NewGroupTransactSession(
 		kgo.SeedBrokers(strings.Split(os.Args[1], ",")...),
 		kgo.ConsumerGroup("copy-go"),
@@ -30,7 +33,7 @@ func main() {
 	)
 	end(err)
 	for {
-		fetches := session.PollRecords(all, 20)
+		fetches := session.PollRecords(all, 20+holdMs)
 		for _, e := range fetches.Errors() {
 			fmt.Println("cannot read", e.Partition, e.Err)
 		}
@@ -43,6 +46,7 @@ func main() {
 			copied := &kgo.Record{Topic: "copy-go", Partition: r.Partition, Key: r.Key, Value: r.Value}
 			session.Produce(all, copied, first.Promise())
 		})
+		time.Sleep(time.Duration(holdMs) * time.Millisecond)
 		committed, err := session.End(all, first.Err() == nil)
 		end(err)
 		if !committed {

@@ -1,12 +1,14 @@
 """Copies flights into copy-python. Each transaction has records and the offsets up to which they were read.
 
-copy_flights.py BOOTSTRAP INSTANCE"""
+copy_flights.py BOOTSTRAP INSTANCE HOLD_MS"""
 
+import faulthandler
 import sys
+import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-bootstrap, instance = sys.argv[1:3]
+bootstrap, instance, hold_ms = sys.argv[1], sys.argv[2], int(sys.argv[3])
 batch: list = []
 member: list = []
 
@@ -19,13 +21,24 @@ def revoked(*_):
     batch.clear()
 
 
+def send_offsets(ends):
+    # librdkafka 2.16 can wait for ever for a coordinator that has left the metadata (its issue 5511).
+    # The call ignores its time-out (issue 5456), so the process ends instead.
+    faulthandler.dump_traceback_later(30, exit=True)
+    try:
+        producer.send_offsets_to_transaction([TopicPartition("flights", *end) for end in ends.items()], member[0])
+    finally:
+        faulthandler.cancel_dump_traceback_later()
+
+
 def copy():
     ends = {m.partition(): m.offset() + 1 for m in batch}
     try:
         producer.begin_transaction()
         for m in batch:
             producer.produce("copy-python", m.value(), m.key(), m.partition())
-        producer.send_offsets_to_transaction([TopicPartition("flights", *end) for end in ends.items()], member[0])
+        send_offsets(ends)
+        time.sleep(hold_ms / 1000)
         producer.commit_transaction()
     except KafkaException as e:
         if not e.args[0].txn_requires_abort():
@@ -61,5 +74,5 @@ while True:
     m = consumer.poll(0.05)
     if m is not None and not m.error():
         batch.append(m)
-    if batch and (m is None or len(batch) == 100):
+    if batch and (m is None or len(batch) == 100 + hold_ms):
         copy()

@@ -1,6 +1,6 @@
-"""Writes the lines of a file into flights, with their numbers as keys, so many a second.
+"""Writes the lines of a file into flights, with their numbers as keys, so many a second. A second file grows by the same lines.
 
-load.py BOOTSTRAP PARTITIONS RATE FILE"""
+load.py BOOTSTRAP PARTITIONS RATE LINGER_MS FILE GROWING"""
 
 import sys
 import time
@@ -16,10 +16,11 @@ def told(error, _):
         failed.append(error)
 
 
-producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 5})
+producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": sys.argv[4]})
 begin = time.time()
-with open(sys.argv[4]) as lines:
+with open(sys.argv[5]) as lines, open(sys.argv[6], "a", buffering=1) as growing:
     for n, line in enumerate(lines):
+        growing.write(line)
         at = n % partitions
         producer.produce("flights", line.rstrip("\n"), str(n), at, on_delivery=told)
         producer.poll(max(0, begin + n / rate - time.time()))

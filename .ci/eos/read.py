@@ -22,6 +22,6 @@ while left:
     if m is None:
         sys.exit(f"{topic} is not read to its end")
     if not m.error():
-        print(m.partition(), m.key().decode(), m.value().decode(), sep="\t")
+        print(m.partition(), (m.key() or b"").decode(), m.value().decode(), sep="\t")
     elif m.error().code() == KafkaError._PARTITION_EOF:
         left -= 1

@@ -1,0 +1,1 @@
+"""The clients of the exactly-once check, and its parts."""
