@@ -96,13 +96,16 @@ impl AbortedIndex {
         rows.filter(|[.., count]| 0 < *count).flatten().flat_map(i64::to_be_bytes).collect()
     }
 
-    /// Whether entries of a census are missing, other than those of segments that were removed or compacted since.
-    pub(super) fn lacks<D: Disk>(&self, census: &[u8], segments: &[Segment<D>]) -> bool {
+    /// Whether entries are missing of a census that was taken at an offset. Segments that were removed or compacted since do
+    /// not count.
+    pub(super) fn lacks<D: Disk>(&self, census: &[u8], taken_at: Offset, segments: &[Segment<D>]) -> bool {
         census.as_chunks().0.as_chunks().0.iter().any(|row| {
             let [base, end, size, count] = row.map(i64::from_be_bytes);
-            let found = segments.binary_search_by_key(&Offset(base), |s| s.base);
-            found.is_ok_and(|at| size as u64 <= segments[at].size)
-                && self.count(Offset(base), Offset(end)) < count
+            let (base, end, size) = (Offset(base), Offset(end), size as u64);
+            let Ok(at) = segments.binary_search_by_key(&base, |s| s.base) else { return false };
+            // The segment that was active may have grown.
+            let is_same = segments[at].size == size || end == taken_at && size < segments[at].size;
+            is_same && self.count(base, end) < count
         })
     }
 

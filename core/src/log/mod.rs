@@ -141,6 +141,8 @@ pub struct Log<D: Disk> {
     log_end: Offset,
     /// Where the log ended when it was opened or went on to follow its leader, or has been cut since.
     resumed_end: Offset,
+    /// How often the log was cut since, because a marker may be missing.
+    marker_cuts: u32,
     completed_end: Offset,
     durable_end: Offset,
     recovery_point: Offset,
@@ -222,6 +224,7 @@ impl<D: Disk> Log<D> {
             log_start: start,
             log_end: end,
             resumed_end: end,
+            marker_cuts: 0,
             completed_end: end,
             durable_end: start,
             recovery_point: start,

@@ -265,7 +265,7 @@ impl<D: Disk> Log<D> {
         log.load_epochs(!is_copy)?;
         log.drop_later_snapshots()?;
         let census = log.load_producers()?;
-        if log.aborted.lacks(&census, &log.segments) {
+        if log.snapshots.last().is_some_and(|at| log.aborted.lacks(&census, *at, &log.segments)) {
             log.replay_transactions(log.segments[0].base, ProducerState::default())?;
             step("writing aborted transactions", log.persist_aborted())?;
         }

@@ -23,10 +23,13 @@ use crate::{
     record::{
         BatchView,
         batch::batches,
-        retain::{filler, hides_marker, is_filler},
+        retain::{Gap, hides_marker, is_filler},
     },
     types::{LeaderEpoch, Offset, Timestamp},
 };
+
+/// After so many cuts for missing markers, a follower fetches its whole copy again.
+const MARKER_CUTS_MAX: u32 = 16;
 
 /// Why a fetched batch was not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +70,7 @@ impl<D: Disk> Log<D> {
             if !goes_on || fetched_in < view.leader_epoch() {
                 return Ok(Err(Unfit::Overlaps));
             }
-            let rest = filler(self.log_end, view.last_offset(), view.leader_epoch(), hides_marker(&view));
+            let rest = Gap { first: self.log_end, ..Gap::of(&view) }.filler();
             return self.stage_fetched(rest, fetched_in, now);
         }
         let has_gap = self.log_end < view.base_offset();
@@ -87,15 +90,17 @@ impl<D: Disk> Log<D> {
 
     /// Begins to follow again, after a while in which the leader may have removed markers.
     pub fn resume_following(&mut self) {
-        self.resumed_end = self.log_end;
+        (self.resumed_end, self.marker_cuts) = (self.log_end, 0);
     }
 
     /// Returns where to cut if fetched batches may lack the marker of a transaction that was open when this log was opened, or
-    /// went on to follow. Here it would stay open for ever, or end with its producer's next one. The whole copy goes: a smaller cut
-    /// would open earlier transactions again, and the leader has removed tombstones of that age too.
-    pub fn misses_markers(&self, fetched: &[u8]) -> Option<Offset> {
+    /// went on to follow. Here it would stay open for ever, or end with its producer's next one.
+    pub fn misses_markers(&mut self, fetched: &[u8]) -> Option<Offset> {
         let first = self.producers.first_open().filter(|first| *first < self.resumed_end)?;
-        batches(fetched).any(|(_, batch)| hides_marker(&batch)).then_some(first.min(self.log_start))
+        batches(fetched).find(|(_, batch)| hides_marker(batch))?;
+        // Where transactions overlap, each cut opens an earlier one again, down to the log's start.
+        self.marker_cuts += 1;
+        Some(if self.marker_cuts <= MARKER_CUTS_MAX { first } else { first.min(self.log_start) })
     }
 
     /// Whether writes are staged or in flight.

@@ -82,18 +82,47 @@ pub fn emptied(batch: &[u8]) -> Bytes {
     rebuild(batch, &[], Header { attributes, base_timestamp, max_timestamp, count: 0 })
 }
 
-/// A batch that stands for offsets whose records are gone: nobody takes them for lost. `hides_marker` says that one of them may
-/// have been the end of a transaction.
-pub fn filler(first: Offset, last: Offset, epoch: LeaderEpoch, hides_marker: bool) -> Bytes {
-    let mut header = [0; HEADER_BYTES];
-    header[..8].copy_from_slice(&first.0.to_be_bytes());
-    header[12..16].copy_from_slice(&epoch.0.to_be_bytes());
-    header[16] = 2;
-    header[23..27].copy_from_slice(&((last - first) as i32).to_be_bytes());
-    // No producer, no epoch, no sequence number. Its time is that of nothing: any record is newer.
-    header[43..57].fill(0xff);
-    let base_timestamp = if hides_marker { 0 } else { -1 };
-    rebuild(&header, &[], Header { attributes: 0, base_timestamp, max_timestamp: 0, count: 0 })
+/// Offsets of one leader epoch whose records are gone.
+#[derive(Clone, Copy, Debug)]
+pub struct Gap {
+    /// The first offset.
+    pub first: Offset,
+    /// The last offset.
+    pub last: Offset,
+    /// The epoch of their leader.
+    pub epoch: LeaderEpoch,
+    /// One of them may have been the end of a transaction.
+    pub hides_marker: bool,
+    /// The first one had no timestamp: at a segment's start that says how the segment ages.
+    pub begins_untimed: bool,
+}
+
+impl Gap {
+    /// The gap that a batch leaves.
+    pub fn of(batch: &BatchView<'_>) -> Gap {
+        Gap {
+            first: batch.base_offset(),
+            last: batch.last_offset(),
+            epoch: batch.leader_epoch(),
+            hides_marker: batch.is_control() || hides_marker(batch),
+            begins_untimed: batch.max_timestamp() < 0,
+        }
+    }
+
+    /// A batch that stands for the offsets, so that they are not taken for lost.
+    pub fn filler(self) -> Bytes {
+        let Gap { first, last, epoch, hides_marker, begins_untimed } = self;
+        let mut header = [0; HEADER_BYTES];
+        header[..8].copy_from_slice(&first.0.to_be_bytes());
+        header[12..16].copy_from_slice(&epoch.0.to_be_bytes());
+        header[16] = 2;
+        header[23..27].copy_from_slice(&((last - first) as i32).to_be_bytes());
+        // No producer, no epoch, no sequence number. Its time is that of nothing: any record is newer.
+        header[43..57].fill(0xff);
+        let base_timestamp = if hides_marker { 0 } else { -1 };
+        let max_timestamp = if begins_untimed { -1 } else { 0 };
+        rebuild(&header, &[], Header { attributes: 0, base_timestamp, max_timestamp, count: 0 })
+    }
 }
 
 /// Whether a batch stands for nothing but its offsets.
@@ -189,7 +218,14 @@ mod tests {
 
     #[test]
     fn a_filler_stands_for_offsets_alone() {
-        let bytes = filler(Offset(5), Offset(90), LeaderEpoch(3), false);
+        let bytes = Gap {
+            first: Offset(5),
+            last: Offset(90),
+            epoch: LeaderEpoch(3),
+            hides_marker: false,
+            begins_untimed: false,
+        }
+        .filler();
         let view = BatchView::new(&bytes).unwrap();
         assert!(view.is_intact() && is_filler(&view) && view.magic() == 2);
         assert_eq!((view.base_offset(), view.last_offset()), (Offset(5), Offset(90)));

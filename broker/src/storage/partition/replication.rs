@@ -466,7 +466,7 @@ impl<E: Env> Partition<E> {
 
     /// Whether compaction has removed ends of transactions that are open here from what was fetched.
     pub(crate) fn misses_markers(&self, records: &Bytes) -> Option<Offset> {
-        self.lock().log.as_ref().ok()?.misses_markers(records)
+        self.lock().log.as_mut().ok()?.misses_markers(records)
     }
 
     /// Takes what was fetched in `epoch`; the leader told its high watermark. Returns where the log ends then.

@@ -27,9 +27,9 @@ use crate::{
     record::{
         BatchView,
         batch::{batches, records},
-        retain::{delete_horizon, emptied, filler, hides_marker, is_filler, plain, retain},
+        retain::{Gap, delete_horizon, emptied, is_filler, plain, retain},
     },
-    types::{LeaderEpoch, Offset, ProducerId, Timestamp},
+    types::{Offset, ProducerId, Timestamp},
 };
 
 /// Bytes read at a time, but for a batch that is longer: a core does other work in between.
@@ -49,6 +49,7 @@ pub(super) struct Source {
     pub(super) base: Offset,
     pub(super) end: Offset,
     pub(super) size: u64,
+    /// When it was written, if it has records without a timestamp.
     pub(super) written_at: Option<Timestamp>,
 }
 
@@ -80,14 +81,6 @@ enum Fate {
     Goes,
 }
 
-/// Offsets of one leader epoch whose records are gone.
-struct Gap {
-    first: Offset,
-    last: Offset,
-    epoch: LeaderEpoch,
-    hides_marker: bool,
-}
-
 /// A segment that is being written.
 struct Output<D: Disk> {
     segment: Segment<D>,
@@ -112,22 +105,21 @@ impl<D: Disk> Output<D> {
     }
 
     fn pass_over(&mut self, batch: &BatchView<'_>, interval_bytes: u64) {
-        let (first, last, epoch) = (batch.base_offset(), batch.last_offset(), batch.leader_epoch());
-        let hides_marker = batch.is_control() || hides_marker(batch);
+        let next = Gap::of(batch);
         match &mut self.gap {
-            Some(gap) if gap.epoch == epoch && last - gap.first <= i32::MAX.into() => {
-                (gap.last, gap.hides_marker) = (last, gap.hides_marker || hides_marker);
+            Some(gap) if gap.epoch == next.epoch && next.last - gap.first <= i32::MAX.into() => {
+                (gap.last, gap.hides_marker) = (next.last, gap.hides_marker || next.hides_marker);
             }
             _ => {
                 self.close_gap(interval_bytes);
-                self.gap = Some(Gap { first, last, epoch, hides_marker });
+                self.gap = Some(next);
             }
         }
     }
 
     fn close_gap(&mut self, interval_bytes: u64) {
-        if let Some(Gap { first, last, epoch, hides_marker }) = self.gap.take() {
-            self.add(filler(first, last, epoch, hides_marker), interval_bytes);
+        if let Some(gap) = self.gap.take() {
+            self.add(gap.filler(), interval_bytes);
         }
     }
 
@@ -295,7 +287,10 @@ impl<D: Disk> Compaction<D> {
 
     /// Whether the next segment finds room behind what was written, whatever stays of it.
     fn has_room_for_next(&self, output: &Output<D>) -> bool {
-        self.sources.get(self.at).is_some_and(|next| {
+        let first = &self.sources[self.sources.partition_point(|s| s.base < output.segment.base)];
+        // A start sees only by a segment's first batch that it has records without a timestamp.
+        let ages_alike = |next: &&Source| next.written_at.is_none() || first.written_at.is_some();
+        self.sources.get(self.at).filter(ages_alike).is_some_and(|next| {
             output.segment.size + next.size <= self.config.segment_bytes.min(self.disk.file_max_bytes())
                 && next.end - output.segment.base <= i32::MAX.into()
         })

@@ -390,6 +390,29 @@ fn records_without_a_timestamp_are_as_young_after_a_restart() {
     assert_eq!(bench.log.time_at(Offset(0)).unwrap(), Some(-1), "the first that is left");
 }
 
+/// Compaction merged them between old records, where a start did not see them.
+#[test]
+fn records_without_a_timestamp_outlive_old_ones_around_them() {
+    let mut bench = Bench::new();
+    bench.now = 1_780_000_000_000;
+    for (key, timestamp) in [(0, 5), (9, -1), (1, 5), (2, -1)].into_iter().chain((3..40).map(|key| (key, 5)))
+    {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.push(timestamp, Some(&[key]), Some(&[1; 9]), &[]);
+        bench.stage(&builder);
+    }
+    bench.checkpoint();
+    let both =
+        Arc::new(LogConfig { delete: true, retention_ms: Some(1_000), segment_bytes: 10_000, ..COMPACTED });
+    bench.log.config = both.clone();
+    bench.compact(100, None);
+    bench.reopen();
+    bench.log.config = both;
+    let now = Timestamp(bench.now);
+    let expired = bench.log.expired(bench.log.log_end(), Some(RetentionClock::new(Mono(0), now).time(now)));
+    assert_eq!(expired.map(|gone| gone.to), Some(Offset(1)));
+}
+
 #[test]
 fn tombstones_stay_for_their_time_and_markers_too() {
     let mut bench = Bench::new();

@@ -215,14 +215,16 @@ impl<D: Disk> Opening<'_, D> {
     fn seed(&self, segment: &mut Segment<D>) -> Result<(), OpenError> {
         let last = step("reading an index", segment.times.last(self.disk))?;
         segment.max_timestamp = last.map(|e| (e.timestamp, segment.base + i64::from(e.relative)));
-        let mut first = None;
+        let (mut first, mut has_untimed) = (None, false);
         let walked = segment.walk(self.disk, 0, |_, batch| {
+            has_untimed |= batch.max_timestamp < 0;
             first = batch.has_records.then_some(batch.max_timestamp);
             first.is_none()
         });
         // A first batch that is torn is found by the scan.
         if walked.is_ok() {
             segment.first_timestamp = first;
+            segment.has_untimed |= has_untimed;
         }
         Ok(())
     }
