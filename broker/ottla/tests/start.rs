@@ -49,7 +49,7 @@ fn the_metadata_directory_is_used_where_no_other_is_named() {
     let mut node = Node::start(&[named, "listeners=PLAINTEXT://127.0.0.1:0".to_owned()]);
     node.serves();
     node.stop();
-    assert!(dir.path().join("__cluster_metadata-0").exists());
+    assert!(dir.path().join(".ottla-original").exists());
 }
 
 #[test]

@@ -100,9 +100,9 @@ fn settings(arguments: &SettingsArguments) -> Result<(BrokerConfig, Vec<String>)
 fn use_metadata_dir(config: &mut BrokerConfig) -> Option<String> {
     let is_named = ["log.dirs", "log.dir"].iter().any(|name| config.given(name).is_some());
     let dir = config.given("metadata.log.dir").filter(|dir| !is_named && !dir.is_empty())?.to_owned();
-    let is_used = |dir: &String| std::path::Path::new(dir).join("meta.properties").exists();
-    // Earlier releases took the default.
-    if !is_used(&dir) && config.log_dirs().iter().any(is_used) {
+    let has = |dir: &str, file: &str| std::path::Path::new(dir).join(file).exists();
+    // Earlier releases took the default, and left the named directory to Kafka.
+    if !has(&dir, ".ottla-original") && config.log_dirs().iter().any(|dir| has(dir, "meta.properties")) {
         return None;
     }
     config.set("log.dirs", &dir).ok()?;
