@@ -265,6 +265,7 @@ pub const ALL: &[Mutant] = &[
     transaction("transaction/reads-what-is-open", "KAFKA-9807: reads beyond the last stable offset", 0),
     transaction("transaction/refuses-a-second-commit", "Redpanda #3616: a commit is reported as refused", 30),
     transaction("transaction/refuses-a-second-marker", "KAFKA-19999: a marker's retry never succeeds", 0),
+    transaction("transaction/revives-the-replaced", "an abort gives a replaced producer a new epoch", 30),
     transaction("transaction/verifies-nothing", "KIP-890, part 1: a coordinator that agrees to all", 30),
     breaking(
         mutant("compaction/removes-the-last", "compaction that leaves no record of a key", Plans::Group, 20),

@@ -472,8 +472,9 @@ fn show_answer(answer: &Answer) -> String {
         Answer::Commit(codes) => codes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "),
         Answer::Offsets(Err(code)) => code.to_string(),
         Answer::Offsets(Ok(offsets)) => {
-            let offset = |told: &Result<Option<CommittedOffset>, ErrorCode>| {
-                told.as_ref().expect("no transaction is open").as_ref().map_or(-1, |o| o.offset)
+            let offset = |told: &Result<Option<CommittedOffset>, ErrorCode>| match told {
+                Ok(committed) => committed.as_ref().map_or(-1, |o| o.offset).to_string(),
+                Err(code) => code.to_string(),
             };
             let shown: Vec<String> =
                 offsets.iter().map(|(t, i, o)| format!("{t}-{i} {}", offset(o))).collect();

@@ -62,6 +62,7 @@ fn records_count_together_or_not_at_all() {
         }
         assert_eq!(read(&client, "orders", true).await, ["first", "third"]);
         assert_eq!(read(&client, "orders", false).await, ["first", "second", "third"]);
+        assert_eq!(ottla(at, &["consume", "orders", "--read-committed"], ""), "first\nthird\n");
 
         // Read, work, write: the offsets count with the records.
         let mut member = GroupConsumer::join(client.clone(), "billing", &["orders"]);

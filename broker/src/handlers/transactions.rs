@@ -160,14 +160,15 @@ impl<E: Env> Broker<E> {
                 self.ask_transaction(&id, request).await
             }
         };
-        let missing = if 5 <= version { ErrorCode::TransactionAbortable } else { ErrorCode::InvalidTxnState };
         let code = |topic: &str, index: i32| match &asked {
             Err(code) => {
                 let own = refused.as_ref().and_then(|refused| refused.get(&(topic.to_owned(), index)));
                 fenced(own.copied().unwrap_or(*code), version, 2)
             }
             Ok(Answer::Added(Err(code)) | Answer::Missing(Err(code))) => fenced(*code, version, 2),
-            Ok(Answer::Missing(Ok(left))) if left.get(topic).is_some_and(|of| of.contains(&index)) => missing,
+            Ok(Answer::Missing(Ok(left))) if left.get(topic).is_some_and(|of| of.contains(&index)) => {
+                ErrorCode::TransactionAbortable
+            }
             Ok(_) => ErrorCode::None,
         };
         let result = |topic: &str, index: i32| AddPartitionsToTxnPartitionResult {

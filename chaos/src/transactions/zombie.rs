@@ -34,6 +34,8 @@ enum Twist {
     Oversleeps,
     /// Another producer takes the id and begins a transaction; the first one goes on.
     IsReplaced,
+    /// Another producer takes the id after the transaction; the first one aborts, which would give it a new epoch.
+    AbortsReplaced,
     /// A record arrives after the abort.
     LateRecord,
     /// The answer to EndTxn is lost, and the request is sent again.
@@ -52,13 +54,14 @@ impl Twist {
             Twist::IsReplaced => Some("its producer went on after it was replaced"),
             Twist::LateRecord => Some("its last record came after the abort"),
             Twist::EndsTwice => Some("its EndTxn was sent twice"),
-            Twist::IsRead | Twist::LateEnd | Twist::LateMarker => None,
+            Twist::IsRead | Twist::AbortsReplaced | Twist::LateEnd | Twist::LateMarker => None,
         }
     }
 }
 
 /// The frequent ones. A time-out holds up all readers for seconds.
-const TWISTS: [Twist; 6] = [
+const TWISTS: [Twist; 7] = [
+    Twist::AbortsReplaced,
     Twist::IsRead,
     Twist::IsReplaced,
     Twist::LateRecord,
@@ -157,7 +160,7 @@ impl<E: Env> Zombie<E> {
                 return Ok(None);
             }
             Twist::LateRecord => return self.abort_before(&second).await.map(|()| None),
-            Twist::EndsTwice | Twist::LateEnd | Twist::LateMarker => {}
+            Twist::AbortsReplaced | Twist::EndsTwice | Twist::LateEnd | Twist::LateMarker => {}
         }
         self.send(&second).await?;
         let commits = self.draw(3) != 0;
@@ -170,6 +173,14 @@ impl<E: Env> Zombie<E> {
             marker: Marker { is_committed: commits, coordinator_epoch },
         };
         match (twist, self.wire.version) {
+            (Twist::AbortsReplaced, _) => {
+                let replaced = std::mem::replace(&mut next, self.wire.init().await?);
+                if self.wire.end(replaced, false).await.is_ok() {
+                    self.note(number, |written| {
+                        written.zombie = Some(format!("an abort after {}", second.value))
+                    });
+                }
+            }
             (Twist::EndsTwice, _) => next = self.end(producer, commits, number).await?,
             (Twist::LateEnd, Version::Two) => self.late = Some(Late::End { producer, commits }),
             (Twist::LateMarker, Version::Two) => self.late = Some(marker(coordinator_epoch)),

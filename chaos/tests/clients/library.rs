@@ -405,14 +405,15 @@ fn many_tasks_share_a_small_buffer() {
             let (producer, stored) = (producer.clone(), stored.clone());
             env.spawn("sender", async move {
                 stored
-                    .send(producer.deliver(ProducerRecord::new("t", vec![b'x'; 8_000])).await)
+                    .send(producer.deliver(ProducerRecord::new("t", vec![b'x'; 20_000])).await)
                     .expect("the test waits");
             });
         }
         for _ in 0..5_000 {
             are_stored.recv().await.expect("each task answers").expect("it is stored");
         }
-        assert!(env.now().since(began) < Duration::from_secs(10), "{:?}", env.now().since(began));
+        let rate = 5_000.0 / env.now().since(began).as_secs_f64();
+        assert!(200.0 < rate, "{rate} records a second");
     });
 }
 

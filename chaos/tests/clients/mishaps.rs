@@ -8,8 +8,9 @@ use ottla_client::{
     Client, ClientConfig, ClientError, ErrorCode,
     assignor::Assignor,
     consumer::Position,
-    group::{GroupConfig, GroupConsumer, Protocol},
+    group::{Commits, GroupConfig, GroupConsumer, Membership, Protocol},
     producer::{Producer, ProducerConfig, ProducerRecord},
+    transaction::{TransactionError, TransactionalProducer},
 };
 use ottla_core::env::{Env, Incoming, Listener, Network, Stream, until};
 use ottla_sim::{Crash, SimEnv};
@@ -134,6 +135,7 @@ fn a_member_keeps_its_place_beyond_its_session_and_up_to_the_longest_poll_interv
                 GroupConfig { protocol, rebalance_timeout: 70 * SECOND, ..GroupConfig::new("g", &["t"]) };
             let mut member = GroupConsumer::with(client.clone(), config);
             take(&mut member, client.env(), 60).await;
+            member.commit().await.expect("nothing is wrong");
             for (seconds, members) in [(60, 1), (20, 0)] {
                 client.env().sleep(seconds * SECOND).await;
                 assert_eq!(client.describe_group("g").await.expect("it is there").members.len(), members);
@@ -211,5 +213,62 @@ fn a_producer_hears_of_a_missing_topic_within_seconds() {
             matches!(told, Some(Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)))),
             "{told:?}"
         );
+    });
+}
+
+#[test]
+fn a_member_that_began_at_the_end_reads_its_first_records_again_after_a_rewind() {
+    program(57, |_, client| async move {
+        store(&client, 0..10).await;
+        let config =
+            GroupConfig { from: Position::Latest, auto_commit: None, ..GroupConfig::new("g", &["t"]) };
+        let mut member = GroupConsumer::with(client.clone(), config);
+        while !member.is_in() {
+            member.poll().await.expect("nothing is wrong");
+        }
+        store(&client, 10..30).await;
+        take(&mut member, client.env(), 20).await;
+        member.rewind();
+        take(&mut member, client.env(), 20).await;
+    });
+}
+
+#[test]
+fn a_transaction_with_a_dropped_call_ends_only_in_the_safe_way() {
+    program(58, |_, client| async move {
+        let created = TransactionalProducer::create(client, "id", ProducerConfig::default()).await;
+        let (mut producer, offsets) = (created.expect("it begins"), Commits::from([(("t".into(), 0), 1)]));
+        producer.begin().expect("none is open");
+        assert_eq!(producer.send_offsets(&Membership::alone("g"), &offsets).now_or_never(), None);
+        assert!(matches!(producer.commit().await, Err(TransactionError::Abort(_))));
+        producer.abort().await.expect("it ends");
+        producer.begin().expect("none is open");
+        producer.post(to_first("x")).await.await.expect("it is stored");
+        assert_eq!(producer.commit().now_or_never(), None);
+        assert!(producer.abort().await.is_err_and(|e| e.to_string().contains("commit again")));
+        producer.commit().await.expect("it ends");
+    });
+}
+
+/// A transaction that ended between the questions to its partition and its coordinator was reported.
+#[test]
+fn transactions_that_end_do_not_count_as_hanging() {
+    program(59, |_, client| async move {
+        let created = TransactionalProducer::create(client.clone(), "id", ProducerConfig::default()).await;
+        let mut producer = created.expect("it begins");
+        client.env().sleep(SECOND).await;
+        let writes = async {
+            loop {
+                producer.begin().expect("none is open");
+                producer.send(to_first("x")).await.expect("it is taken");
+                producer.commit().await.expect("it ends");
+            }
+        };
+        let looks = async {
+            for _ in 0..100 {
+                assert!(client.hanging_transactions("t", 0).await.expect("all answer").is_empty());
+            }
+        };
+        until(writes, looks).await.expect("the writer never ends");
     });
 }

@@ -426,7 +426,10 @@ impl TransactionCoordinator {
             && (before.epoch <= EPOCH_LAST || before.status.is_prepared());
         let is_rotated =
             speaker.producer == before.previous && speaker.epoch == EPOCH_LAST && before.epoch == 0;
-        let is_again = has_own_epoch && before.status != Status::Ongoing && (is_bumped || is_rotated);
+        // In the other states it was not this producer's end that raised the epoch: another producer has the id.
+        let has_ended = !matches!(before.status, Status::Empty | Status::Ongoing);
+        planted!("transaction/revives-the-replaced": has_ended = before.status != Status::Ongoing);
+        let is_again = has_own_epoch && has_ended && (is_bumped || is_rotated);
         if !is_again && let Err(code) = self.find(&speaker) {
             return refused(code);
         }

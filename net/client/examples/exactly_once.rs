@@ -37,6 +37,7 @@ async fn main() -> Result<(), TransactionError> {
     // Each instance of a program needs a name of its own: a second producer of this name ends the first one.
     let mut receipts =
         TransactionalProducer::create(client.clone(), "cashier-1", ProducerConfig::default()).await?;
+    // Only transactions commit offsets: an automatic commit would cover what an aborted one has read.
     let config = GroupConfig { auto_commit: None, ..GroupConfig::new("cashiers", &["payments"]) };
     let mut reader = GroupConsumer::with(client, config);
     reader.read_committed();

@@ -147,6 +147,9 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
             "fewer replicas are in sync than min.insync.replicas asks for: start the brokers that are missing"
         }
         ErrorCode::MessageTooLarge => "the batch is larger than the topic's max.message.bytes",
+        ErrorCode::InvalidTransactionTimeout => {
+            "the time-out is above the brokers' transaction.max.timeout.ms"
+        }
         ErrorCode::NonEmptyGroup => "the group has members: stop its consumers first",
         ErrorCode::GroupIdNotFound => "there is no such group",
         ErrorCode::CoordinatorLoadInProgress => {

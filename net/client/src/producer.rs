@@ -718,7 +718,11 @@ impl<E: Env> Inner<E> {
             };
             return written.map(|()| -1);
         }
-        let response: ProduceResponse = connection.call_version(ApiKey::Produce, version, &request).await?;
+        // On a slow link a batch waits behind those of other partitions: their answers show that it is on its way.
+        let silence = self.client.config().request_timeout;
+        let within = silence.max(self.config.delivery_timeout);
+        let response: ProduceResponse =
+            connection.call_while_heard((ApiKey::Produce, version), &request, silence, within).await?;
         let answer: &PartitionProduceResponse = response
             .responses
             .first()

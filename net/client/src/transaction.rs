@@ -14,7 +14,7 @@
 //! producer.send(ProducerRecord::new("debits", "Ada: 10")).await?;
 //! producer.send(ProducerRecord::new("credits", "Bob: 10")).await?;
 //! match producer.commit().await {
-//!     // Both records count, and only now: readers of what is committed see them.
+//!     // Both records count, and only now: readers of what is committed see them a moment later.
 //!     Ok(()) => {}
 //!     // None does: try again, in another transaction. A group's member reads their sources again after `rewind`.
 //!     Err(TransactionError::Abort(_)) => producer.abort().await?,
@@ -27,7 +27,12 @@
 //!
 //! Of all producers with one transactional id the latest may write: it ends what those before it have left open. For a program
 //! that reads, works and writes, [`TransactionalProducer::send_offsets`] commits how far it has read with what it has written:
-//! after a crash nothing is done twice, and nothing is left out.
+//! after a crash nothing is done twice, and nothing is left out. Such a program keeps four rules:
+//!
+//! - The member has no `auto_commit`, which would commit what an aborted transaction has read.
+//! - A transaction uses the [`Membership`] of its first poll. A later one says nothing of partitions that went to others meanwhile.
+//! - After an abort, and with a new producer, the member calls [`rewind`](crate::group::GroupConsumer::rewind).
+//! - A `commit` or `abort` that was dropped is called again. After a dropped `send_offsets` the transaction can only be aborted.
 
 use std::{
     fmt,
@@ -121,7 +126,7 @@ impl fmt::Display for TransactionError {
             TransactionError::End(why) if self.is_fenced() => {
                 write!(
                     f,
-                    "another producer has its transactional id, or its transaction took too long: {why}"
+                    "another producer has its transactional id, its transaction took too long, or an operator aborted it: {why}"
                 )
             }
             TransactionError::Abort(why) => write!(f, "the transaction is to be aborted: {why}"),
@@ -201,6 +206,10 @@ pub struct TransactionalProducer<E: Env = TokioEnv> {
     /// How long a call is tried.
     within: Duration,
     is_open: bool,
+    /// A call of `send_offsets` was dropped before its answer.
+    lacks_offsets: bool,
+    /// EndTxn was sent and has had no answer: whether it commits.
+    ending: Option<bool>,
 }
 
 impl<E: Env> fmt::Debug for TransactionalProducer<E> {
@@ -234,7 +243,7 @@ impl<E: Env> TransactionalProducer<E> {
     }
 
     /// The same, with another `timeout` than 60 s (`transaction.timeout.ms`). A transaction that is open for longer is aborted by
-    /// its coordinator, and its producer is over. Readers of what is committed wait for each transaction.
+    /// its coordinator, and can no longer be committed. Readers of what is committed wait for each transaction.
     ///
     /// # Errors
     /// As [`create`](TransactionalProducer::create), or the brokers allow less.
@@ -274,7 +283,16 @@ impl<E: Env> TransactionalProducer<E> {
         let identified = Arc::new(Identified { id: id.to_owned(), state, is_used });
         let producer = Producer::within(client.clone(), config, identified.clone());
         let within = config.delivery_timeout;
-        Ok(TransactionalProducer { client, producer, identified, coordinator, within, is_open: false })
+        Ok(TransactionalProducer {
+            client,
+            producer,
+            identified,
+            coordinator,
+            within,
+            is_open: false,
+            lacks_offsets: false,
+            ending: None,
+        })
     }
 
     /// Begins a transaction.
@@ -305,11 +323,15 @@ impl<E: Env> TransactionalProducer<E> {
         Ok(())
     }
 
-    fn needs_transaction(&self) -> Result<(), ClientError> {
-        match self.is_open {
-            true => Ok(()),
-            false => Err(ClientError::Misuse("no transaction is open: begin one first".into())),
-        }
+    /// Checks that the transaction can go on, or be ended by a commit or an abort.
+    fn needs_transaction(&self, commits: Option<bool>) -> Result<(), ClientError> {
+        let why = match self.ending.filter(|ending| commits != Some(*ending)) {
+            Some(true) => "a commit has had no answer, and may count: commit again",
+            Some(false) => "an abort has had no answer: abort again",
+            None if self.is_open => return Ok(()),
+            None => "no transaction is open: begin one first",
+        };
+        Err(ClientError::Misuse(why.into()))
     }
 
     /// Takes a record of the open transaction. Nobody needs to wait until it is stored: a transaction of which a record was given up
@@ -354,7 +376,7 @@ impl<E: Env> TransactionalProducer<E> {
     /// # }
     /// ```
     pub async fn post(&self, record: ProducerRecord) -> Receipt {
-        if let Err(why) = self.needs_transaction() {
+        if let Err(why) = self.needs_transaction(None) {
             return Receipt::failed(why);
         }
         let receipt = self.producer.post(record).await;
@@ -388,7 +410,7 @@ impl<E: Env> TransactionalProducer<E> {
         member: &Membership,
         offsets: &Commits,
     ) -> Result<(), TransactionError> {
-        self.needs_transaction()?;
+        self.needs_transaction(None)?;
         if offsets.is_empty() {
             return Ok(());
         }
@@ -425,7 +447,9 @@ impl<E: Env> TransactionalProducer<E> {
             codes.find(|code| *code != 0).unwrap_or(0)
         };
         let mut coordinator = Coordinator::new(self.client.clone(), &member.group);
+        let lacked = std::mem::replace(&mut self.lacks_offsets, true);
         let answered = retry(&self.client, &mut coordinator, OFFSETS, &request, self.within, first).await;
+        self.lacks_offsets = lacked;
         if let Err(why) = answered {
             self.identified.fails(&why);
             return Err(judged(why));
@@ -448,7 +472,10 @@ impl<E: Env> TransactionalProducer<E> {
     /// # }
     /// ```
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
-        self.needs_transaction()?;
+        self.needs_transaction(Some(true))?;
+        if self.lacks_offsets {
+            self.identified.fails(&ClientError::Misuse("send_offsets was dropped before its answer".into()));
+        }
         self.producer.flush().await;
         match self.identified.failure() {
             Some(why) => Err(judged(why)),
@@ -473,7 +500,7 @@ impl<E: Env> TransactionalProducer<E> {
     /// # }
     /// ```
     pub async fn abort(&mut self) -> Result<(), TransactionError> {
-        self.needs_transaction()?;
+        self.needs_transaction(Some(false))?;
         // Records that come later would be refused.
         self.producer.flush().await;
         self.end(false).await
@@ -489,7 +516,9 @@ impl<E: Env> TransactionalProducer<E> {
                 committed: commits,
             };
             let code = |answer: &EndTxnResponse| answer.error_code;
+            self.ending = Some(commits);
             let ended = retry(&self.client, &mut self.coordinator, END, &request, self.within, code).await;
+            self.ending = None;
             let ended = ended.map_err(|why| match judged(why) {
                 // An earlier try may have committed it; and nobody else can abort it.
                 TransactionError::Abort(why) if !commits || why.is_retriable() => TransactionError::End(why),
@@ -500,7 +529,7 @@ impl<E: Env> TransactionalProducer<E> {
             // The coordinator does not know of the transaction: it had no record, or one that was refused.
             self.identified.goes_on_as((producer, epoch));
         }
-        self.is_open = false;
+        (self.is_open, self.lacks_offsets) = (false, false);
         Ok(())
     }
 }

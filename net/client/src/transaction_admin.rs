@@ -198,7 +198,12 @@ impl<E: Env> Client<E> {
         let ends = |p: &ProducerState| {
             known.get(&p.producer_id).is_some_and(|epoch| p.producer_epoch <= i32::from(*epoch))
         };
-        let hanging = open.into_iter().filter(|producer| !ends(producer));
+        // A transaction may have ended while the coordinators were asked.
+        let later = self.describe_producers(topic, partition).await?;
+        let is_open = |p: &ProducerState| {
+            later.iter().any(|l| l.current_txn_start_offset == p.current_txn_start_offset)
+        };
+        let hanging = open.into_iter().filter(|producer| !ends(producer) && is_open(producer));
         let hanging = hanging.map(|producer| Hanging {
             topic: topic.to_owned(),
             partition,

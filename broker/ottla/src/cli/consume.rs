@@ -43,6 +43,9 @@ pub(super) struct ConsumeArguments {
     /// offsets goes on there.
     #[arg(long, default_value = "beginning", allow_hyphen_values = true)]
     from: String,
+    /// Leaves out the records of aborted transactions, and waits for open ones to end.
+    #[arg(long)]
+    read_committed: bool,
     /// Waits for more at the end.
     #[arg(long, short)]
     follow: bool,
@@ -131,6 +134,9 @@ pub(super) async fn main(env: TokioEnv, arguments: ConsumeArguments, output: Out
         check_partition(topic, partition, all.len())?;
     }
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    if arguments.read_committed {
+        consumer.read_committed();
+    }
     // Where the partitions end that are read.
     let mut ends = BTreeMap::new();
     let is_wanted = |place: &Place| arguments.partition.is_none_or(|partition| partition == place.partition);
@@ -275,6 +281,9 @@ async fn consume_in_group(
     };
     let config = GroupConfig { from, protocol, ..GroupConfig::new(group, &[&arguments.topic]) };
     let mut consumer = GroupConsumer::new(client.clone(), config, Box::new(|_| {}));
+    if arguments.read_committed {
+        consumer.read_committed();
+    }
     let mut printer = Printer::new()?;
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let told = until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv());

@@ -57,9 +57,13 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
         TxnCommand::Describe { id } => describe(&client, &id, output).await,
         TxnCommand::Abort { id: Some(id), .. } => {
             // The call would make an id that is not there.
-            client.describe_transaction(&id).await.map_err(|e| missing(&id, e))?;
+            let before = client.describe_transaction(&id).await.map_err(|e| missing(&id, e))?;
             client.terminate_transaction(&id).await?;
-            say(output, &format!("aborted what {id} had open"), json!({ "aborted": id }))
+            let said = match &*before.transaction_state {
+                "Ongoing" => format!("aborted what {id} had open"),
+                _ => format!("{id} had nothing open; its producer is fenced"),
+            };
+            say(output, &said, json!({ "aborted": id }))
         }
         TxnCommand::Abort { id: None, topic, partition, from } => {
             let (topic, partition, from) =

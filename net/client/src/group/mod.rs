@@ -83,6 +83,8 @@ pub struct GroupConsumer<E: Env = TokioEnv> {
     assigned: Partitions,
     /// How many partitions each topic had when the member joined.
     counts: BTreeMap<String, i32>,
+    /// Where it began with partitions that had no commit.
+    beginnings: Commits,
     /// The offsets that were committed last, and the topics' ids as far as they are known.
     committed: BTreeMap<(String, i32), (i64, Uuid)>,
     /// A commit whose answer has not come.
@@ -154,6 +156,7 @@ impl<E: Env> GroupConsumer<E> {
             shared: None,
             assigned: Partitions::new(),
             counts: BTreeMap::new(),
+            beginnings: Commits::new(),
             committed: BTreeMap::new(),
             committing: None,
             is_told_to_rejoin: false,
@@ -249,7 +252,8 @@ impl<E: Env> GroupConsumer<E> {
         self.finish = Some(Box::new(finish));
     }
 
-    /// Who it is in its group now: a transaction commits offsets in its name.
+    /// The member's place in its group now: a transaction commits offsets in its name. A transaction over several polls keeps the
+    /// membership of its first one.
     ///
     /// ```no_run
     /// # use ottla_client::group::{Commits, GroupConsumer};

@@ -166,6 +166,7 @@ impl<E: Env> GroupConsumer<E> {
                 }
                 match partition.committed_offset {
                     offset @ 0.. => {
+                        self.beginnings.remove(&(topic.name.to_string(), index));
                         self.committed.insert((topic.name.to_string(), index), (offset, Uuid::ZERO));
                         let at = At::new(offset, partition.committed_leader_epoch);
                         self.consumer.assign_at(&topic.name, index, at);
@@ -186,11 +187,16 @@ impl<E: Env> GroupConsumer<E> {
     /// than the member: it is read from its beginning.
     async fn begin_uncommitted(&mut self, topic: &str, index: i32) -> Result<(), ClientError> {
         let is_new = self.counts.get(topic).is_some_and(|count| *count <= index);
+        let place = (topic.to_owned(), index);
         let from = match self.config.from {
+            // The end has moved since: what was read and not committed comes again.
+            Position::Latest if let Some(offset) = self.beginnings.get(&place) => Position::Offset(*offset),
             Position::Latest if is_new => Position::Earliest,
             from => from,
         };
-        self.consumer.assign(topic, index, from).await
+        self.consumer.assign(topic, index, from).await?;
+        self.beginnings.extend(self.position(topic, index).map(|offset| (place, offset)));
+        Ok(())
     }
 
     /// Notes how many partitions the topics have that are new to this member, whether it reads them yet or not.
