@@ -12,7 +12,11 @@ use std::{
 };
 
 use bytes::BytesMut;
-use ottla_core::errors::ErrorCode;
+use ottla_core::{
+    errors::ErrorCode,
+    record::{BatchBuilder, Codec, batch::attributes},
+    types::ProducerId,
+};
 use ottla_net::{
     header::is_flexible,
     messages::{
@@ -20,7 +24,12 @@ use ottla_net::{
         generated::{
             consumer_group_heartbeat::ConsumerGroupHeartbeatRequest,
             find_coordinator::FindCoordinatorRequest,
+            init_producer_id::InitProducerIdRequest,
             join_group::{JoinGroupRequest, request::JoinGroupRequestProtocol},
+            produce::{
+                ProduceRequest,
+                request::{PartitionProduceData, TopicProduceData},
+            },
         },
     },
     wire::{Message, Str, Writer},
@@ -211,4 +220,42 @@ fn ten_thousand_joins() {
         assert_eq!(code(&answer, 9), 0);
         assert!(began.elapsed() < Duration::from_secs(1), "an honest member waits");
     }
+}
+
+/// The Java client sends up to five requests without waiting, while the leader still asks the coordinator about the first.
+#[test]
+fn the_first_batches_of_a_transaction_may_arrive_together() {
+    let server = Server::broker(directory(), &[("transaction.state.log.num.partitions", "1")], 1);
+    let (mut stream, id) = (connect(&server), Str::from("eager"));
+    let find = FindCoordinatorRequest { key: id.clone(), key_type: 1, ..Default::default() };
+    let init = InitProducerIdRequest {
+        transactional_id: Some(id.clone()),
+        transaction_timeout_ms: 60_000,
+        ..Default::default()
+    };
+    let began = Instant::now();
+    let answer = loop {
+        ask(&mut stream, &request(ApiKey::FindCoordinator, 1, &find));
+        let answer = ask(&mut stream, &request(ApiKey::InitProducerId, 1, &init));
+        if code(&answer, 8) == 0 {
+            break answer;
+        }
+        assert!(began.elapsed() < Duration::from_secs(60), "no coordinator: code {}", code(&answer, 8));
+    };
+    let producer = ProducerId(i64::from_be_bytes(answer[10..18].try_into().unwrap()));
+    let requests = (0..5).flat_map(|sequence| {
+        let mut batch = BatchBuilder::new(Codec::None);
+        (batch.flags, batch.base_sequence) = (attributes::TRANSACTIONAL, sequence);
+        batch.producer = Some((producer, code(&answer, 18)));
+        batch.push(-1, None, Some(b"UA 1545"), &[]);
+        let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
+        let topic_data =
+            vec![TopicProduceData { name: Str::from("bench"), partition_data, ..Default::default() }];
+        let produce =
+            ProduceRequest { transactional_id: Some(id.clone()), acks: -1, timeout_ms: 30_000, topic_data };
+        request(ApiKey::Produce, 12, &produce)
+    });
+    stream.write_all(&requests.collect::<Vec<u8>>()).unwrap();
+    let codes: Vec<i16> = (0..5).map(|_| code(&ask(&mut stream, &[]), 17)).collect();
+    assert_eq!(codes, [0; 5]);
 }

@@ -186,6 +186,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                     self.append();
                     let admitted = self.broker.transactions.admit(&speaker, &partitions, adds).await;
                     self.produce.admitted(&admitted);
+                    // The producer's next request must find its transaction open.
+                    self.append();
                 }
             } else {
                 self.finish_produce().await?;
