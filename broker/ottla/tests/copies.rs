@@ -630,3 +630,43 @@ fn an_old_directory_does_not_vote_after_its_data_was_moved() {
     assert_eq!(cluster.ottla(&["consume", "later"], "").lines().count(), 350);
     [first, second].into_iter().for_each(Node::stop);
 }
+
+#[test]
+fn a_controller_on_an_old_directory_takes_no_metadata_from_a_broker() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let (clients, controllers) = (port(), port());
+    let dir = |name: &str| parent.path().join(name).display().to_string();
+    let start = |id: u8, role: &str, listener: String, name: &str| {
+        Node::start(&[
+            format!("node.id={id}"),
+            format!("process.roles={role}"),
+            format!("controller.quorum.voters=1@127.0.0.1:{controllers}"),
+            format!("listeners={listener}"),
+            format!("log.dirs={}", dir(name)),
+        ])
+    };
+    let controller = |name| start(1, "controller", format!("CONTROLLER://127.0.0.1:{controllers}"), name);
+    let broker = || start(2, "broker", format!("PLAINTEXT://127.0.0.1:{clients}"), "broker");
+    let with_both = |work: &dyn Fn()| {
+        let (controller, mut broker) = (controller("latest"), broker());
+        broker.serves();
+        work();
+        broker.stop();
+        controller.stop();
+    };
+    with_both(&|| ());
+    copy(&dir("latest"), &dir("old"));
+    with_both(&|| {
+        ottla(clients, &["topic", "create", "flights", "-p", "1"], "");
+        ottla(clients, &["produce", "flights"], "UA 1545\n");
+    });
+
+    let old = controller("old");
+    // A service manager starts the broker again and again.
+    for _ in 0..3 {
+        let said = broker().refuses();
+        assert!(said.contains("Start node 1 with its latest log directory"), "{said}");
+    }
+    old.stop();
+    with_both(&|| assert_eq!(ottla(clients, &["consume", "flights"], ""), "UA 1545\n"));
+}

@@ -184,7 +184,8 @@ pub(crate) fn find_directory<D: Disk>(
                  directory"
             ),
             // `ottla restore` would make a cluster of its own of it.
-            false => "give an empty directory: the other nodes have what was in it".to_owned(),
+            false => "give an empty directory, and keep this one: it may have the only copy of a partition"
+                .to_owned(),
         };
         return Err(StartError::Refused(format!(
             "log.dirs: {dir} has partitions ({partition}), but not the metadata log {metadata}: {way_out}"

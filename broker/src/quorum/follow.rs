@@ -148,14 +148,7 @@ impl<E: Env> Quorum<E> {
         if 0 <= answer.diverging_epoch.end_offset {
             let told = &answer.diverging_epoch;
             let to = self.partition.divergence(LeaderEpoch(told.epoch), Offset(told.end_offset));
-            if to < self.ends().1 {
-                // Not a cut, but another log: what is committed here stays as it is.
-                let (mine, theirs, committed) = (at.end, told.end_offset, self.ends().1);
-                self.gives_up(&format!(
-                    "node {leader} leads a log without what is committed here: of epoch {} it has what is before {theirs}, here \
-                     {committed} is committed, and the log ends at {mine}",
-                    told.epoch
-                ));
+            if !self.keeps_committed(leader, to).await {
                 return;
             }
             tracing::info!(%to, "the metadata log is cut: its leader has another");
@@ -178,6 +171,22 @@ impl<E: Env> Quorum<E> {
             self.tell(Input::Heard(epoch, high_watermark));
             self.ask_for_place(epoch, leader);
         }
+    }
+
+    /// Whether a cut at `to` keeps all that this node ever saw committed. If not, the leader has another log, and this node
+    /// ends with its own unchanged.
+    pub(super) async fn keeps_committed(&self, leader: NodeId, to: Offset) -> bool {
+        let committed = self.ends().1.max(self.partition.durable_high_watermark());
+        if committed <= to {
+            return true;
+        }
+        // The next process must refuse too.
+        self.partition.checkpoint_high_watermark().await;
+        self.gives_up(&format!(
+            "node {leader} leads a log without what is committed here: the logs differ from offset {to}, and {committed} is \
+             committed. Start node {leader} with its latest log directory or, if that is lost, restore the cluster from the \
+             other nodes' directories (docs/backup.md)"
+        ))
     }
 
     /// Appends what was fetched from `from` on, and notes what it says of voters; returns where the log ends then.

@@ -54,7 +54,8 @@ pub(crate) async fn open_metadata<E: Env>(
         "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \
          (docs/backup.md)"
     } else {
-        "Let this node begin with an empty directory: the others have the metadata"
+        "If other controllers have the metadata, let this node begin with an empty directory. Keep this one: it may have the \
+         only copy of a partition. Without other controllers, restore the cluster (docs/backup.md)"
     };
     let lost = |why: &dyn Display| {
         StartError::Refused(format!("the metadata log cannot be opened: {why}. {way_out}"))
@@ -99,5 +100,8 @@ pub(crate) async fn open_metadata<E: Env>(
     let found = snapshots::find(disk, log.log_start(), log.log_end())?;
     let topic = TopicName::new(METADATA_TOPIC).expect("it is a legal name");
     let (env, flusher, log) = (env.clone(), flusher.clone(), Ok::<_, Offline>(log));
-    Ok((Partition::new(env, flusher, topic, METADATA_TOPIC_ID, 0, log, Offset(0)), found))
+    let partition = Partition::new(env, flusher, topic, METADATA_TOPIC_ID, 0, log, Offset(0));
+    // The checkpoint of a copy may be of a later log than the one beside it.
+    partition.remember_committed(if checkpoints.is_copy { Offset(0) } else { served });
+    Ok((partition, found))
 }

@@ -265,7 +265,7 @@ impl<E: Env> Quorum<E> {
         let Some(bytes) = self.fetch_snapshot(epoch, leader, id).await else { return false };
         match snapshot::read(&bytes, id) {
             Ok((image, members, last)) => {
-                self.install(epoch, &bytes, Newest { id, image, members, last }, is_current).await
+                self.install(epoch, leader, &bytes, Newest { id, image, members, last }, is_current).await
             }
             Err(why) => {
                 tracing::error!(%leader, "the leader's snapshot is of no use: {why}");
@@ -315,6 +315,7 @@ impl<E: Env> Quorum<E> {
     async fn install(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
+        leader: NodeId,
         bytes: &Bytes,
         newest: Newest,
         is_current: impl Fn() -> bool,
@@ -326,7 +327,7 @@ impl<E: Env> Quorum<E> {
             tracing::error!("{why}");
             return false;
         }
-        if id.offset <= self.replayed().0 {
+        if id.offset <= self.replayed().0 || !is_current() || !self.keeps_committed(leader, id.offset).await {
             return false;
         }
         if let Err(e) = replace_file(&self.disk, &path(id), bytes.clone()).await {

@@ -517,13 +517,15 @@ impl<E: Env> Flusher<E> {
             self.env.sleep(interval).await;
             self.has_risen.store(false, Ordering::Relaxed);
             let began = self.env.now();
-            {
-                let _turn = self.turn.lock().await;
-                // The next one has what this one lacks.
-                let _ = self.write_high_watermarks().await;
-            }
+            self.checkpoint_high_watermarks().await;
             self.env.sleep(DISK_SHARE * self.env.now().since(began)).await;
         }
+    }
+
+    /// Writes the high watermarks down. If that fails, the next checkpoint has them.
+    pub(crate) async fn checkpoint_high_watermarks(&self) {
+        let _turn = self.turn.lock().await;
+        let _ = self.write_high_watermarks().await;
     }
 
     /// Counts bytes that recovery would have to read.

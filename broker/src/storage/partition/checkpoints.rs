@@ -27,8 +27,20 @@ impl<E: Env> Partition<E> {
 
     /// For the checkpoint of high watermarks: never beyond what is durable here.
     pub(crate) fn durable_high_watermark(&self) -> Offset {
-        let inner = self.lock();
-        inner.log.as_ref().map_or(Offset(0), |log| inner.high_watermark.min(log.durable_end()))
+        let mut inner = self.lock();
+        let now = inner.log.as_ref().map_or(Offset(0), |log| inner.high_watermark.min(log.durable_end()));
+        inner.ever_committed = inner.ever_committed.map(|ever| ever.max(now));
+        inner.ever_committed.unwrap_or(now)
+    }
+
+    /// Writes the checkpoint of high watermarks now.
+    pub(crate) async fn checkpoint_high_watermark(&self) {
+        self.flusher.checkpoint_high_watermarks().await;
+    }
+
+    /// Keeps the durable high watermark from ever falling, and begins with that of the last process.
+    pub(crate) fn remember_committed(&self, before: Offset) {
+        self.lock().ever_committed = Some(before);
     }
 
     /// Whether the last checkpoint covers the whole log.

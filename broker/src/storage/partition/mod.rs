@@ -89,6 +89,8 @@ struct Inner<E: Env> {
     leads_since: LeaderEpoch,
     role: Role,
     high_watermark: Offset,
+    /// Of the metadata log, whose high watermark begins at 0 in each process: the highest one that was durable here.
+    ever_committed: Option<Offset>,
     waiters: Waiters,
     /// A task completes writes that are in flight.
     completing: bool,
@@ -190,6 +192,7 @@ impl<E: Env> Partition<E> {
             leads_since: LeaderEpoch(-1),
             role: Role::Follower(None),
             high_watermark,
+            ever_committed: None,
             waiters: Waiters::default(),
             completing: false,
             is_changing: false,
