@@ -127,7 +127,12 @@ impl LogConfig {
     fn roll_limits(&self) -> RollLimits {
         // What must be compacted in time must be in a sealed segment by then.
         let ms = if self.compact { self.segment_ms.min(self.max_compaction_lag_ms) } else { self.segment_ms };
-        RollLimits { bytes: self.segment_bytes, ms, index_bytes: self.segment_index_bytes }
+        RollLimits {
+            bytes: self.segment_bytes,
+            ms,
+            index_bytes: self.segment_index_bytes,
+            expires: self.retention_ms.is_some(),
+        }
     }
 }
 

@@ -438,7 +438,7 @@ impl<D: Disk> Segment<D> {
         }
         let age_ms = match self.first_timestamp {
             // A start sees by a segment's first batch whether its records age by their timestamps.
-            Some(0..) if batch.is_untimed() => return true,
+            Some(0..) if limits.expires && batch.is_untimed() => return true,
             Some(first @ 0..) => batch.max_timestamp.saturating_sub(first),
             _ => now.0.saturating_sub(self.created.0),
         };
@@ -459,4 +459,6 @@ pub struct RollLimits {
     pub ms: i64,
     /// Kafka's `segment.index.bytes`.
     pub index_bytes: u64,
+    /// Whether the topic has a `retention.ms`.
+    pub expires: bool,
 }
