@@ -395,6 +395,7 @@ fn records_without_a_timestamp_are_as_young_after_a_restart() {
 fn records_without_a_timestamp_outlive_old_ones_around_them() {
     let mut bench = Bench::new();
     bench.now = 1_780_000_000_000;
+    bench.log.config = Arc::new(LogConfig { retention_ms: Some(1_000), ..COMPACTED });
     for (key, timestamp) in [(0, 5), (9, -1), (1, 5), (2, -1)].into_iter().chain((3..40).map(|key| (key, 5)))
     {
         let mut builder = BatchBuilder::new(Codec::None);
