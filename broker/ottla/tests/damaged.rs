@@ -367,3 +367,26 @@ fn a_copy_that_lacks_what_its_disk_had_leads_nothing() {
     });
     (1..=3).for_each(|node| cluster.stop(node));
 }
+
+/// The high watermark of the deleted topic was taken for that of the new one, whose empty log then looked cut.
+#[test]
+fn a_topic_that_was_made_again_while_a_broker_was_away_is_not_damaged() {
+    TokioEnv::run(1, async |env| {
+        let mut cluster = Cluster::start();
+        let (client, _) = cluster.written(&env).await;
+        cluster.stop(3);
+        let deadline = env.now() + Duration::from_secs(60);
+        client.retry(deadline, || client.delete_topic(TOPIC)).await.expect("it is there");
+        client.retry(deadline, || client.create_topic(TOPIC, 1, 3, &[])).await.expect("it is made");
+        cluster.start_nodes(&[3]);
+        until_so(&env, &client, is_whole).await;
+        let mut log = cluster.nodes[2].as_mut().and_then(|node| node.0.stderr.take()).expect("it is piped");
+        cluster.stop(3);
+        let mut said = String::new();
+        log.read_to_string(&mut said).expect("it is text");
+        assert!(
+            said.contains("logs opened") && !said.contains("damaged") && !said.contains("doubt"),
+            "{said}"
+        );
+    });
+}

@@ -69,7 +69,7 @@ impl<E: Env> Broker<E> {
     /// The log directory cannot be read.
     pub(crate) async fn open_replicas(
         &self,
-        checkpoints: &Checkpoints,
+        checkpoints: &mut Checkpoints,
     ) -> Result<(Arc<Image>, Report), StartError> {
         let _turn = self.taken_in.lock().await;
         let image = self.quorum.image();

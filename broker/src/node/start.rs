@@ -264,7 +264,7 @@ impl<E: Env> Broker<E> {
             listening: Listening { listeners, ports, http },
             disk,
             flusher,
-            checkpoints,
+            mut checkpoints,
             metadata,
             found,
             state,
@@ -332,7 +332,7 @@ impl<E: Env> Broker<E> {
         }
         let entrance = Entrance { ports: &ports, listeners: for_clients, connections: &connections };
         let clock = KeptClock::open(&env, &broker.disk).await;
-        let served = broker.serve(&topology, &directory, entrance, &checkpoints, &flusher);
+        let served = broker.serve(&topology, &directory, entrance, &mut checkpoints, &flusher);
         let served = told.run_until_cancelled(served).await;
         if !matches!(served, Some(Ok(()))) {
             // End the tasks that this start has begun.
@@ -392,7 +392,7 @@ impl<E: Env> Broker<E> {
         topology: &Topology,
         directory: &Directory,
         entrance: Entrance<'_, E>,
-        checkpoints: &Checkpoints,
+        checkpoints: &mut Checkpoints,
         flusher: &Arc<Flusher<E>>,
     ) -> Result<(), StartError> {
         let Entrance { ports, listeners, connections } = entrance;
@@ -466,7 +466,7 @@ impl<E: Env> Broker<E> {
         topology: &Topology,
         directory: Uuid,
         ports: &[u16],
-        checkpoints: &Checkpoints,
+        checkpoints: &mut Checkpoints,
         flusher: &Arc<Flusher<E>>,
     ) -> Result<(), StartError> {
         let endpoints = topology.endpoints(&self.settings.latest().config, ports)?;

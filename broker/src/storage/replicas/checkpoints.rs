@@ -175,6 +175,16 @@ impl Checkpoints {
         self.compacted.get(&(topic.to_owned(), index)).copied().unwrap_or(Offset(0))
     }
 
+    /// Drops the lines of partitions whose names belong to newer topics now.
+    pub(super) fn forget(&mut self, partitions: &[(String, i32)]) {
+        let Checkpoints { recovery_points, log_starts, high_watermarks, compacted, .. } = self;
+        for offsets in [recovery_points, log_starts, high_watermarks, compacted] {
+            for partition in partitions {
+                offsets.remove(partition);
+            }
+        }
+    }
+
     pub(super) fn inherited(&self) -> Inherited {
         [
             (checkpoint::RECOVERY_POINT_FILE, self.recovery_points.clone()),
@@ -186,6 +196,7 @@ impl Checkpoints {
     }
 
     pub(super) fn names(&self) -> BTreeSet<(String, i32)> {
-        self.recovery_points.keys().chain(self.log_starts.keys()).cloned().collect()
+        let files = [&self.recovery_points, &self.log_starts, &self.high_watermarks, &self.compacted];
+        files.into_iter().flat_map(Offsets::keys).cloned().collect()
     }
 }

@@ -208,27 +208,23 @@ impl<E: Env> ReplicaManager<E> {
     pub(crate) async fn open_all(
         &self,
         image: &Image,
-        checkpoints: &Checkpoints,
+        checkpoints: &mut Checkpoints,
     ) -> Result<Report, StartError> {
         let strays = self.discard_strays(image, checkpoints.served)?;
         let cleared = self.cleared(image, &strays);
         let is_forgotten = self.flusher.forget(&cleared).await;
+        checkpoints.forget(&cleared);
         let began = self.env.now();
         let mut total = Report::default();
         let (mut opened, mut ahead) = (Vec::new(), Vec::new());
         for topic in image.topics() {
             let mut logs = Vec::new();
             for (index, partition) in self.mine(topic) {
-                let mut known = checkpoints.known(topic.name.as_str(), index);
-                let mut compacted_to = checkpoints.compacted_to(topic.name.as_str(), index);
-                if cleared.contains(&(topic.name.to_string(), index)) {
-                    if !is_forgotten {
-                        logs.push((Err(unforgotten()), index));
-                        continue;
-                    }
-                    (known.recovery_point, known.log_start) = (Offset(0), Offset(0));
-                    compacted_to = Offset(0);
+                if !is_forgotten && cleared.contains(&(topic.name.to_string(), index)) {
+                    logs.push((Err(unforgotten()), index));
+                    continue;
                 }
+                let mut known = checkpoints.known(topic.name.as_str(), index);
                 // The checkpoint is gone that told where the logs begin. Where others have a copy, one that may lack its first
                 // segments is fetched again: followers would delete what it lacks once it leads.
                 if checkpoints.has_lost_starts && 1 < partition.replicas.len() {
@@ -237,7 +233,7 @@ impl<E: Env> ReplicaManager<E> {
                 }
                 let (mut log, report) = self.open(topic, index, known, self.may_lack_end(partition));
                 if let Ok(log) = &mut log {
-                    log.compacted(compacted_to);
+                    log.compacted(checkpoints.compacted_to(topic.name.as_str(), index));
                 }
                 total.scanned_bytes += report.scanned_bytes;
                 total.cut_bytes += report.cut_bytes;
