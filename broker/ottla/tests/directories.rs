@@ -95,6 +95,10 @@ fn a_directory_of_kafka_is_left_as_it_was() {
         let mut restore = std::process::Command::new(env!("CARGO_BIN_EXE_ottla"));
         let restored = restore.args(["restore", "--accept-loss", "--dir"]).arg(dir.path()).output();
         assert!(!restored.expect("it runs").status.success());
+        let setting = format!("log.dirs={}", dir.path().display());
+        let doctor = nodes::tool(0, &["doctor", "--set", &setting]).output().expect("it runs");
+        let said = String::from_utf8_lossy(&doctor.stdout);
+        assert!(!doctor.status.success() && said.contains("belongs to Apache Kafka"), "{said}");
         assert_eq!(tree(dir.path()), before);
     }
 }

@@ -94,6 +94,9 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
     ottla(&["produce", "orders"], &bootstrap, "two\n");
     assert_eq!(ottla(&["consume", "orders"], &bootstrap, ""), "one\ntwo\n");
 
+    let status = ottla(&["cluster", "status"], &bootstrap, "");
+    assert!(status.contains("without a leader: single-"), "{status}");
+
     // Partitions of the other nodes are read.
     for of_group in [&[][..], &["-g", "classic"], &["-g", "consumer", "--group-protocol", "consumer"]] {
         let read = ottla(&[&["consume", "single", "-n", "2"], of_group].concat(), &bootstrap, "");

@@ -3,7 +3,7 @@
 
 use std::{future::Future, path::Path, pin::Pin};
 
-use ottla_core::config::BrokerConfig;
+use ottla_core::{config::BrokerConfig, env::Env};
 use ottla_net::env::TokioEnv;
 use tokio_util::sync::CancellationToken;
 
@@ -12,7 +12,7 @@ use crate::{
     ground::{StartError, files::META_FILE},
     node::{
         Running,
-        directory::{check_alone, check_path},
+        directory::{check_alone, check_path, find_directory},
         start,
     },
 };
@@ -53,6 +53,16 @@ pub fn check(config: &BrokerConfig) -> Result<(), StartError> {
     }
     check_path(&dir)?;
     check_alone(config, &topology, &dir)
+}
+
+/// Checks that a start would accept the log directory, without changing anything.
+///
+/// # Errors
+/// The directory belongs to another program, node or cluster, or cannot be read.
+pub fn check_directory(env: &TokioEnv, config: &BrokerConfig) -> Result<(), StartError> {
+    let (topology, dir) = start::check(config)?;
+    let disk = env.open_disk(&dir).map_err(|e| StartError::disk(&format!("opening log.dirs {dir}"), e))?;
+    find_directory(&disk, &topology, config, &dir).map(drop)
 }
 
 /// Stops it, as [`Running::stop`] does.

@@ -341,12 +341,12 @@ impl Local {
         ended.unwrap_or(Ok(()))
     }
 
-    /// The last words of a node that has ended.
-    fn last_words(&self, node: u16) -> String {
+    /// The last words of a node that has ended; `None` if it was killed.
+    fn last_words(&self, node: u16) -> Option<String> {
         let log = self.dir.join(format!("node-{node}.log"));
         let said = std::fs::read_to_string(&log).unwrap_or_default();
         let last = said.lines().rev().find_map(|line| line.strip_prefix("ottla: "));
-        last.map_or_else(|| "it was killed".to_owned(), |last| format!("{last} (see {})", log.display()))
+        last.map(|last| format!("{last} (see {})", log.display()))
     }
 
     /// Starts the nodes again that somebody has asked for, each by `ottla cluster start`, all by a key; says whether there
@@ -379,8 +379,11 @@ impl Local {
     fn look_after(&self, nodes: &mut Nodes, is_shown: bool) -> Result<bool, Failure> {
         let mut is_told = false;
         while let Some(node) = nodes.ended()? {
-            let why = self.last_words(node);
-            if !is_shown || nodes.0.is_empty() {
+            let last_words = self.last_words(node);
+            // The other nodes have the settings that this node has refused.
+            let is_refused = !is_shown && last_words.is_some();
+            let why = last_words.unwrap_or_else(|| "it was killed".to_owned());
+            if is_refused || nodes.0.is_empty() {
                 return Err(format!("node {node} has ended: {why}").into());
             }
             let key = if is_in_foreground(stdin()) { "Enter or " } else { "" };
@@ -419,13 +422,12 @@ impl Local {
                 lines = 0;
             }
             let Ok((status, _)) = asked else { continue };
-            let is_worth_showing =
-                if shown { is_watched } else { usize::from(self.nodes) <= status.active() };
+            let is_worth_showing = if shown { is_watched } else { nodes.0.len() <= status.active() };
             if !is_worth_showing {
                 continue;
             }
             if !shown {
-                let (count, dir) = (self.nodes, self.dir.display());
+                let (count, dir) = (nodes.0.len(), self.dir.display());
                 writeln!(
                     stdout(),
                     "{count} nodes serve Kafka clients on {bootstrap}, data and logs in {dir}"

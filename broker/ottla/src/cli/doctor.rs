@@ -9,6 +9,7 @@ use std::{
 };
 
 use clap::Args;
+use ottla_broker::real;
 use ottla_core::env::Env;
 use ottla_net::env::TokioEnv;
 use rustix::{
@@ -119,7 +120,11 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
     let config = arguments.broker.read().map_err(|mistakes| mistakes.join("\n"))?.0;
     let mut findings = vec![open_files()];
     findings.extend(clock());
-    for dir in config.log_dirs().iter().map(|dir| existing(dir)) {
+    let refusal = real::check_directory(env, &config).err();
+    // A directory that a start refuses may be another program's: write no test file there.
+    let dirs = if refusal.is_none() { config.log_dirs() } else { Vec::new() };
+    findings.extend(refusal.map(|why| Finding::new("a start would fail".into(), false, &why.to_string())));
+    for dir in dirs.iter().map(|dir| existing(dir)) {
         let checked = [file_system(&dir), room(&dir), sync_time(env, &dir)];
         findings.extend(checked.into_iter().map(|finding| {
             finding.unwrap_or_else(|e| {

@@ -22,9 +22,9 @@ pub(super) struct ReassignArguments {
 
 #[derive(Subcommand)]
 enum ReassignCommand {
-    /// Moves partitions: `greetings-0=2,3,1` lets broker 2 lead, with copies on 3 and 1.
+    /// Moves partitions: `greetings-0=2,3,1` puts copies on the brokers 2, 3 and 1. Broker 2 leads after `ottla elect`.
     Move {
-        /// A partition, and all brokers that are to hold it: the first one leads.
+        /// A partition, and all brokers that are to hold it: the first one is the preferred leader.
         #[arg(required = true, value_name = "TOPIC-PARTITION=BROKERS")]
         moves: Vec<String>,
     },

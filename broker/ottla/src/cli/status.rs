@@ -44,6 +44,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(2);
 const CONTROLLER_MAX: Duration = Duration::from_secs(5);
 /// Topics that are asked for their settings: a picture of a cluster that lost a node must not wait for thousands.
 const TOPICS_ASKED_MAX: usize = 100;
+/// Partitions that a line names.
+const NAMED_MAX: usize = 10;
 /// How often a cluster is asked that is waited for.
 const EVERY: Duration = Duration::from_secs(1);
 
@@ -142,7 +144,8 @@ pub(super) struct Status {
     brokers: BTreeMap<i32, BrokerStatus>,
     topics: usize,
     partitions: usize,
-    without_leader: usize,
+    /// The names of the partitions without a leader.
+    without_leader: Vec<String>,
     under_replicated: usize,
     /// Partitions that their leaders cannot read or write.
     offline: usize,
@@ -217,9 +220,13 @@ impl Status {
         self.topics = metadata.topics.len();
         let internal = metadata.topics.iter().filter(|topic| topic.is_internal).flat_map(|t| &t.partitions);
         self.single = internal.filter(|p| p.replica_nodes.len() == 1).count();
+        for topic in &metadata.topics {
+            let name = topic.name.as_deref().unwrap_or_default();
+            let unled = topic.partitions.iter().filter(|p| p.leader_id < 0);
+            self.without_leader.extend(unled.map(|p| format!("{name}-{}", p.partition_index)));
+        }
         for p in metadata.topics.iter().flat_map(|t| &t.partitions) {
             self.partitions += 1;
-            self.without_leader += usize::from(p.leader_id < 0);
             self.under_replicated += usize::from(p.isr_nodes.len() < p.replica_nodes.len());
             let is_damaged = |node| self.brokers.get(node).is_some_and(|broker| !broker.is_fenced);
             self.damaged += usize::from(p.offline_replicas.iter().any(is_damaged));
@@ -249,7 +256,7 @@ impl Status {
     /// Whether all brokers and controllers take part, and every partition is led and whole.
     fn is_well(&self) -> bool {
         self.active() == self.brokers.len()
-            && self.without_leader + self.under_replicated == 0
+            && self.without_leader.len() + self.under_replicated == 0
             && self.amiss().is_empty()
     }
 
@@ -260,10 +267,10 @@ impl Status {
             Some(why) => format!("{what}: {why}"),
             None => format!("{what}: the brokers are catching up, look again soon"),
         };
-        if 0 < self.without_leader {
+        if !self.without_leader.is_empty() {
             let what = format!(
                 "{} partitions have no leader, and can be neither read nor written",
-                self.without_leader
+                self.without_leader.len()
             );
             // That a partition refuses records says nothing of those without a leader.
             let refusing = self.refusing();
@@ -374,8 +381,16 @@ impl Status {
         let _ = writeln!(
             text,
             "{} topics, {} partitions, {} without a leader, {} under-replicated",
-            self.topics, self.partitions, self.without_leader, self.under_replicated
+            self.topics,
+            self.partitions,
+            self.without_leader.len(),
+            self.under_replicated
         );
+        if !self.without_leader.is_empty() {
+            let (named, others) = self.without_leader.split_at(self.without_leader.len().min(NAMED_MAX));
+            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+            let _ = writeln!(text, "without a leader: {}{more}", named.join(", "));
+        }
         if let Some(risk) = self.risk() {
             let _ = writeln!(text, "{risk}");
         } else if 2 <= self.voters && self.voters.is_multiple_of(2) {
@@ -392,7 +407,8 @@ impl Status {
         };
         json!({ "cluster": self.cluster, "controller": self.controller,
                 "brokers": self.brokers.iter().map(broker).collect::<Vec<_>>(), "topics": self.topics,
-                "partitions": self.partitions, "without_leader": self.without_leader,
+                "partitions": self.partitions, "without_leader": self.without_leader.len(),
+                "partitions_without_leader": self.without_leader,
                 "under_replicated": self.under_replicated, "offline": self.offline,
                 "below_min_in_sync": self.below_min_in_sync, "controllers": self.voters,
                 "full_disks": self.full, "unreachable": self.unreachable.keys().collect::<Vec<_>>(), "missing_controllers": self.missing.keys().collect::<Vec<_>>() })
