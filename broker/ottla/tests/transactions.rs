@@ -123,3 +123,33 @@ fn records_count_together_or_not_at_all() {
     });
     node.stop();
 }
+
+#[test]
+fn a_transaction_that_its_coordinator_has_forgotten_is_found_and_aborted() {
+    let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
+    let mut node = Node::start(&[
+        format!("log.dirs={}", dir.path().display()),
+        format!("listeners=PLAINTEXT://127.0.0.1:{at}"),
+        "transaction.state.log.num.partitions=1".to_owned(),
+    ]);
+    node.serves();
+    TokioEnv::run(1, async |env| {
+        let client = Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
+        ottla(at, &["produce", "orders"], "before\n");
+        let created = TransactionalProducer::create(client.clone(), "shop", ProducerConfig::default());
+        let mut producer = created.await.expect("it begins");
+        producer.begin().expect("nothing is open");
+        producer.post(ProducerRecord::new("orders", "hangs")).await.await.expect("it is stored");
+        ottla(at, &["produce", "orders"], "after\n");
+        ottla(at, &["topic", "delete", "__transaction_state", "--yes"], "");
+        assert_eq!(read(&client, "orders", true).await, ["before"]);
+
+        let found = ottla(at, &["txn", "find-hanging"], "");
+        let advice = "txn abort --topic orders --partition 0 --from 1";
+        assert!(found.contains(advice), "{found}");
+        ottla(at, &advice.split(' ').collect::<Vec<_>>(), "");
+        assert_eq!(ottla(at, &["txn", "find-hanging"], ""), "no transaction hangs\n");
+        assert_eq!(read(&client, "orders", true).await, ["before", "after"]);
+    });
+    node.stop();
+}
