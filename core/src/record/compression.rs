@@ -9,7 +9,7 @@ use std::{
     io::{self, Read, Write},
 };
 
-use super::Codec;
+use super::{Codec, zstandard};
 
 /// Why compressed records cannot be read.
 #[derive(Debug)]
@@ -40,8 +40,6 @@ const STEP_BYTES: usize = 64 * 1024;
 const LZ4_MAGIC: [u8; 4] = 0x184D_2204u32.to_le_bytes();
 /// The bit of the frame's first byte of flags that says that each block can be read by itself.
 const LZ4_INDEPENDENT: u8 = 1 << 5;
-/// The largest window that zstd reads by default, and with it Kafka's clients. Memory is taken as it fills.
-const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
 /// Compresses records; `None` where the codec leaves them as they are.
 pub fn compress(codec: Codec, plain: &[u8]) -> Option<Vec<u8>> {
@@ -69,7 +67,7 @@ pub fn compress(codec: Codec, plain: &[u8]) -> Option<Vec<u8>> {
             encoder.write_all(plain).expect(memory);
             Some(encoder.finish().expect(memory))
         }
-        Codec::Zstd => Some(zstd::encode_all(plain, 0).expect(memory)),
+        Codec::Zstd => Some(zstandard::compress(plain)),
     }
 }
 
@@ -117,7 +115,7 @@ enum Source<'a> {
     Gzip(Box<flate2::read::MultiGzDecoder<&'a [u8]>>),
     Snappy(SnappyBlocks<'a>),
     Lz4(Box<lz4_flex::frame::FrameDecoder<&'a [u8]>>),
-    Zstd(zstd::Decoder<'a, &'a [u8]>),
+    Zstd(zstandard::Decoder<'a>),
 }
 
 impl<'a> Decompressor<'a> {
@@ -133,11 +131,7 @@ impl<'a> Decompressor<'a> {
             // The library reads the format before frames too, which Kafka's clients cannot.
             Codec::Lz4 if !payload.starts_with(&LZ4_MAGIC) => return Err(corrupt("they are no LZ4 frame")),
             Codec::Lz4 => Source::Lz4(Box::new(lz4_flex::frame::FrameDecoder::new(payload))),
-            Codec::Zstd => {
-                let mut decoder = zstd::Decoder::with_buffer(payload).map_err(DecompressError::Corrupt)?;
-                decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(DecompressError::Corrupt)?;
-                Source::Zstd(decoder)
-            }
+            Codec::Zstd => Source::Zstd(zstandard::decoder(payload).map_err(DecompressError::Corrupt)?),
         };
         Ok(Decompressor { source, left: bound })
     }

@@ -30,6 +30,7 @@ pub mod recompression;
 pub mod retain;
 pub mod stream;
 pub mod varint;
+mod zstandard;
 
 pub use batch::{BatchView, Codec, Record};
 pub use builder::BatchBuilder;

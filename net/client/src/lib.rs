@@ -1,5 +1,5 @@
-//! A Kafka client in Rust, without librdkafka: producer, consumer, groups and administration, for Ottla and Apache Kafka. Of C it
-//! needs a compiler alone, which builds zstd.
+//! A Kafka client in Rust, without librdkafka or any other C: producer, consumer, groups and administration, for Ottla and Apache
+//! Kafka. Programs that compress much with zstd gain by the feature `libzstd`, which builds the reference library in C.
 //!
 //! A program that runs on tokio needs this crate alone:
 //!
