@@ -147,6 +147,7 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
     let mut all: Vec<(&'static str, Simpler)> = vec![
         ("no members", change(|plan| (0..plan.members.len()).rev().for_each(|at| without_member(plan, at)))),
         ("no writers of transactions", change(|plan| plan.transactional = 0)),
+        ("no dropped futures", change(|plan| plan.drops_futures = false)),
         ("no zombies", change(|plan| plan.zombies = 0)),
         ("three nodes", change(|plan| with_nodes(plan, 3))),
     ];

@@ -14,7 +14,11 @@ use ottla_client::{
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
     producer::{Delivery, Producer, ProducerConfig, ProducerRecord},
 };
-use ottla_core::{env::Env, errors::ErrorCode, types::Timestamp};
+use ottla_core::{
+    env::{Env, until},
+    errors::ErrorCode,
+    types::Timestamp,
+};
 use ottla_sim::World;
 
 use crate::{
@@ -93,6 +97,8 @@ pub(crate) struct Target {
     pub(crate) oversized_bytes: usize,
     /// No setting of the plan lets the topic take such a value.
     pub(crate) never_takes_oversized: bool,
+    /// Producers drop futures at drawn moments.
+    pub(crate) drops_futures: bool,
 }
 
 impl Target {
@@ -127,6 +133,7 @@ impl Target {
             settings,
             oversized_bytes,
             never_takes_oversized: plan.events.iter().all(is_too_little),
+            drops_futures: plan.drops_futures,
         }
     }
 }
@@ -212,7 +219,11 @@ pub(crate) async fn produce<E: Env>(
             value: Some(value),
             ..ProducerRecord::default()
         };
-        if let Ok(report) = producer.send(record).await {
+        let taken = maybe_dropped(&env, to.drops_futures, producer.send(record)).await;
+        if taken.is_none() {
+            histories[at].lock().expect(NO_PANIC).records[number].outcome = Outcome::Refused;
+        }
+        if let Some(Ok(report)) = taken {
             let (histories, index, elapsed) = (histories.clone(), number, elapsed.clone());
             let is_never_taken = is_oversized && to.never_takes_oversized;
             env.spawn("report", async move {
@@ -224,7 +235,25 @@ pub(crate) async fn produce<E: Env>(
             });
         }
         number += 1;
+        if to.drops_futures && env.random_u64().is_multiple_of(16) {
+            until(env.sleep(Duration::from_micros(env.random_u64() % 5_000)), producer.flush()).await;
+        }
         env.sleep(Duration::from_millis(plan.every_ms)).await;
+    }
+}
+
+/// Awaits a call of the client. If `drops`, one call in four is dropped after a drawn time, as by `select!` or a time-out.
+pub(crate) async fn maybe_dropped<E: Env, T>(
+    env: &E,
+    drops: bool,
+    call: impl Future<Output = T>,
+) -> Option<T> {
+    if drops && env.random_u64().is_multiple_of(4) {
+        // Short times hit a call in the middle of one round trip, long ones between its tries.
+        let longest_us = [2_000, 200_000][(env.random_u64() % 2) as usize];
+        until(env.sleep(Duration::from_micros(env.random_u64() % longest_us)), call).await
+    } else {
+        Some(call.await)
     }
 }
 

@@ -17,7 +17,7 @@ use ottla_client::{
 };
 use ottla_core::env::{Env, until};
 
-use crate::plan::MemberPlan;
+use crate::{plan::MemberPlan, workload::maybe_dropped};
 
 /// The group of all members.
 pub const GROUP: &str = "readers";
@@ -54,6 +54,7 @@ pub async fn member<E: Env>(
     (bootstrap, topic): (String, &'static str),
     at: usize,
     plan: MemberPlan,
+    drops_commits: bool,
     history: GroupHistory,
 ) {
     let traced = env.clone();
@@ -136,7 +137,7 @@ pub async fn member<E: Env>(
             places.filter_map(|place| Some((place.clone(), consumer.position(&place.0, place.1)?))).collect();
         commits += 1;
         note(Told::Commits(commits, owned.0, offsets));
-        if consumer.commit().await.is_ok() {
+        if let Some(Ok(())) = maybe_dropped(&env, drops_commits, consumer.commit()).await {
             note(Told::Committed(commits));
         }
     }

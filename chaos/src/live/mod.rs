@@ -222,7 +222,14 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
     fn start_member(&mut self, at: usize) {
         self.members[at] = CancellationToken::new();
         let place = (self.nodes.bootstrap(), TOPIC);
-        let member = group::member(self.env.clone(), place, at, self.plan.members[at], self.group.clone());
+        let member = group::member(
+            self.env.clone(),
+            place,
+            at,
+            self.plan.members[at],
+            self.plan.drops_futures,
+            self.group.clone(),
+        );
         self.spawn(&self.members[at], member);
     }
 

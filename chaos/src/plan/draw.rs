@@ -116,6 +116,7 @@ impl Plan {
             readers: 0,
             transactional: 0,
             zombies: 0,
+            drops_futures: false,
             clients: Vec::new(),
             members: Vec::new(),
             checkpoint_ms: 5_000,

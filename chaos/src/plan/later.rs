@@ -69,6 +69,7 @@ impl Plan {
         self.draw_transactions(&mut draws.stream("transactions", 0));
         let cooperates = draws.stream("cooperative members", 0).below(3) == 0;
         self.members.iter_mut().for_each(|member| member.cooperates = cooperates);
+        self.drops_futures = draws.stream("dropped futures", 0).below(4) == 0;
         let of_clusters = if self.nodes < 3 { &[][..] } else { &KINDS_OF_CLUSTERS };
         for &(name, one_in, fault) in KINDS.iter().chain(of_clusters) {
             let mut draw = draws.stream(name, 0);

@@ -69,6 +69,9 @@ pub struct Plan {
     pub zombies: usize,
     /// The members of the group that reads the topic.
     pub members: Vec<MemberPlan>,
+    /// Producers drop futures of `send` and `flush` at drawn moments, and members those of `commit`. Members always drop polls.
+    #[serde(default)]
+    pub drops_futures: bool,
     /// Milliseconds between two recovery checkpoints.
     pub checkpoint_ms: u64,
     /// `broker.session.timeout.ms`.

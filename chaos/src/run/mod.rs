@@ -676,7 +676,8 @@ impl<'a> Run<'a> {
     fn boot_member(&self, at: usize) {
         let env = self.world.boot(&member_name(at));
         let place = (Target::of(self.plan).bootstrap, TOPIC);
-        let member = group::member(env, place, at, self.plan.members[at], self.group.clone());
+        let member =
+            group::member(env, place, at, self.plan.members[at], self.plan.drops_futures, self.group.clone());
         self.world.spawn(&member_name(at), member);
     }
 
