@@ -16,5 +16,6 @@ pub mod record;
 pub mod replica;
 pub mod shard;
 pub mod situations;
+pub mod throttle;
 pub mod transaction;
 pub mod types;

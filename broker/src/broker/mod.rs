@@ -27,7 +27,7 @@ use crate::{
         settings::Settings,
     },
     quorum::Quorum,
-    replication::{fetcher::Fetchers, in_sync::InSync},
+    replication::{fetcher::Fetchers, in_sync::InSync, throttles::ReplicaThrottle},
     storage::replicas::ReplicaManager,
 };
 
@@ -45,6 +45,8 @@ pub struct Broker<E: Env> {
     pub(crate) channel: Arc<Channel<E>>,
     pub(crate) fetchers: Arc<Fetchers<E>>,
     pub(crate) in_sync: Arc<InSync<E>>,
+    /// Bounds what replicas that catch up fetch from this broker.
+    pub(crate) throttle: ReplicaThrottle<E>,
     pub(crate) groups: Arc<Groups<E>>,
     pub(crate) transactions: Arc<Transactions<E>>,
     pub(crate) producer_ids: Arc<ProducerIds<E>>,
@@ -109,6 +111,7 @@ impl<E: Env> Broker<E> {
         let channel = Channel::new(env.clone(), node, inter_broker, quorum.clone(), controller);
         let common = Common { env, settings, clock, metrics, replicas, channel, stopping };
         let (fetchers, in_sync) = (Fetchers::new(&common), InSync::new(&common));
+        let throttle = ReplicaThrottle::of_leader(&common);
         let (groups, producer_ids) =
             (Groups::new(&common), Arc::new(ProducerIds::new(common.channel.clone())));
         let transactions = Transactions::new(&common, groups.clone(), producer_ids.clone());
@@ -129,6 +132,7 @@ impl<E: Env> Broker<E> {
             channel,
             fetchers,
             in_sync,
+            throttle,
             groups,
             sessions: Mutex::new(FetchSessions::new(slots)),
             connections: Mutex::default(),

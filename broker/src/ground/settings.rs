@@ -84,6 +84,10 @@ pub(crate) struct ReplicationSettings {
     pub(crate) response_max_bytes: i32,
     pub(crate) wait_max_ms: i32,
     pub(crate) min_bytes: i32,
+    /// `leader.replication.throttled.rate`, if it is set.
+    pub(crate) leader_bytes_per_s: Option<u64>,
+    /// `follower.replication.throttled.rate`, if it is set.
+    pub(crate) follower_bytes_per_s: Option<u64>,
 }
 
 /// How groups are coordinated.
@@ -277,6 +281,7 @@ impl ConnectionSettings {
 impl ReplicationSettings {
     fn read(config: &BrokerConfig) -> ReplicationSettings {
         let number = |name: &str| config.number(name);
+        let rate = |name: &str| config.optional_number(name).map(|rate| rate as u64);
         let wait_max_ms = number("replica.fetch.wait.max.ms") as i32;
         let fetch_timeout =
             Duration::from_millis(number("replica.socket.timeout.ms").max(wait_max_ms as i64 + 1) as u64);
@@ -289,6 +294,8 @@ impl ReplicationSettings {
             response_max_bytes: number("replica.fetch.response.max.bytes") as i32,
             wait_max_ms,
             min_bytes: number("replica.fetch.min.bytes") as i32,
+            leader_bytes_per_s: rate("leader.replication.throttled.rate"),
+            follower_bytes_per_s: rate("follower.replication.throttled.rate"),
         }
     }
 }

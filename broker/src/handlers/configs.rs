@@ -48,6 +48,8 @@ pub(super) struct Entry {
     /// The source that DescribeConfigs tells: the default, for a value that was given in another unit.
     described_source: Source,
     is_null: bool,
+    /// False for a broker's setting that this release ignores. A topic's settings keep their values: tools write them back.
+    has_effect: bool,
     kind: Kind,
     read_only: bool,
     synonyms: Vec<(String, String, Source)>,
@@ -77,6 +79,7 @@ pub(super) fn topic_configs(
             source,
             described_source,
             is_null: false,
+            has_effect: true,
             kind: setting.kind,
             read_only: false,
             synonyms,
@@ -144,6 +147,7 @@ fn broker_synonyms(settings: &Settings, name: &'static str) -> Vec<(String, Stri
     later.chain(given).chain(defaults).skip_while(|(first, ..)| first != name).collect()
 }
 
+/// A broker's settings. Those without effect have no value: a value would say that the broker uses it.
 fn broker_configs(settings: &Settings) -> Vec<Entry> {
     let entry = |setting: &Setting| {
         let (value, source) = (settings.config.get(setting.name), source_of(settings, setting.name));
@@ -153,12 +157,15 @@ fn broker_configs(settings: &Settings) -> Vec<Entry> {
             source,
             described_source: source,
             is_null: value.is_none(),
+            has_effect: config::has_effect(setting.name),
             kind: setting.kind,
             read_only: !config::changes_at_run_time(setting.name),
             synonyms: broker_synonyms(settings, setting.name),
         }
     };
-    let mut entries: Vec<Entry> = kafka::BROKER.iter().chain(config::OTTLA_BROKER).map(entry).collect();
+    let throttles = kafka::THROTTLES.iter().filter(|setting| settings.config.given(setting.name).is_some());
+    let all = kafka::BROKER.iter().chain(throttles).chain(config::OTTLA_BROKER);
+    let mut entries: Vec<Entry> = all.map(entry).collect();
     entries.sort_by(|a, b| a.name.cmp(&b.name));
     entries
 }
@@ -173,6 +180,7 @@ fn cluster_configs(given: &BTreeMap<String, String>) -> Vec<Entry> {
             source,
             described_source: source,
             is_null: false,
+            has_effect: config::has_effect(name),
             kind: config::broker_setting(name).map_or(Kind::String, |setting| setting.kind),
             read_only: false,
             synonyms: vec![(name.clone(), value.clone(), source)],
@@ -196,6 +204,7 @@ fn group_configs(settings: &Settings, own: &BTreeMap<String, String>) -> Vec<Ent
             source,
             described_source: source,
             is_null: false,
+            has_effect: true,
             kind: setting.kind,
             read_only: false,
             synonyms,
@@ -215,6 +224,7 @@ fn client_metrics(own: &BTreeMap<String, String>) -> Vec<Entry> {
             source,
             described_source: source,
             is_null: false,
+            has_effect: true,
             kind: if default.is_empty() { Kind::List } else { Kind::Int },
             read_only: false,
             synonyms: given.map(|value| (name.to_owned(), value.clone(), source)).into_iter().collect(),
@@ -357,14 +367,15 @@ impl<E: Env> Broker<E> {
 fn describe(entry: &Entry, with_synonyms: bool) -> DescribeConfigsResourceResult {
     // Passwords are told to no client.
     let is_sensitive = entry.kind == Kind::Password;
+    let is_hidden = is_sensitive || !entry.has_effect;
     let synonym = |(name, value, source): &(String, String, Source)| DescribeConfigsSynonym {
         name: Str::from(name.clone()),
-        value: if is_sensitive { None } else { text(value.clone()) },
+        value: if is_hidden { None } else { text(value.clone()) },
         source: *source as i8,
     };
     DescribeConfigsResourceResult {
         name: Str::from(entry.name.clone()),
-        value: if entry.is_null || is_sensitive { None } else { text(entry.value.clone()) },
+        value: if entry.is_null || is_hidden { None } else { text(entry.value.clone()) },
         read_only: entry.read_only,
         config_source: entry.described_source as i8,
         is_sensitive,

@@ -32,6 +32,7 @@ use ottla_net::messages::{
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use super::throttles::ReplicaThrottle;
 use crate::{
     controller::{Channel, Common},
     ground::{
@@ -72,6 +73,8 @@ pub(crate) struct Fetcher<E: Env> {
     is_stopped: AtomicBool,
     /// Partitions that failed, until they are fetched again.
     failing: Mutex<BTreeMap<PartitionId, Failing>>,
+    /// Partitions that catch up, and are left out while the throttle is exceeded.
+    throttled: Mutex<BTreeSet<PartitionId>>,
     /// Partitions whose new start the leader is told later.
     moved: Mutex<Moved>,
 }
@@ -124,6 +127,7 @@ pub(crate) struct Fetchers<E: Env> {
     flusher: Arc<Flusher<E>>,
     settings: Arc<Published<Settings>>,
     stopping: CancellationToken,
+    throttle: ReplicaThrottle<E>,
     loops: Mutex<ByLeader<E>>,
     begin_anew: OnceLock<Box<BeginAnew<E>>>,
 }
@@ -140,7 +144,8 @@ impl<E: Env> Fetchers<E> {
         let Common { env, channel, replicas, settings, stopping, .. } = common.clone();
         let (quorum, flusher) = (channel.quorum.clone(), replicas.flusher.clone());
         let (loops, begin_anew) = (Mutex::default(), OnceLock::new());
-        Arc::new(Fetchers { env, channel, quorum, flusher, settings, stopping, loops, begin_anew })
+        let throttle = ReplicaThrottle::of_follower(common);
+        Arc::new(Fetchers { env, channel, quorum, flusher, settings, stopping, throttle, loops, begin_anew })
     }
 
     fn settings(&self) -> ReplicationSettings {
@@ -177,6 +182,7 @@ impl<E: Env> Fetchers<E> {
                     wake: Notify::new(),
                     is_stopped: AtomicBool::new(false),
                     failing: Mutex::default(),
+                    throttled: Mutex::default(),
                     moved: Mutex::default(),
                 });
                 self.env.spawn("fetch-from-leader", fetcher.clone().run(self.clone()));
@@ -200,6 +206,7 @@ impl<E: Env> Fetcher<E> {
     fn add(&self, key: PartitionId, partition: &Arc<Partition<E>>) {
         self.partitions.lock().expect(NO_PANIC).insert(key, partition.clone());
         self.failing.lock().expect(NO_PANIC).remove(&key);
+        self.throttled.lock().expect(NO_PANIC).remove(&key);
         self.dirty.lock().expect(NO_PANIC).insert(key);
         self.wake.notify_one();
     }
@@ -207,6 +214,7 @@ impl<E: Env> Fetcher<E> {
     fn remove(&self, key: &PartitionId) {
         if self.partitions.lock().expect(NO_PANIC).remove(key).is_some() {
             self.failing.lock().expect(NO_PANIC).remove(key);
+            self.throttled.lock().expect(NO_PANIC).remove(key);
             self.dirty.lock().expect(NO_PANIC).insert(*key);
             self.wake.notify_one();
         }
@@ -341,14 +349,17 @@ impl<E: Env> Fetcher<E> {
     fn request(&self, all: &Fetchers<E>, session: &mut Session) -> FetchRequest {
         let settings = all.settings();
         let mut dirty = std::mem::take(&mut *self.dirty.lock().expect(NO_PANIC));
-        let paused = self.paused(all.env.now(), &mut dirty);
+        let paused = self.paused(all, &mut dirty);
         let partitions = self.partitions.lock().expect(NO_PANIC);
         let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
         let mut forgotten: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
         for key in dirty {
             let wanted = partitions.get(&key).filter(|_| !paused.contains(&key));
             let Some(at) = wanted.and_then(|partition| partition.follows(self.leader)) else {
-                session.followed.remove(&key);
+                // A throttle's pauses are many and short: each would cut the log at a transaction that is open.
+                if !self.throttled.lock().expect(NO_PANIC).contains(&key) {
+                    session.followed.remove(&key);
+                }
                 if session.told.remove(&key).is_some() {
                     forgotten.entry(key.topic).or_default().push(key.index);
                 }
@@ -391,8 +402,12 @@ impl<E: Env> Fetcher<E> {
     }
 
     /// The partitions that are left out for now; those whose pause is over are to be told again.
-    fn paused(&self, now: Mono, dirty: &mut BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
-        let mut paused = BTreeSet::new();
+    fn paused(&self, all: &Fetchers<E>, dirty: &mut BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
+        let mut throttled = self.throttled.lock().expect(NO_PANIC);
+        if !throttled.is_empty() && !all.throttle.is_exceeded() {
+            dirty.append(&mut throttled);
+        }
+        let (now, mut paused) = (all.env.now(), throttled.clone());
         for (key, failing) in self.failing.lock().expect(NO_PANIC).iter_mut() {
             match failing.paused_until {
                 Some(until) if now < until => _ = paused.insert(*key),
@@ -463,6 +478,13 @@ impl<E: Env> Fetcher<E> {
                 let code = match taken {
                     Ok(end) => {
                         self.failing.lock().expect(NO_PANIC).remove(&key);
+                        // A replica in sync has all that is committed, and is never held back.
+                        if end.is_some_and(|end| end.0 < data.high_watermark) && all.throttle.applies_to(key)
+                        {
+                            all.throttle
+                                .count(data.records.as_ref().map_or(0, |records| records.len() as u64));
+                            self.throttled.lock().expect(NO_PANIC).insert(key);
+                        }
                         appended.extend(end.map(|end| (partition, end)));
                         continue;
                     }

@@ -2,3 +2,4 @@
 
 pub(crate) mod fetcher;
 pub(crate) mod in_sync;
+pub(crate) mod throttles;

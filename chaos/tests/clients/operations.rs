@@ -445,3 +445,45 @@ fn a_copy_that_may_lack_its_start_is_fetched_again() {
         until_so(client.env(), Duration::from_secs(60), "it has all records again", is_whole).await;
     });
 }
+
+/// `kafka-reassign-partitions --throttle` sets both sides; each holds the rate alone.
+#[test]
+fn a_throttled_move_takes_its_time_and_holds_up_no_producer() {
+    for (side, replicas) in [("leader", "0:1"), ("follower", "0:3")] {
+        run(1, 0, move |world| async move {
+            let client = cluster(&world, 2).await;
+            let env = client.env().clone();
+            let deadline = env.now() + Duration::from_secs(30);
+            let list = [(format!("{side}.replication.throttled.replicas"), replicas.to_owned())];
+            client.retry(deadline, || client.create_topic("moved", 1, 1, &list)).await.expect("it is made");
+            let move_to = async |nodes: &[i32]| {
+                let moves = [(("moved".to_owned(), 0), Some(nodes.to_vec()))];
+                client.reassign(&moves).await.expect("the controller is there");
+            };
+            let has_moved = || async { client.reassignments().await.is_ok_and(|moving| moving.is_empty()) };
+            for nodes in [&[1][..], &[1, 2]] {
+                move_to(nodes).await;
+                until_so(&env, Duration::from_secs(30), "it has moved", has_moved).await;
+            }
+            let (producer, value) =
+                (Producer::new(client.clone(), ProducerConfig::default()), "x".repeat(500_000));
+            for _ in 0..20 {
+                write(&world, &producer, "moved", 0, &value).await;
+            }
+            let rate = format!("{side}.replication.throttled.rate");
+            client.alter_broker_config(None, &rate, Some("500000")).await.expect("it is a rate");
+
+            let began = env.now();
+            move_to(&[1, 2, 3]).await;
+            while !has_moved().await {
+                let sent = env.now();
+                write(&world, &producer, "moved", 0, "meanwhile").await;
+                assert!(env.now().since(sent) < Duration::from_millis(200), "{side}: a producer waits");
+                assert!(env.now().since(began) < Duration::from_secs(25), "{side}: 10 MB take 20 s");
+                env.sleep(Duration::from_millis(300)).await;
+            }
+            let took = env.now().since(began);
+            assert!(Duration::from_secs(14) < took, "{side}: 10 MB took only {took:?}");
+        });
+    }
+}

@@ -268,9 +268,13 @@ fn difference(a: &Value, b: &Value, path: &str, add: &mut impl FnMut(String, Str
                 let path = if path.is_empty() { String::new() } else { format!("{path}.") };
                 return add(format!("{path}error_code"), text(a), text(b));
             }
-            let (a, b) = (a_fields, b_fields);
-            for ((name, a), (_, b)) in a.iter().zip(b) {
-                let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+            let setting = a.get("name");
+            for ((name, a), (_, b)) in a_fields.iter().zip(b_fields) {
+                let path = match setting {
+                    _ if path.is_empty() => name.clone(),
+                    Some(setting) if name == "value" => format!("{path}.{name} {setting}"),
+                    _ => format!("{path}.{name}"),
+                };
                 difference(a, b, &path, add);
             }
         }

@@ -1,6 +1,8 @@
 //! Differences that are meant: what Kafka does, what Ottla does, and why. `docs/differences.md` is made from
 //! this list, and an entry that no longer occurs fails the run, so that the list cannot rot.
 
+use ottla_core::config;
+
 use crate::{compare::Difference, value::Value};
 
 /// A difference that is meant.
@@ -181,6 +183,17 @@ pub const MEANT: &[Meant] = &[
         ottla: "lists those as read-only",
         why: "`listeners` and what protects them are read at the start",
         matches: |d| asks(d, "DescribeConfigs") && d.path.ends_with("read_only") && d.other == "true",
+    },
+    Meant {
+        id: "settings-without-effect",
+        kafka: "returns the value of each setting of a broker",
+        ottla: "returns null for those without effect",
+        why: "a value would say that the broker uses it",
+        matches: |d| {
+            let name = d.path.split_once(".value ").map(|(_, name)| name.trim_matches('"'));
+            let is_ignored = |name| config::broker_setting(name).is_some() && !config::has_effect(name);
+            asks(d, "DescribeConfigs") && d.other == "null" && name.is_some_and(is_ignored)
+        },
     },
     Meant {
         id: "lengths-of-records",

@@ -24,6 +24,14 @@ const fn topic(
     Setting { name, kind, default: Some(default), check, dynamic: true, synonyms }
 }
 
+/// The rates of a reassignment in bytes a second, which `kafka-reassign-partitions` sets and removes. Kafka lists them only
+/// while they are set.
+pub const THROTTLES: &[Setting] = &[
+    row("follower.replication.throttled.rate", Long, None, AtLeast(0), true),
+    row("leader.replication.throttled.rate", Long, None, AtLeast(0), true),
+    row("replica.alter.log.dirs.io.max.bytes.per.second", Long, None, AtLeast(0), true),
+];
+
 /// The broker's settings.
 #[rustfmt::skip]
 pub const BROKER: &[Setting] = &[

@@ -241,6 +241,7 @@ pub const HONOURED: &[&str] = &[
     "default.replication.factor",
     "delete.topic.enable",
     "fetch.max.bytes",
+    "follower.replication.throttled.rate",
     "group.consumer.assignment.interval.ms",
     "group.consumer.assignors",
     "group.consumer.heartbeat.interval.ms",
@@ -260,6 +261,7 @@ pub const HONOURED: &[&str] = &[
     "group.min.session.timeout.ms",
     "inter.broker.listener.name",
     "leader.imbalance.check.interval.seconds",
+    "leader.replication.throttled.rate",
     "listener.security.protocol.map",
     "listeners",
     "log.cleaner.backoff.ms",
@@ -343,8 +345,6 @@ pub const TOPIC_NOT_HONOURED: &[&str] = &[
     "compression.gzip.level",
     "compression.lz4.level",
     "compression.zstd.level",
-    "follower.replication.throttled.replicas",
-    "leader.replication.throttled.replicas",
     "local.retention.bytes",
     "local.retention.ms",
     "preallocate",
@@ -361,7 +361,7 @@ pub fn has_effect(name: &str) -> bool {
 
 /// Finds a broker's setting.
 pub fn broker_setting(name: &str) -> Option<&'static Setting> {
-    kafka::BROKER.iter().chain(OTTLA_BROKER).find(|s| s.name == name)
+    kafka::BROKER.iter().chain(kafka::THROTTLES).chain(OTTLA_BROKER).find(|s| s.name == name)
 }
 
 /// Finds a topic's setting.

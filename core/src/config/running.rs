@@ -27,10 +27,6 @@ pub fn changes_at_run_time(name: &str) -> bool {
 /// # Errors
 /// There is no such setting, it is read at the start, or it cannot have that value.
 pub fn check_running(name: &str, value: &str) -> Result<(), ConfigError> {
-    if name.ends_with(".throttled.rate") || name == "replica.alter.log.dirs.io.max.bytes.per.second" {
-        let why = "throttled reassignments are not in this release: leave --throttle out";
-        return Err(ConfigError { name: name.into(), why: why.into() });
-    }
     if matches!(name, "max.connections" | "max.connections.per.ip") && value.trim() == "0" {
         let why = "with 0 nobody could connect, not even to take it back: give 1 or more";
         return Err(ConfigError { name: name.into(), why: why.into() });
@@ -92,7 +88,7 @@ mod tests {
             ("max.connections", "0"),
             ("max.connections.per.ip", " 0 "),
             ("max.connection.creation.rate", "5"),
-            ("leader.replication.throttled.rate", "5"),
+            ("leader.replication.throttled.rate", "-5"),
             ("log.cleaner.min.cleanable.ratio", "1.5"),
             ("log.roll.ms", "-1"),
         ] {

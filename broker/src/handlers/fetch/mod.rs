@@ -187,6 +187,7 @@ impl<E: Env> Broker<E> {
         let is_stable = request.isolation_level == 1;
         let is_deposed = replica.is_none() && self.channel.reach.is_deposed();
         let (has_few_files, mut files) = (self.replicas.flusher.is_short(), 0);
+        let is_exceeded = replica.is_some() && self.throttle.is_exceeded();
         answers.clear();
         for (at, p) in partitions.iter().enumerate() {
             if (at + 1).is_multiple_of(LOOKS_AT_ONCE) {
@@ -198,12 +199,14 @@ impl<E: Env> Broker<E> {
                 None => Answer::error(self.replicas.absence_by_id(p.key.topic_id, p.key.index)),
                 Some(partition) => {
                     round.present += 1;
+                    let is_held = is_exceeded && self.is_throttled(partition, replica);
                     // The others come with the next fetches.
-                    let most = if has_few_files && FILES_AT_ONCE <= files { 0 } else { i64::MAX };
-                    let left = limit.min(p.max_bytes.into()).min(most);
+                    let most = if is_held || has_few_files && FILES_AT_ONCE <= files { 0 } else { i64::MAX };
+                    let (left, is_first) =
+                        (limit.min(p.max_bytes.into()).min(most), round.bytes == 0 && !is_held);
                     let read = match is_deposed {
                         true => Err(ErrorCode::NotLeaderOrFollower),
-                        false => read(partition, p, left, round.bytes == 0, replica, is_stable),
+                        false => read(partition, p, left, is_first, replica, is_stable),
                     };
                     let read = read.unwrap_or_else(Answer::error);
                     round.failed |= !read.error.is_none() || read.diverging.is_some();
@@ -217,6 +220,13 @@ impl<E: Env> Broker<E> {
             answers.push(Answer { leader, partition, ..answer });
         }
         round
+    }
+
+    /// Whether a follower's fetch of a partition counts against the throttle. Producers wait for replicas in sync, which are
+    /// never held back.
+    fn is_throttled(&self, partition: &Partition<E>, follower: Option<Replica>) -> bool {
+        follower.is_some_and(|follower| partition.is_out_of_sync(NodeId(follower.node)))
+            && self.throttle.applies_to(partition.id())
     }
 
     /// A follower has fetched the same records again and again. Its log is far from whoever operates this broker.
@@ -263,10 +273,12 @@ impl<E: Env> Broker<E> {
         reply: &mut Reply<E>,
     ) {
         let follower = replica.filter(|replica| replica.is_trusted);
-        if replica.is_none() {
-            for answer in &buffers.answers {
-                let Some(partition) = &answer.partition else { continue };
+        for answer in &buffers.answers {
+            let Some(partition) = &answer.partition else { continue };
+            if replica.is_none() {
                 partition.was_read(answer.error.is_none().then_some(answer.len()));
+            } else if 0 < answer.len() && self.is_throttled(partition, follower) {
+                self.throttle.count(answer.len());
             }
         }
         if buffers.request.isolation_level == 1 {

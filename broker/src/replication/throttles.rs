@@ -1,0 +1,71 @@
+//! The throttles of reassignments: one for what this broker sends to replicas that catch up, one for what it fetches itself.
+
+use std::sync::{Arc, Mutex};
+
+use ottla_core::{
+    env::Env,
+    throttle::{Throttle, is_listed},
+    types::PartitionId,
+};
+
+use crate::{
+    controller::{Channel, Common},
+    ground::{
+        NO_PANIC,
+        published::Published,
+        settings::{ReplicationSettings, Settings},
+    },
+};
+
+/// The throttle of one side of replication.
+pub(crate) struct ReplicaThrottle<E: Env> {
+    env: E,
+    channel: Arc<Channel<E>>,
+    settings: Arc<Published<Settings>>,
+    /// The topic's setting that lists the throttled replicas.
+    list: &'static str,
+    rate: fn(&ReplicationSettings) -> Option<u64>,
+    passed: Mutex<Throttle>,
+}
+
+impl<E: Env> ReplicaThrottle<E> {
+    /// The throttle of what this broker sends as a leader.
+    pub(crate) fn of_leader(common: &Common<E>) -> ReplicaThrottle<E> {
+        Self::new(common, "leader.replication.throttled.replicas", |settings| settings.leader_bytes_per_s)
+    }
+
+    /// The throttle of what this broker fetches as a follower.
+    pub(crate) fn of_follower(common: &Common<E>) -> ReplicaThrottle<E> {
+        Self::new(common, "follower.replication.throttled.replicas", |settings| settings.follower_bytes_per_s)
+    }
+
+    fn new(common: &Common<E>, list: &'static str, rate: fn(&ReplicationSettings) -> Option<u64>) -> Self {
+        let Common { env, channel, settings, .. } = common.clone();
+        ReplicaThrottle { env, channel, settings, list, rate, passed: Mutex::default() }
+    }
+
+    fn rate(&self) -> Option<u64> {
+        (self.rate)(&self.settings.latest().replication)
+    }
+
+    /// Whether a rate is set, and the topic lists this broker's replica of the partition.
+    pub(crate) fn applies_to(&self, partition: PartitionId) -> bool {
+        self.rate().is_some() && {
+            let image = self.channel.quorum.image();
+            let list = image.topic_by_id(partition.topic).and_then(|topic| topic.configs.get(self.list));
+            list.is_some_and(|list| is_listed(list, partition.index, self.channel.node))
+        }
+    }
+
+    /// Whether throttled replicas must wait.
+    pub(crate) fn is_exceeded(&self) -> bool {
+        self.rate().is_some_and(|rate| self.passed.lock().expect(NO_PANIC).is_exceeded(self.env.now(), rate))
+    }
+
+    /// Counts bytes of throttled replicas.
+    pub(crate) fn count(&self, bytes: u64) {
+        if let Some(rate) = self.rate() {
+            self.passed.lock().expect(NO_PANIC).count(self.env.now(), bytes, rate);
+        }
+    }
+}
