@@ -33,11 +33,12 @@ impl<E: Env> Partition<E> {
         log.dirt(inner.compactable_to(log), now)
     }
 
-    /// Begins to compact the log.
+    /// Begins to compact the log, unless its settings have changed since it was found due.
     pub(crate) fn compact(&self, rules: &CompactionRules) -> Option<Compaction<E::Disk>> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
-        Some(log.compact(inner.compactable_to(log), rules))
+        let limit = inner.compactable_to(log);
+        log.dirt(limit, rules.now).map(|_| log.compact(limit, rules))
     }
 
     /// Puts a compacted segment in its place; returns the log's directory, and what is to be retired once that is synced.

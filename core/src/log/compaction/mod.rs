@@ -67,9 +67,12 @@ impl<D: Disk> Log<D> {
     /// How many segments could be compacted: sealed ones up to `limit` that a crash leaves as they are, and that are old
     /// enough.
     fn compactable(&self, limit: Offset, now: Timestamp) -> usize {
+        if !self.config.compact {
+            return 0;
+        }
         let lag_ms = self.config.min_compaction_lag_ms;
         let is_old = |s: &Segment<D>| {
-            lag_ms == 0 || s.max_timestamp.is_none_or(|(newest, _)| newest < now.0.saturating_sub(lag_ms))
+            lag_ms == 0 || s.newest_ms(&self.disk).is_ok_and(|newest| newest < now.0.saturating_sub(lag_ms))
         };
         let sealed = &self.segments[..self.segments.len() - 1];
         let limit = limit.min(self.recovery_point);
@@ -90,7 +93,7 @@ impl<D: Disk> Log<D> {
     /// its transactions have ended, and the directory's checkpoint has it below the recovery point.
     pub fn dirt(&self, limit: Offset, now: Timestamp) -> Option<Dirt> {
         let found = &self.segments[..self.compactable(limit, now)];
-        found.last().filter(|last| self.config.compact && self.compacted_to < last.end)?;
+        found.last().filter(|last| self.compacted_to < last.end)?;
         let first = found.partition_point(|s| s.end <= self.compacted_to);
         let bytes = |segments: &[Segment<D>]| segments.iter().map(|s| s.size).sum::<u64>() as f64;
         let ratio = bytes(&found[first..]) / bytes(found).max(1.0);
@@ -129,7 +132,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// Puts a compacted segment in the place of the old ones. Returns those, to be retired once the log's directory is
-    /// synced; or `None` if the log stays as it is: it was cut, or lost some of the segments, meanwhile.
+    /// synced; or `None` if the log stays as it is: meanwhile it was cut, lost some of the segments, or got another policy.
     ///
     /// # Errors
     /// The disk refuses: the log cannot be used further.
@@ -139,7 +142,7 @@ impl<D: Disk> Log<D> {
         let first = self.segments.partition_point(|s| s.base < base);
         let last = self.segments.partition_point(|s| s.end <= end);
         let covers = self.segments.get(first).is_some_and(|s| s.base == base) && first < last;
-        let is_same = generation == self.generation && last < self.segments.len();
+        let is_same = self.config.compact && generation == self.generation && last < self.segments.len();
         if !covers || !is_same || self.segments[last - 1].end != end {
             discard(&self.disk, &self.dir, base);
             return Ok(None);

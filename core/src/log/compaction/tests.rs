@@ -342,6 +342,41 @@ fn a_consumer_is_led_past_empty_batches() {
     assert_eq!(log.behind_empty(Offset(5), first).unwrap(), Offset(5), "nothing else can be read");
 }
 
+/// The cleaner lists what is due, and may come to a log long after its policy was taken back.
+#[test]
+fn a_log_whose_policy_was_taken_back_keeps_its_records() {
+    for is_under_way in [false, true] {
+        let mut bench = overwritten();
+        let (end, now, size) = (bench.log.log_end(), Timestamp(bench.now), bench.log.size_bytes());
+        let rules = CompactionRules { now, expiry: Expiry::by(now), memory_bytes: 2_400, seed: 1 };
+        let begun = is_under_way.then(|| bench.log.compact(end, &rules));
+        bench.log.config = Arc::new(LogConfig { compact: false, delete: true, ..COMPACTED });
+        let mut run = begun.unwrap_or_else(|| bench.log.compact(end, &rules));
+        let is_refused = loop {
+            match ready(&mut std::pin::pin!(run.step())).expect("the disk waits for nothing").unwrap() {
+                Step::Read(_) => {}
+                Step::Replace(new) => break bench.log.replace(*new).unwrap().is_none(),
+                Step::Done(_) => break false,
+            }
+        };
+        assert_eq!((is_refused, bench.log.size_bytes()), (is_under_way, size));
+    }
+}
+
+#[test]
+fn records_without_a_timestamp_wait_for_the_least_lag() {
+    let mut bench = Bench::new();
+    bench.log.config = Arc::new(LogConfig { min_compaction_lag_ms: 1_000, ..COMPACTED });
+    for _ in 0..60 {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.push(-1, Some(b"key"), Some(&[1; 9]), &[]);
+        bench.stage(&builder);
+    }
+    bench.checkpoint();
+    let is_due = |after_ms| bench.log.dirt(bench.log.log_end(), Timestamp(bench.now + after_ms)).is_some();
+    assert_eq!([999, 1_001].map(is_due), [false, true]);
+}
+
 #[test]
 fn a_run_is_due_by_the_ratio_and_the_lags() {
     let mut bench = overwritten();
