@@ -29,6 +29,7 @@ struct Found {
     position: u64,
     size: u64,
     last_offset: Offset,
+    is_empty: bool,
 }
 
 /// Reads headers one after the other.
@@ -65,7 +66,8 @@ impl<F: File> Headers<'_, F> {
         };
         let Some(size) = view.size() else { return Ok(None) };
         self.wanted = if size < LONG_BATCH_BYTES { WINDOW_BYTES } else { HEADER_BYTES };
-        Ok(Some(Found { position, size: size as u64, last_offset: view.last_offset() }))
+        let (last_offset, is_empty) = (view.last_offset(), view.record_count() == 0);
+        Ok(Some(Found { position, size: size as u64, last_offset, is_empty }))
     }
 }
 
@@ -95,14 +97,19 @@ impl<D: Disk> Slice<D> {
             let message = format!("no batch with offset {from} lies at byte {}", self.at);
             io::Error::new(io::ErrorKind::InvalidData, message)
         })?;
+        let mut has_records = false;
         // A batch is as long as it says if the next one begins where it ends, so that one is looked at too.
         while last.position + last.size < self.until && last.position < self.at + self.len {
             let next =
                 headers.read(last.position + last.size, |b| b.base_offset() == last.last_offset + 1)?;
-            match next.filter(|next| next.position + next.size <= self.until) {
-                Some(next) => last = next,
-                None => return self.cut_at_damage(last),
+            let Some(next) = next.filter(|next| next.position + next.size <= self.until) else {
+                return self.cut_at_damage(last);
+            };
+            has_records |= !last.is_empty;
+            if has_records && last.is_empty && next.is_empty {
+                self.empty_run_at.get_or_insert(last.position);
             }
+            last = next;
         }
         Ok(())
     }

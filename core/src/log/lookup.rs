@@ -27,6 +27,8 @@ pub struct Slice<D: Disk> {
     pub len: u64,
     /// Whether compaction has left no record in the first batch.
     pub begins_empty: bool,
+    /// Where the first two empty batches in a row begin behind records, once [`Slice::check`] has looked.
+    pub(super) empty_run_at: Option<u64>,
     /// Where in the file what may be read ends: with a whole batch, unlike the range.
     pub(super) until: u64,
     /// The log's latest leader epoch.
@@ -37,6 +39,13 @@ impl<D: Disk> Slice<D> {
     /// The range as the network sends it.
     pub fn region(&self) -> D::Region {
         self.file.region(self.at, self.len)
+    }
+
+    /// Ends a checked range before two empty batches in a row: kafka-go passes over one, and takes the next for a record.
+    pub fn end_before_empty_run(&mut self) {
+        if let Some(run_at) = self.empty_run_at {
+            self.len = self.len.min(run_at - self.at);
+        }
     }
 
     /// Appends the bytes to `buf`, all or none.
@@ -239,8 +248,15 @@ impl<D: Disk> Log<D> {
                 len = if at_least_one { first.size } else { 0 };
             }
             let (file, epoch) = (segment.file(&self.disk)?, self.latest_epoch());
-            let slice =
-                Slice { file, at: first.position, len, begins_empty: !first.has_records, until: end, epoch };
+            let slice = Slice {
+                file,
+                at: first.position,
+                len,
+                begins_empty: !first.has_records,
+                empty_run_at: None,
+                until: end,
+                epoch,
+            };
             return Ok((0 < len).then_some(slice));
         }
         Ok(None)
@@ -360,7 +376,15 @@ impl<D: Disk> Log<D> {
     ) -> io::Result<Candidate<D>> {
         let file = segment.file(&self.disk)?;
         let (at, len, epoch) = (batch.position, batch.size, self.latest_epoch());
-        let slice = Slice { file, at, len, begins_empty: !batch.has_records, until: at + len, epoch };
+        let slice = Slice {
+            file,
+            at,
+            len,
+            begins_empty: !batch.has_records,
+            empty_run_at: None,
+            until: at + len,
+            epoch,
+        };
         Ok(Candidate { batch: slice, timestamp, from, next: batch.last_offset + 1 })
     }
 }

@@ -472,7 +472,9 @@ impl<E: Env> Partition<E> {
         self.close_read(&inner);
         let aborted = aborted.map_err(|e| inner.cannot_read(from, &e))?;
         drop(inner);
-        Ok(Read { positions, slice: self.checked(from, slice)?, aborted })
+        let mut slice = self.checked(from, slice)?;
+        slice.iter_mut().for_each(Slice::end_before_empty_run);
+        Ok(Read { positions, slice, aborted })
     }
 
     /// A partition that was read gives its descriptor back at once where there are fewer than partitions.

@@ -342,6 +342,23 @@ fn a_consumer_is_led_past_empty_batches() {
     assert_eq!(log.behind_empty(Offset(5), first).unwrap(), Offset(5), "nothing else can be read");
 }
 
+/// Each leader epoch has an empty batch of its own, and kafka-go panics at the second.
+#[test]
+fn a_consumer_gets_no_two_empty_batches_in_a_row() {
+    let mut bench = Bench::new();
+    for (key, epoch) in [(1, 0), (0, 0), (2, 0), (0, 0), (0, 1), (3, 1)].into_iter().chain([(0, 1); 30]) {
+        bench.epoch = epoch;
+        bench.act(Act::Write(vec![(key, 1)], false));
+    }
+    bench.checkpoint();
+    bench.compact(100, None);
+    let mut slice = bench.log.read(Offset(0), 100_000, true, bench.log.log_end()).unwrap().unwrap();
+    slice.check(Offset(0)).unwrap();
+    slice.end_before_empty_run();
+    let bytes = slice.region().read().unwrap();
+    assert_eq!(batches(&bytes).map(|(_, batch)| batch.record_count()).collect::<Vec<_>>(), [1, 0, 1]);
+}
+
 /// The cleaner lists what is due, and may come to a log long after its policy was taken back.
 #[test]
 fn a_log_whose_policy_was_taken_back_keeps_its_records() {
