@@ -254,6 +254,13 @@ fn a_topic_is_altered() {
     assert!(!ottla(at, &["topic", "describe", "small"], "").contains("retention.ms"));
     let said = complaint(&mut tool(at, &["topic", "alter", "small", "--config", "retention=1"]));
     assert!(said.contains("retention"), "{said}");
+    // The first change alone could remove records.
+    let half_wrong = ["topic", "alter", "small", "-c", "cleanup.policy=compact", "-c", "retention.ms=365d"];
+    let said = complaint(&mut tool(at, &half_wrong));
+    assert!(
+        said.contains("365d") && !ottla(at, &["topic", "describe", "small"], "").contains("cleanup"),
+        "{said}"
+    );
     node.stop();
 }
 

@@ -223,7 +223,29 @@ impl<E: Env> Client<E> {
         name: &str,
         value: Option<&str>,
     ) -> Result<(), ClientError> {
-        self.alter_config(TOPIC, topic, name, value).await
+        self.alter_topic_configs(topic, &[(name, value)]).await
+    }
+
+    /// Changes several settings of a topic, all or none.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn archive(client: &Client) -> Result<(), ClientError> {
+    /// // With the policy alone, the broker's seven days would remove old prices at once.
+    /// let changes = [("cleanup.policy", Some("delete")), ("retention.ms", Some("-1"))];
+    /// client.alter_topic_configs("prices", &changes).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The broker refuses one of them, or cannot be reached.
+    pub async fn alter_topic_configs(
+        &self,
+        topic: &str,
+        changes: &[(&str, Option<&str>)],
+    ) -> Result<(), ClientError> {
+        self.alter_configs(TOPIC, topic, changes).await
     }
 
     /// Sets a setting of a running broker, or of all of them, or returns it to what the broker was started with.
@@ -247,25 +269,49 @@ impl<E: Env> Client<E> {
         name: &str,
         value: Option<&str>,
     ) -> Result<(), ClientError> {
-        let broker = broker.map_or(String::new(), |id| id.to_string());
-        self.alter_config(BROKER, &broker, name, value).await
+        self.alter_broker_configs(broker, &[(name, value)]).await
     }
 
-    async fn alter_config(
+    /// Changes several settings of a running broker, or of all of them: all or none.
+    ///
+    /// ```no_run
+    /// # use ottla_client::{Client, ClientError};
+    /// # async fn limit(client: &Client) -> Result<(), ClientError> {
+    /// // Topics keep 10 GB a partition, however old the records are.
+    /// let changes = [("log.retention.bytes", Some("10000000000")), ("log.retention.ms", Some("-1"))];
+    /// client.alter_broker_configs(None, &changes).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// As [`Client::alter_broker_config`].
+    pub async fn alter_broker_configs(
+        &self,
+        broker: Option<i32>,
+        changes: &[(&str, Option<&str>)],
+    ) -> Result<(), ClientError> {
+        let broker = broker.map_or(String::new(), |id| id.to_string());
+        self.alter_configs(BROKER, &broker, changes).await
+    }
+
+    async fn alter_configs(
         &self,
         resource_type: i8,
         resource: &str,
-        name: &str,
-        value: Option<&str>,
+        changes: &[(&str, Option<&str>)],
     ) -> Result<(), ClientError> {
         let (set, delete) = (0, 1);
-        let config = AlterableConfig {
+        let configs = changes.iter().map(|&(name, value)| AlterableConfig {
             name: Str::from(name),
             config_operation: if value.is_some() { set } else { delete },
             value: value.map(Str::from),
+        });
+        let resource = AlterConfigsResource {
+            resource_type,
+            resource_name: Str::from(resource),
+            configs: configs.collect(),
         };
-        let resource =
-            AlterConfigsResource { resource_type, resource_name: Str::from(resource), configs: vec![config] };
         let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
         let response: IncrementalAlterConfigsResponse =
             self.call(ApiKey::IncrementalAlterConfigs, &request).await?;

@@ -30,7 +30,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::{
     Connect, Failure, Output,
     status::{self, Status, StatusArguments},
-    topic::{note_settings, settings},
+    topic::{changes, note_settings, settings},
 };
 
 #[derive(Args)]
@@ -145,12 +145,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             let has_effect = |name: &str| config::HONOURED.contains(&name) || name.starts_with("ottla.");
             note_settings(&configs, &deleted, config::broker_setting, has_effect)?;
             let client = connect.client(&env).await?;
-            for (name, value) in &configs {
-                client.alter_broker_config(node, name, Some(value)).await?;
-            }
-            for name in &deleted {
-                client.alter_broker_config(node, name, None).await?;
-            }
+            client.alter_broker_configs(node, &changes(&configs, &deleted)?).await?;
             let who = node.map_or("all brokers".to_owned(), |node| format!("broker {node}"));
             match output {
                 Output::Text => writeln!(stdout(), "altered {who}")?,

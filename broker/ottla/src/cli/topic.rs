@@ -1,5 +1,6 @@
 //! `ottla topic`.
 
+use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, Write as _, stderr, stdin, stdout};
 
 use clap::{Args, Subcommand};
@@ -130,17 +131,18 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             note_settings(&configs, &deleted, config::topic_setting, |setting| {
                 !config::TOPIC_NOT_HONOURED.contains(&setting)
             })?;
-            for (setting, value) in &configs {
-                client
-                    .alter_topic_config(&name, setting, Some(value))
-                    .await
-                    .map_err(|e| missing(&name, e))?;
-            }
-            for setting in &deleted {
-                client.alter_topic_config(&name, setting, None).await.map_err(|e| missing(&name, e))?;
+            let changes = changes(&configs, &deleted)?;
+            if !changes.is_empty() {
+                client.alter_topic_configs(&name, &changes).await.map_err(|e| missing(&name, e))?;
             }
             if let Some(count) = partitions {
-                client.create_partitions(&name, count).await.map_err(|e| missing(&name, e))?;
+                let but = if changes.is_empty() {
+                    ""
+                } else {
+                    "the settings were changed, but no partition was added: "
+                };
+                let added = client.create_partitions(&name, count).await;
+                added.map_err(|e| format!("{but}{}", missing(&name, e)))?;
             }
             done(output, "altered", &name)?;
         }
@@ -164,6 +166,19 @@ pub(super) fn settings(configs: &[String]) -> Result<Vec<(String, String)>, Fail
         None => Err(format!("--config {given}: give it as name=value").into()),
     };
     configs.iter().map(pair).collect()
+}
+
+/// Returns the changes of one request: half of them could remove records. The last value of a name counts.
+pub(super) fn changes<'a>(
+    configs: &'a [(String, String)],
+    deleted: &'a [String],
+) -> Result<Vec<(&'a str, Option<&'a str>)>, Failure> {
+    if let Some((name, _)) = configs.iter().find(|(name, _)| deleted.contains(name)) {
+        return Err(format!("{name} stands behind --config and --delete-config: give one of them").into());
+    }
+    let set = configs.iter().map(|(name, value)| (name.as_str(), Some(value.as_str())));
+    let all = set.chain(deleted.iter().map(|name| (name.as_str(), None)));
+    Ok(all.collect::<BTreeMap<_, _>>().into_iter().collect())
 }
 
 /// Asks before something happens to a topic of the cluster's own that cannot be taken back.
