@@ -315,7 +315,12 @@ fn a_supervisor_hears_that_a_broker_is_ready_lives_and_stops() {
         let mut told = [0; 1_000];
         loop {
             let size = socket.recv(&mut told).unwrap_or_else(|e| panic!("nothing of {word}: {e}"));
-            if String::from_utf8_lossy(&told[..size]).lines().any(|line| line == word) {
+            let told = String::from_utf8_lossy(&told[..size]);
+            assert!(
+                word != "READY=1" || !told.contains("WATCHDOG"),
+                "the watchdog is armed during the start"
+            );
+            if told.lines().any(|line| line == word) {
                 break;
             }
         }

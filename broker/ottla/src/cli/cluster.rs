@@ -132,6 +132,9 @@ struct Local {
     /// A setting of every node, as name=value.
     #[arg(long = "set", value_name = "NAME=VALUE")]
     settings: Vec<String>,
+    /// This program's path at the start: after an upgrade the kernel names a file that is gone.
+    #[arg(skip = std::env::current_exe().unwrap_or_else(|_| "ottla".into()))]
+    program: PathBuf,
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Output) -> Result<(), Failure> {
@@ -284,7 +287,7 @@ impl Local {
             format!("min.insync.replicas={}", replicas.min(2)),
             "ottla.http.listener=".to_owned(),
         ];
-        let mut command = Command::new(std::env::current_exe()?);
+        let mut command = Command::new(&self.program);
         command.arg("serve").arg("--ends-with").arg(std::process::id().to_string());
         own.iter().chain(&self.settings).for_each(|setting| {
             command.arg("--set").arg(setting);
@@ -356,9 +359,14 @@ impl Local {
                     std::fs::write(refusal(&self.dir, node), running.id().to_string())?;
                 }
                 None if is_asked || is_key_pressed => {
-                    let process = self.start(node)?;
-                    writeln!(stdout(), "node {node} is process {}", process.id())?;
-                    nodes.0.insert(node, process);
+                    match self.start(node) {
+                        Ok(process) => {
+                            writeln!(stdout(), "node {node} is process {}", process.id())?;
+                            nodes.0.insert(node, process);
+                        }
+                        // The other nodes serve on.
+                        Err(e) => writeln!(stdout(), "node {node} does not start: {e}")?,
+                    }
                     is_any |= true;
                 }
                 _ => {}

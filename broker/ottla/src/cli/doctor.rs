@@ -74,6 +74,9 @@ fn file_system(dir: &Path) -> Result<Finding, Failure> {
         0x6969 | 0xff53_4d42 | 0xfe53_4d42 => {
             ("on a network (NFS or SMB)", "set log.dirs to a disk of this machine")
         }
+        _ if dir.starts_with("/tmp") || dir.starts_with("/var/tmp") => {
+            ("temporary, and the system removes old files there", "set log.dirs to a directory that stays")
+        }
         _ => ("a disk", ""),
     };
     Ok(Finding::new(format!("{} is {kind}", dir.display()), mend.is_empty(), mend))

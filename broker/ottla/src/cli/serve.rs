@@ -293,15 +293,6 @@ async fn serve(
         }
     });
     let supervisor = Arc::new(Supervisor::found());
-    if let Some(every) = supervisor.hears_every {
-        let (clock, supervisor) = (env.clone(), supervisor.clone());
-        env.spawn("watchdog", async move {
-            loop {
-                supervisor.tell("WATCHDOG=1");
-                clock.sleep(every).await;
-            }
-        });
-    }
     // The terminal was closed.
     let mut hangup = if ignores_hangup() { None } else { Some(stop_signal(SignalKind::hangup())?) };
     let code = Cell::new(ExitCode::SUCCESS);
@@ -331,7 +322,7 @@ async fn serve(
         stop.cancel();
         std::future::pending().await
     };
-    let started = until(tells, real::start_unless(env, config, stop.clone())).await;
+    let started = until(tells, real::start_unless(env.clone(), config, stop.clone())).await;
     let Some(running) = started.expect("it ends once it is told to")? else { return Ok(code.get()) };
     let address = running.addresses.first().cloned().unwrap_or_default();
     let near = nearest(&advertised, &running.addresses);
@@ -353,6 +344,16 @@ async fn serve(
     };
     log.say(To::Output, serves);
     supervisor.tell(&format!("READY=1\nSTATUS=serves on {}", running.addresses.join(", ")));
+    // The first sign of life arms the watchdog, and the recovery of large logs may take longer than it waits.
+    if let Some(every) = supervisor.hears_every {
+        let (clock, supervisor) = (env.clone(), supervisor.clone());
+        env.spawn("watchdog", async move {
+            loop {
+                supervisor.tell("WATCHDOG=1");
+                clock.sleep(every).await;
+            }
+        });
+    }
     tracing::info!("ready: clients and nodes are served on {}", running.addresses.join(", "));
     let broker = running.broker.clone();
     broker.log_by(levels.first, levels.change);
