@@ -63,7 +63,7 @@ impl<E: Env> Broker<E> {
                 result.log_dir = Str::from(volume.path);
                 let bytes = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
                 // Without a free inode, say, nothing of it can be used.
-                let is_full = self.replicas.flusher.check_room(0).is_err();
+                let is_full = self.replicas.room().check(0).is_err();
                 result.total_bytes = bytes(volume.total_bytes);
                 result.usable_bytes = if is_full { 0 } else { bytes(volume.free_bytes) };
             }

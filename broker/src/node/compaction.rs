@@ -66,7 +66,7 @@ impl<E: Env> Cleaner<E> {
             let mut due: Vec<_> = self.replicas.all().into_iter().filter_map(ratio).collect();
             due.sort_by(|(a, _), (b, _)| b.total_cmp(a));
             for (_, partition) in &due {
-                if self.replicas.flusher.is_full() {
+                if self.replicas.room().is_full() {
                     break;
                 }
                 let place = partition.id();

@@ -157,7 +157,7 @@ impl<E: Env> Broker<E> {
             metadata_offset: self.quorum.applied().0 - 1,
             wants_fence,
             wants_shutdown,
-            is_disk_full: self.replicas.flusher.check_room(0).is_err(),
+            is_disk_full: self.replicas.room().check(0).is_err(),
             wall: Some(self.env.wall()),
             doubted_ms: self.clock.doubted_ms(),
             round_trip: self.channel.round_trip(),
@@ -351,9 +351,9 @@ impl<E: Env> Broker<E> {
     /// and again at each interval.
     pub(crate) async fn run_heartbeats(self: Arc<Self>) {
         let interval = self.settings.latest().intervals.heartbeat;
-        let (flusher, mut was_fenced) = (&self.replicas.flusher, false);
+        let (room, mut was_fenced) = (self.replicas.room(), false);
         while !self.stopping.is_cancelled() {
-            let (was_full, wants_fence) = (flusher.is_full(), self.wants_fence());
+            let (was_full, wants_fence) = (room.is_full(), self.wants_fence());
             if wants_fence != std::mem::replace(&mut was_fenced, wants_fence) {
                 match self.failing() {
                     Some(why) => tracing::error!("other brokers lead, as the disk of log.dirs fails: {why}"),
@@ -376,7 +376,7 @@ impl<E: Env> Broker<E> {
                 // A new controller hears of this broker at once, and so does one whose connection was lost since.
                 while self.quorum.leader() == led_by
                     && !(was_heard && self.channel.is_lost())
-                    && flusher.is_full() == was_full
+                    && room.is_full() == was_full
                 {
                     self.env.sleep(LOOK).await;
                 }

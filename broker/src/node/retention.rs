@@ -139,7 +139,7 @@ impl<E: Env> Broker<E> {
                 self.env.sleep(left.min(WATCH_INTERVAL)).await;
                 kept.watch(&self.env, &self.disk).await;
                 // An operator may have lowered the retention of a topic to make room.
-                if self.replicas.flusher.is_full() {
+                if self.replicas.room().is_full() {
                     break;
                 }
             }

@@ -278,6 +278,7 @@ impl<E: Env> Broker<E> {
             directory: directory.id,
             cluster_id: directory.cluster.clone(),
             partition: metadata.clone(),
+            flusher: flusher.clone(),
             found,
             state,
             stopping: stopping.clone(),
@@ -510,8 +511,8 @@ impl<E: Env> Broker<E> {
             noted.map_err(|e| StartError::disk("writing the sync state", e))?;
         }
         // Count what recovery has read: after a crash it is read again, until a checkpoint covers it.
-        flusher.count(report.scanned_bytes);
-        self.env.spawn("look-after", self.clone().look_after(identity, flusher.damaged.clone()));
+        flusher.shared.queues.count(report.scanned_bytes);
+        self.env.spawn("look-after", self.clone().look_after(identity, flusher.shared.damaged.clone()));
         self.env.spawn("in-sync", self.in_sync.clone().run());
         self.env.spawn("watch-followers", self.in_sync.clone().watch_followers());
         self.groups.start_all();

@@ -154,7 +154,7 @@ impl<E: Env> Quorum<E> {
             tracing::info!(%to, "the metadata log is cut: its leader has another");
             self.members.voters.lock().expect(NO_PANIC).cut(to);
             // If this node follows another leader by now, that leader's answers decide where to cut.
-            if self.partition.cut_to(epoch, to, false).await.is_err() {
+            if self.flusher.cut(&self.partition, epoch, to, false).await.is_err() {
                 self.read_members_again();
             }
             return;
@@ -181,7 +181,7 @@ impl<E: Env> Quorum<E> {
             return true;
         }
         // The next process must refuse too.
-        self.partition.checkpoint_high_watermark().await;
+        self.flusher.checkpoint_high_watermarks().await;
         self.gives_up(&format!(
             "node {leader} leads a log without what is committed here: the logs differ from offset {to}, and {committed} is \
              committed. Start node {leader} with its latest log directory or, if that is lost, restore the cluster from the \

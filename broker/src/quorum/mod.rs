@@ -56,7 +56,10 @@ use crate::{
         settings::{QuorumSettings, Settings},
         topology::Topology,
     },
-    storage::partition::{Partition, replication::FollowerPosition},
+    storage::{
+        flusher::Flusher,
+        partition::{Partition, replication::FollowerPosition},
+    },
 };
 
 pub(crate) use ottla_core::controller::METADATA_TOPIC;
@@ -128,6 +131,7 @@ pub(crate) struct Quorum<E: Env> {
     incarnation: Uuid,
     disk: E::Disk,
     partition: Arc<Partition<E>>,
+    flusher: Arc<Flusher<E>>,
     raft: Mutex<Raft>,
     members: Members,
     snapshots: Snapshots,
@@ -209,6 +213,7 @@ pub(crate) struct Parts<'a, E: Env> {
     pub(crate) directory: Uuid,
     pub(crate) cluster_id: Option<ClusterId>,
     pub(crate) partition: Arc<Partition<E>>,
+    pub(crate) flusher: Arc<Flusher<E>>,
     pub(crate) found: Found,
     pub(crate) state: Option<ElectionState>,
     pub(crate) stopping: CancellationToken,
@@ -255,6 +260,7 @@ impl<E: Env> Quorum<E> {
             directory: parts.directory,
             disk: parts.disk,
             partition: parts.partition,
+            flusher: parts.flusher,
             raft: Mutex::new(raft),
             members,
             snapshots: Snapshots::new(parts.found, snapshots, now),

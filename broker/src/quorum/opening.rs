@@ -99,8 +99,8 @@ pub(crate) async fn open_metadata<E: Env>(
     log.synced(&set);
     let found = snapshots::find(disk, log.log_start(), log.log_end())?;
     let topic = TopicName::new(METADATA_TOPIC).expect("it is a legal name");
-    let (env, flusher, log) = (env.clone(), flusher.clone(), Ok::<_, Offline>(log));
-    let partition = Partition::new(env, flusher, topic, METADATA_TOPIC_ID, 0, log, Offset(0));
+    let (env, shared, log) = (env.clone(), flusher.shared.clone(), Ok::<_, Offline>(log));
+    let partition = Partition::new(env, shared, topic, METADATA_TOPIC_ID, 0, log, Offset(0));
     // The checkpoint of a copy may be of a later log than the one beside it.
     partition.remember_committed(if checkpoints.is_copy { Offset(0) } else { served });
     Ok((partition, found))

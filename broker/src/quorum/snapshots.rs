@@ -335,7 +335,7 @@ impl<E: Env> Quorum<E> {
             return false;
         }
         // From here on the next start takes it, if the log has begun behind it by then.
-        if !is_current() || self.partition.cut_to(epoch, id.offset, true).await.is_err() {
+        if !is_current() || self.flusher.cut(&self.partition, epoch, id.offset, true).await.is_err() {
             return false;
         }
         self.members.voters.lock().expect(NO_PANIC).restart(members);

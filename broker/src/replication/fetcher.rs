@@ -424,7 +424,7 @@ impl<E: Env> Fetcher<E> {
     /// Leaves a partition out for a while if its records were refused for want of room, and says whether they were. The broker
     /// has logged once that its disk is full: the leader has no part in it.
     fn wait_for_room(&self, all: &Fetchers<E>, key: PartitionId, code: ErrorCode) -> bool {
-        let is_full = code == ErrorCode::KafkaStorageError && all.flusher.is_full();
+        let is_full = code == ErrorCode::KafkaStorageError && all.flusher.shared.room.is_full();
         if is_full {
             let mut failing = self.failing.lock().expect(NO_PANIC);
             failing.entry(key).or_default().paused_until = Some(all.env.now() + PARTITION_PAUSE.0);
@@ -557,7 +557,7 @@ impl<E: Env> Fetcher<E> {
             ErrorCode::OffsetOutOfRange if at.end.0 <= data.log_start_offset || at.last_epoch.0 < 0 => {
                 let to = Offset(data.log_start_offset.max(0));
                 tracing::info!("{}-{} begins anew at {to}", partition.topic, partition.index);
-                return partition.cut_to(at.epoch, to, true).await.map(|()| None);
+                return all.flusher.cut(partition, at.epoch, to, true).await.map(|()| None);
             }
             code => return Err(code),
         }
@@ -580,7 +580,7 @@ impl<E: Env> Fetcher<E> {
                 "cut {topic}-{index} at {to}: {at:?}, the leader {}'s epoch {} ends at {}",
                 self.leader, told.epoch, told.end_offset
             ));
-            return partition.cut_to(at.epoch, to, false).await.map(|()| None);
+            return all.flusher.cut(partition, at.epoch, to, false).await.map(|()| None);
         }
         let records = data.records.clone().unwrap_or_default();
         let high_watermark = Offset(data.high_watermark);
@@ -588,14 +588,14 @@ impl<E: Env> Fetcher<E> {
         if let Some(base) = partition.begins_within(&records) {
             // The records before the log's start come with the batch; who asked for the base would be refused.
             tracing::info!("{}-{} begins anew at {base}", partition.topic, partition.index);
-            partition.cut_to(at.epoch, base, true).await?;
+            all.flusher.cut(partition, at.epoch, base, true).await?;
         }
         if let Some(open) = partition.misses_markers(&records) {
             let (topic, index) = (&partition.topic, partition.index);
             tracing::info!(
                 "{topic}-{index} is cut at {open}: its leader may have removed the end of a transaction that is open here (delete.retention.ms)"
             );
-            return partition.cut_to(at.epoch, open, false).await.map(|()| None);
+            return all.flusher.cut(partition, at.epoch, open, false).await.map(|()| None);
         }
         let appended = partition.append_fetched(at.epoch, &records, high_watermark, all.env.wall());
         // Where there was no room, what the leader has deleted makes some.

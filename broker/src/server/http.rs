@@ -75,7 +75,7 @@ impl<E: Env> Broker<E> {
         let offline = self.replicas.all().iter().filter(|p| p.is_offline()).count();
         let leaderless = self.quorum.leader().1.is_none().then(|| self.quorum.why_waiting());
         let offline = (0 < offline).then(|| format!("{offline} partitions are offline: see the log"));
-        let full = self.replicas.flusher.is_full().then(|| "the disk of log.dirs is full".to_owned());
+        let full = self.replicas.room().is_full().then(|| "the disk of log.dirs is full".to_owned());
         let is_unknown =
             self.channel.epoch() != BrokerEpoch::NONE && self.quorum.image().broker(self.node).is_none();
         let unknown =

@@ -139,7 +139,7 @@ impl<E: Env> Broker<E> {
         if let Ok(Volume { total_bytes, free_bytes, .. }) = self.disk.volume() {
             gauge("ottla_disk_size_bytes", "Size of the file system of log.dirs", total_bytes).write(out);
             gauge("ottla_disk_free_bytes", "Room that is left there", free_bytes).write(out);
-            let is_full = self.replicas.flusher.is_full().into();
+            let is_full = self.replicas.room().is_full().into();
             gauge("ottla_disk_full", "1 while records are refused for want of room", is_full).write(out);
         }
         if *usage != Usage::default() {
@@ -211,7 +211,7 @@ impl<E: Env> Broker<E> {
             let labels = format!("{},partition=\"{}\"", label("topic", topic), partition.index);
             sizes.add(&labels, partition.size_bytes());
             let (id, counts) = (partition.id(), partition.traffic.counts());
-            self.replicas.flusher.topic_traffic.lock().expect(NO_PANIC).take_in(topic, id, counts);
+            self.replicas.flusher.shared.topic_traffic.lock().expect(NO_PANIC).take_in(topic, id, counts);
             let known = image.topic_by_id(partition.topic_id);
             let Some((of, known)) =
                 known.and_then(|t| Some((t, t.partitions.get(partition.index as usize)?)))
@@ -295,8 +295,8 @@ impl<E: Env> Broker<E> {
                 |c| c.refused_reads,
             ),
         ];
-        let (all, image) = (self.replicas.flusher.traffic.counts(), self.quorum.image());
-        let mut topics = self.replicas.flusher.topic_traffic.lock().expect(NO_PANIC);
+        let (all, image) = (self.replicas.flusher.shared.traffic.counts(), self.quorum.image());
+        let mut topics = self.replicas.flusher.shared.topic_traffic.lock().expect(NO_PANIC);
         let is_held = |id: &PartitionId| self.replicas.find_by_id(id.topic, id.index).is_some();
         topics.keep(|topic| image.topic(topic).is_some(), is_held);
         for (name, help, count) in counters {

@@ -6,4 +6,5 @@ pub(crate) mod original;
 pub(crate) mod partition;
 mod pending_syncs;
 pub(crate) mod replicas;
+pub(crate) mod room;
 pub(crate) mod sync_state;

@@ -1,7 +1,9 @@
 //! `ottla topic`.
 
-use std::collections::BTreeMap;
-use std::io::{IsTerminal as _, Write as _, stderr, stdin, stdout};
+use std::{
+    collections::BTreeMap,
+    io::{IsTerminal as _, Write as _, stderr, stdin, stdout},
+};
 
 use clap::{Args, Subcommand};
 use ottla_client::{Client, ClientError};

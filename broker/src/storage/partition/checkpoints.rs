@@ -33,11 +33,6 @@ impl<E: Env> Partition<E> {
         inner.ever_committed.unwrap_or(now)
     }
 
-    /// Writes the checkpoint of high watermarks now.
-    pub(crate) async fn checkpoint_high_watermark(&self) {
-        self.flusher.checkpoint_high_watermarks().await;
-    }
-
     /// Keeps the durable high watermark from ever falling, and begins with that of the last process.
     pub(crate) fn remember_committed(&self, before: Offset) {
         self.lock().ever_committed = Some(before);
@@ -54,7 +49,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let set = inner.log.as_mut().ok()?.sync_set();
         if is_exhausted(&set) {
-            self.flusher.enqueue_later(&self.queued, self);
+            self.shared.queues.enqueue_later(&self.queued, self);
             return None;
         }
         inner.disk_result("opening files to sync", set).ok()
@@ -66,7 +61,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let set = inner.log.as_mut().ok()?.checkpoint_set();
         if is_exhausted(&set) {
-            self.flusher.touch(&self.touched, self);
+            self.shared.queues.touch(&self.touched, self);
             return None;
         }
         inner.disk_result("writing indexes and snapshots", set).ok()
@@ -77,7 +72,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let Ok(log) = &mut inner.log else { return };
         log.synced(set);
-        if self.flusher.is_short() {
+        if self.shared.room.is_short() {
             log.close_idle();
         }
         if log.config().sync_each() && log.durable_end() == log.log_end() {

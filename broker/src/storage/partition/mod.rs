@@ -1,13 +1,14 @@
 //! One partition: its log behind a short lock, its part in replication, and who waits for it.
 //!
 //! The lock is never held across an await. Appending, reading and completing happen under it; syncs happen
-//! in the directory's [`Flusher`](crate::storage::flusher::Flusher). What a leader does for its followers, and a follower with
+//! in the directory's flusher, which finds the partition in a queue of [`shared`]. What a leader does for its followers, and a follower with
 //! what it fetched, is in [`replication`].
 
 mod checkpoints;
 mod compaction;
 pub(crate) mod replication;
 mod retention;
+pub(crate) mod shared;
 mod state;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
@@ -45,12 +46,13 @@ pub use self::state::ReplicaState;
 pub(crate) use self::trouble::Offline;
 use self::{
     replication::Role,
+    shared::Shared,
     traffic::Traffic,
     transactions::Verified,
     trouble::Troubles,
     waiters::{Reached, Waiters},
 };
-use crate::storage::{backlog::Mark, flusher::Flusher};
+use crate::storage::backlog::Mark;
 
 /// The pause before something of the quorum is written again for which there was no room.
 pub(crate) const ROOM_PAUSE: Duration = Duration::from_secs(1);
@@ -64,7 +66,7 @@ pub(crate) struct Partition<E: Env> {
     /// The partition's number.
     pub index: i32,
     env: E,
-    flusher: Arc<Flusher<E>>,
+    shared: Arc<Shared<E>>,
     /// Set while the partition waits for the flusher.
     queued: Mark,
     /// Set while the partition waits for the next checkpoint.
@@ -179,7 +181,7 @@ impl<E: Env> Partition<E> {
     /// A partition that follows nobody yet, with its log opened and synced; `high_watermark` as far as it is known.
     pub(crate) fn new(
         env: E,
-        flusher: Arc<Flusher<E>>,
+        shared: Arc<Shared<E>>,
         topic: TopicName,
         topic_id: Uuid,
         index: i32,
@@ -204,7 +206,7 @@ impl<E: Env> Partition<E> {
             kept_start: Offset(0),
             kept_recovery_point: Offset(0),
             verified: Verified::default(),
-            troubles: Troubles::new(flusher.damaged.clone()),
+            troubles: Troubles::new(shared.damaged.clone()),
         };
         if let Ok(log) = &inner.log {
             (inner.kept_start, inner.kept_recovery_point) = (log.log_start(), log.recovery_point());
@@ -215,7 +217,7 @@ impl<E: Env> Partition<E> {
             topic_id,
             index,
             env,
-            flusher,
+            shared,
             queued: Mark::new(),
             touched: Mark::new(),
             young: Mark::new(),
@@ -243,7 +245,7 @@ impl<E: Env> Partition<E> {
     /// is left in it.
     pub(crate) fn append(self: &Arc<Self>, batches: &mut [Incoming], now: Timestamp, signal: &Arc<Notify>) {
         let bytes = batches.iter().map(|incoming| incoming.batch.len() as u64).sum();
-        let room = self.flusher.check_room(bytes);
+        let room = self.shared.room.check(bytes);
         let mut inner = self.lock();
         let epoch = inner.epoch;
         let mut wait_for = [None; 2];
@@ -274,7 +276,7 @@ impl<E: Env> Partition<E> {
     /// takes the disk from others.
     fn count(&self, inner: &Inner<E>, bytes: u64) {
         let is_synced = inner.log.as_ref().is_ok_and(|log| log.config().sync_each());
-        self.flusher.count(if is_synced { bytes } else { bytes / 4 });
+        self.shared.queues.count(if is_synced { bytes } else { bytes / 4 });
     }
 
     /// Whether something of our own could be appended in an epoch.
@@ -289,7 +291,7 @@ impl<E: Env> Partition<E> {
         }
         inner.may_append(true)?;
         // Without room nothing is appended, and what the coordinator knows can be read.
-        if self.flusher.has_room_for_coordinators() { Ok(()) } else { Err(ErrorCode::NotEnoughReplicas) }
+        if self.shared.room.has_room_for_coordinators() { Ok(()) } else { Err(ErrorCode::NotEnoughReplicas) }
     }
 
     /// Appends one batch of our own in an epoch that this broker leads, with offsets and checksum still to be set;
@@ -319,7 +321,7 @@ impl<E: Env> Partition<E> {
             && let Role::Leader(leader) = &inner.role
             && leader.has_followers()
         {
-            self.flusher.rises();
+            self.shared.queues.rises();
         }
     }
 
@@ -376,17 +378,17 @@ impl<E: Env> Partition<E> {
         let is_due =
             log.config().flush_messages <= unsynced || UNSYNCED_SEGMENTS_MAX <= log.unsynced_segments();
         if is_due || !inner.is_noted && 0 < unsynced {
-            self.flusher.enqueue(&self.queued, self);
+            self.shared.queues.enqueue(&self.queued, self);
         } else if 0 < unsynced
             && let Some(after) = log.config().flush_after
         {
-            self.flusher.ages(&self.aging, self, after);
+            self.shared.queues.ages(&self.aging, self, after);
         }
         if log.recovery_point() < log.log_end() {
-            self.flusher.touch(&self.touched, self);
+            self.shared.queues.touch(&self.touched, self);
             // Without a line that says that it has records, a log whose files are gone or empty would pass for a new one.
             if log.log_start() < log.log_end() && inner.kept_recovery_point <= log.log_start() {
-                self.flusher.begins(&self.young, self);
+                self.shared.queues.begins(&self.young, self);
             }
         }
     }
@@ -479,7 +481,7 @@ impl<E: Env> Partition<E> {
 
     /// A partition that was read gives its descriptor back at once where there are fewer than partitions.
     fn close_read(&self, inner: &Inner<E>) {
-        if self.flusher.is_short()
+        if self.shared.room.is_short()
             && let Ok(log) = &inner.log
         {
             log.close_read();
@@ -553,7 +555,7 @@ impl<E: Env> Partition<E> {
         let is_longer = inner.log.as_mut().is_ok_and(Log::finish);
         drop(inner);
         if is_longer {
-            self.flusher.touch(&self.touched, self);
+            self.shared.queues.touch(&self.touched, self);
         }
     }
 

@@ -163,12 +163,6 @@ impl<E: Env> Partition<E> {
         if must_wait {
             self.quiesce().await;
         }
-        planted!(
-            "replica/cuts-at-high-watermark",
-            if image.leader != Some(me) {
-                self.planted_cut_at_high_watermark().await;
-            }
-        );
         let mut inner = self.lock();
         inner.epoch = image.leader_epoch;
         inner.verified.forget();
@@ -196,15 +190,20 @@ impl<E: Env> Partition<E> {
         self.written(&inner);
     }
 
-    /// Truncates the log at the high watermark, as followers did before KIP-101: a fault that tests plant.
-    async fn planted_cut_at_high_watermark(self: &Arc<Self>) {
-        let (epoch, high_watermark) = {
-            let mut inner = self.lock();
-            inner.is_changing = false;
-            inner.role = Role::Follower(None);
-            (inner.epoch, inner.high_watermark)
-        };
-        let _ = self.cut_to(epoch, high_watermark, false).await;
+    /// Gives up the role before it follows in another, and returns its epoch and high watermark: followers truncated there before
+    /// KIP-101. Only tests plant that.
+    pub(in crate::storage) async fn planted_resign(
+        &self,
+        me: NodeId,
+        image: &PartitionImage,
+    ) -> Option<(LeaderEpoch, Offset)> {
+        if image.leader == Some(me) || self.lock().has_role(image) {
+            return None;
+        }
+        self.quiesce().await;
+        let mut inner = self.lock();
+        (inner.is_changing, inner.role) = (false, Role::Follower(None));
+        Some((inner.epoch, inner.high_watermark))
     }
 
     /// Makes it the log of the quorum.
@@ -480,7 +479,7 @@ impl<E: Env> Partition<E> {
         high_watermark: Offset,
         now: Timestamp,
     ) -> Result<Offset, ErrorCode> {
-        let room = self.flusher.check_room(records.len() as u64);
+        let room = self.shared.room.check(records.len() as u64);
         let mut inner = self.lock();
         let is_of_epoch = inner.epoch == epoch;
         planted!("replica/appends-of-older-epochs": is_of_epoch = true);
@@ -538,7 +537,7 @@ impl<E: Env> Partition<E> {
             let before = inner.high_watermark;
             inner.raise_high_watermark(high_watermark.min(end));
             if before < inner.high_watermark {
-                self.flusher.rises();
+                self.shared.queues.rises();
             }
         }
         Ok(end)
@@ -571,19 +570,6 @@ impl<E: Env> Partition<E> {
         let inner = self.lock();
         let Ok(log) = &inner.log else { return end };
         log.epochs().end_of(epoch, log.log_end()).map_or(log.log_end(), |(_, own_end)| own_end).min(end)
-    }
-
-    /// Cuts the log at `to`, or begins it `anew` there.
-    ///
-    /// # Errors
-    /// This broker does not follow in that epoch, or the disk fails.
-    pub(crate) async fn cut_to(
-        self: &Arc<Self>,
-        epoch: LeaderEpoch,
-        to: Offset,
-        anew: bool,
-    ) -> Result<(), ErrorCode> {
-        self.flusher.cut(self, epoch, to, anew).await
     }
 
     /// Begins to cut the log at `to`, following in `epoch`. Says whether the checkpoint must be written first.

@@ -134,12 +134,12 @@ impl<E: ottla_core::env::Env> super::Partition<E> {
     /// A consumer's fetch has got so many bytes of this partition; `None` if it was refused.
     pub(crate) fn was_read(&self, bytes: Option<u64>) {
         self.traffic.read(bytes);
-        self.flusher.traffic.read(bytes);
+        self.shared.traffic.read(bytes);
     }
 
     pub(super) fn was_written(&self, appended: Option<(u64, u64)>) {
         self.traffic.wrote(appended);
-        self.flusher.traffic.wrote(appended);
+        self.shared.traffic.wrote(appended);
     }
 }
 

@@ -10,7 +10,7 @@ impl<E: Env> Partition<E> {
     /// Queues the partition for a sync, as its `flush.ms` is over.
     pub(crate) fn has_aged(self: &Arc<Self>) {
         self.aging.clear();
-        self.flusher.enqueue(&self.queued, self);
+        self.shared.queues.enqueue(&self.queued, self);
     }
 
     /// Takes new settings.

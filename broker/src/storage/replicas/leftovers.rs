@@ -182,7 +182,7 @@ impl<E: Env> ReplicaManager<E> {
 
     pub(super) fn discard(&self, partition: &Partition<E>, why: &str) {
         // A full disk needs the room now: whoever still reads a file keeps it.
-        let is_full = self.flusher.check_room(0).is_err();
+        let is_full = self.room().check(0).is_err();
         let delay_ms = partition.config().filter(|_| !is_full).map_or(0, |c| c.file_delete_delay_ms);
         partition.leave(why);
         if partition.is_unmade() {
@@ -215,7 +215,7 @@ impl<E: Env> ReplicaManager<E> {
     /// Keeps a damaged copy until the next one is in sync: the disks of the other brokers may fail, too, and this one may be
     /// read again. A full disk needs the room now.
     pub(super) fn replace(&self, partition: &Partition<E>) {
-        if self.flusher.check_room(0).is_err() {
+        if self.room().check(0).is_err() {
             return self.discard(partition, "its copy is damaged");
         }
         partition.leave("its copy is damaged");
@@ -256,7 +256,7 @@ impl<E: Env> ReplicaManager<E> {
                     let is_in_sync = partition.in_sync.contains(&self.node.0);
                     is_in_sync && !self.has_more(name, id, index)
                         || !partition.has_replica(self.node.0)
-                        || is_led && self.flusher.is_full()
+                        || is_led && self.room().is_full()
                 }
                 None => self.needless(Offset(0)).deleted.contains(&id),
             }

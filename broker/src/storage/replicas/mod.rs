@@ -38,6 +38,7 @@ use crate::{
     storage::{
         flusher::Flusher,
         partition::{Offline, Partition, trouble::Checkpointed},
+        room::Room,
     },
 };
 
@@ -143,6 +144,11 @@ impl<E: Env> ReplicaManager<E> {
     pub(crate) fn find_by_id(&self, id: Uuid, index: i32) -> Option<Arc<Partition<E>>> {
         let table = self.table.read().expect(NO_PANIC);
         table.by_name.get(table.names.get(&id)?)?.get(&index).cloned()
+    }
+
+    /// The room of the directory.
+    pub(crate) fn room(&self) -> &Room<E> {
+        &self.flusher.shared.room
     }
 
     /// The metadata.
@@ -496,8 +502,8 @@ impl<E: Env> ReplicaManager<E> {
         log: Result<Log<E::Disk>, Offline>,
         high_watermark: Offset,
     ) -> Arc<Partition<E>> {
-        let (env, flusher) = (self.env.clone(), self.flusher.clone());
-        Partition::new(env, flusher, topic.name.clone(), topic.id, index, log, high_watermark)
+        let (env, shared) = (self.env.clone(), self.flusher.shared.clone());
+        Partition::new(env, shared, topic.name.clone(), topic.id, index, log, high_watermark)
     }
 
     fn insert(&self, topic: &TopicImage, mut partitions: Partitions<E>) {
@@ -549,6 +555,12 @@ impl<E: Env> ReplicaManager<E> {
     ) -> Option<Arc<Partition<E>>> {
         let here = self.find(topic.name.as_str(), index)?;
         let settled = partition.replicas.len() - partition.adding.len();
+        planted!(
+            "replica/cuts-at-high-watermark",
+            if let Some((epoch, high_watermark)) = here.planted_resign(self.node, partition).await {
+                let _ = self.flusher.cut(&here, epoch, high_watermark, false).await;
+            }
+        );
         here.take_role(self.node, partition, image.min_in_sync(topic, settled)).await;
         Some(here)
     }
@@ -635,7 +647,7 @@ impl<E: Env> ReplicaManager<E> {
             });
             made.insert(index, self.place(topic, index, log, Offset(0)));
         }
-        self.flusher.expect(made.len());
+        self.room().expect(made.len());
         self.insert(topic, made);
     }
 
@@ -680,7 +692,7 @@ impl<E: Env> ReplicaManager<E> {
             changed.extend(self.take_role(image, topic, index, partition).await);
         }
         if changed.iter().any(|partition| partition.is_damaged()) {
-            self.flusher.damaged.notify_one();
+            self.flusher.shared.damaged.notify_one();
         }
         changed
     }

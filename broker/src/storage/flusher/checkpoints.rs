@@ -1,0 +1,256 @@
+//! The flusher writes the directory's checkpoints: where recovery begins, where logs start, and how far they are committed and
+//! compacted.
+
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use ottla_core::{
+    env::{Env, disk::replace_file, until},
+    limits::{CHECKPOINT_EVERY_BYTES, CHECKPOINT_PARTITIONS},
+    log::checkpoint::{self, Offsets},
+    types::Offset,
+};
+
+use super::Flusher;
+use crate::{ground::NO_PANIC, storage::partition::Partition};
+
+/// How long a log with its first records waits for a checkpoint.
+const YOUNG_PAUSE: Duration = Duration::from_secs(1);
+/// For how many times as long as such a checkpoint or one of high watermarks took, none is written.
+const DISK_SHARE: u32 = 10;
+
+impl<E: Env> Flusher<E> {
+    /// Removes the lines of these partitions from the checkpoints of earlier processes: new partitions get their names. Says
+    /// whether that is durable.
+    pub(crate) async fn forget(&self, gone: &[(String, i32)]) -> bool {
+        let mut is_named = false;
+        for offsets in self.inherited.lock().expect(NO_PANIC).values_mut() {
+            for partition in gone {
+                is_named |= offsets.remove(partition).is_some();
+            }
+        }
+        !is_named || self.rewrite(self.rewrites()).await
+    }
+
+    /// All partitions are opened: what earlier checkpoints say of others says nothing.
+    pub(crate) fn opened_all(&self) {
+        self.inherited.lock().expect(NO_PANIC).clear();
+        self.count_partitions();
+    }
+
+    fn count_partitions(&self) {
+        self.shared.room.holds(self.all().map_or(0, |all| all.len()));
+    }
+
+    /// Writes a checkpoint whenever there is something to write and `interval` has passed, or much was
+    /// written.
+    pub(crate) async fn run_checkpoints(self: Arc<Self>, interval: Duration) {
+        loop {
+            self.shared.queues.wake_checkpoint.notified().await;
+            until(self.env.sleep(interval), async {
+                while self.shared.queues.synced_bytes.load(Ordering::Relaxed) < CHECKPOINT_EVERY_BYTES {
+                    self.shared.queues.wake_checkpoint.notified().await;
+                }
+            })
+            .await;
+            self.checkpoint().await;
+        }
+    }
+
+    /// Lets the checkpoint of recovery points name logs soon after their first records: if their files were gone at the next
+    /// start, they would pass for new ones.
+    pub(crate) async fn run_first_checkpoints(self: Arc<Self>) {
+        loop {
+            self.shared.queues.wake_young.notified().await;
+            // One checkpoint is enough for all that begin at about the same time.
+            self.env.sleep(YOUNG_PAUSE).await;
+            let (young, began) = (self.shared.queues.young.take(), self.env.now());
+            self.name(&young).await;
+            young.iter().for_each(|partition| partition.tried_to_name());
+            // The disk is there for others, too.
+            self.env.sleep(DISK_SHARE * self.env.now().since(began)).await;
+        }
+    }
+
+    /// Syncs young partitions, and names them in the checkpoint.
+    async fn name(&self, young: &[Arc<Partition<E>>]) {
+        let _turn = self.turn.lock().await;
+        if !self.cover(young).await {
+            return;
+        }
+        // After a failure the partitions are noted again.
+        let _ = self.write_recovery_points().await;
+    }
+
+    /// Writes the high watermarks down while they rise. After a crash, a partition serves its records up to there before enough
+    /// of its replicas are in sync again.
+    pub(crate) async fn run_high_watermarks(self: Arc<Self>, interval: Duration) {
+        loop {
+            self.shared.queues.wake_risen.notified().await;
+            self.env.sleep(interval).await;
+            self.shared.queues.has_risen.store(false, Ordering::Relaxed);
+            let began = self.env.now();
+            self.checkpoint_high_watermarks().await;
+            self.env.sleep(DISK_SHARE * self.env.now().since(began)).await;
+        }
+    }
+
+    /// Writes the high watermarks down. If that fails, the next checkpoint has them.
+    pub(crate) async fn checkpoint_high_watermarks(&self) {
+        let _turn = self.turn.lock().await;
+        let _ = self.write_high_watermarks().await;
+    }
+
+    /// Makes all that was written durable with its indexes, and writes down that recovery may begin there.
+    pub(crate) async fn checkpoint(&self) -> bool {
+        let _turn = self.turn.lock().await;
+        self.shared.queues.synced_bytes.store(0, Ordering::Relaxed);
+        self.count_partitions();
+        let touched = self.shared.queues.touched.take();
+        if !self.cover(&touched).await {
+            return false;
+        }
+        let kept = self.write_checkpoints().await;
+        if kept.is_ok() {
+            touched.iter().for_each(|p| p.drop_snapshots());
+        }
+        // The next checkpoint has it if this one fails.
+        let _ = self.write_high_watermarks().await;
+        self.note_unsynced().await;
+        kept.is_ok()
+    }
+
+    /// Makes all that partitions have written durable with its indexes; says whether it is. Each round holds few
+    /// descriptors, and what producers wait for is synced between two.
+    async fn cover(&self, partitions: &[Arc<Partition<E>>]) -> bool {
+        let mut are_synced = true;
+        for some in partitions.chunks(CHECKPOINT_PARTITIONS) {
+            let mut left = some.to_vec();
+            while !left.is_empty() {
+                let sets: Vec<_> = left.iter().map(|p| p.checkpoint_set()).collect();
+                let goes_on: Vec<bool> =
+                    sets.iter().map(|set| set.as_ref().is_some_and(|set| set.is_partial)).collect();
+                let is_synced = self.sync(&left, sets).await;
+                are_synced &= is_synced;
+                let mut goes_on = goes_on.into_iter();
+                left.retain(|_| goes_on.next() == Some(true) && is_synced);
+            }
+        }
+        are_synced
+    }
+
+    /// How often all checkpoints were begun to be rewritten: what [`rewrite`](Flusher::rewrite) takes.
+    pub(crate) fn rewrites(&self) -> u64 {
+        self.rewrites.load(Ordering::Relaxed)
+    }
+
+    /// Rewrites all checkpoints without partitions that are no more, unless that has begun since so many times; says
+    /// whether they are durable.
+    pub(crate) async fn rewrite(&self, since: u64) -> bool {
+        let _turn = self.turn.lock().await;
+        if since < self.rewritten.load(Ordering::Relaxed) {
+            return true;
+        }
+        let this = self.rewrites.fetch_add(1, Ordering::Relaxed) + 1;
+        let is_written = self.write_checkpoints().await.is_ok() && self.write_high_watermarks().await.is_ok();
+        if is_written {
+            self.rewritten.store(this, Ordering::Relaxed);
+        }
+        is_written
+    }
+
+    /// Writes the log start offsets down, after the recovery points of logs that start behind theirs; says whether they are
+    /// durable. A log that could not be covered keeps its old one.
+    pub(crate) async fn checkpoint_starts(&self) -> bool {
+        let _turn = self.turn.lock().await;
+        let mut beyond = self.all().unwrap_or_default();
+        beyond.retain(|partition| partition.starts_beyond_checkpoint());
+        let are_covered =
+            beyond.is_empty() || self.cover(&beyond).await && self.write_recovery_points().await.is_ok();
+        are_covered && self.write_starts().await.is_ok()
+    }
+
+    async fn write_starts(&self) -> io::Result<()> {
+        let all = self.all().unwrap_or_default().into_iter();
+        let starts: Vec<_> = all.map(|p| (p.start_to_keep(), p)).collect();
+        self.write_checkpoint(checkpoint::LOG_START_FILE, Partition::start_to_keep).await?;
+        starts.iter().for_each(|(start, partition)| partition.start_kept(*start));
+        Ok(())
+    }
+
+    async fn write_recovery_points(&self) -> io::Result<()> {
+        let all = self.all().unwrap_or_default().into_iter();
+        let points: Vec<_> = all.map(|p| (p.checkpoint_offsets().0, p)).collect();
+        self.write_checkpoint(checkpoint::RECOVERY_POINT_FILE, |p| p.checkpoint_offsets().0).await?;
+        points.iter().for_each(|(point, partition)| partition.recovery_point_kept(*point));
+        Ok(())
+    }
+
+    /// Writes down where recovery begins, where the logs start, and how far they are compacted: what a log loses by a cut, or by
+    /// beginning anew, must not count as compacted in what follows.
+    pub(super) async fn write_checkpoints(&self) -> io::Result<()> {
+        self.write_compacted().await?;
+        self.write_recovery_points().await?;
+        self.write_starts().await
+    }
+
+    /// Writes down how far the logs are compacted.
+    pub(crate) async fn checkpoint_compacted(&self) {
+        let _turn = self.turn.lock().await;
+        // The next checkpoint has it if this one fails.
+        let _ = self.write_compacted().await;
+    }
+
+    async fn write_compacted(&self) -> io::Result<()> {
+        let marks = self.checkpointed(checkpoint::COMPACTED_FILE, Partition::compacted_to)?;
+        if self.compacted.lock().expect(NO_PANIC).as_ref() == Some(&marks) {
+            return Ok(());
+        }
+        self.write_offsets(checkpoint::COMPACTED_FILE, &marks).await?;
+        *self.compacted.lock().expect(NO_PANIC) = Some(marks);
+        Ok(())
+    }
+
+    async fn write_high_watermarks(&self) -> io::Result<()> {
+        self.write_checkpoint(checkpoint::HIGH_WATERMARK_FILE, Partition::durable_high_watermark).await
+    }
+
+    async fn write_checkpoint(
+        &self,
+        file: &'static str,
+        offset: impl Fn(&Partition<E>) -> Offset,
+    ) -> io::Result<()> {
+        let offsets = self.checkpointed(file, offset)?;
+        self.write_offsets(file, &offsets).await
+    }
+
+    /// Returns the lines that a checkpoint is to have.
+    fn checkpointed(
+        &self,
+        file: &'static str,
+        offset: impl Fn(&Partition<E>) -> Offset,
+    ) -> io::Result<Offsets> {
+        let mut offsets = self.inherited.lock().expect(NO_PANIC).get(file).cloned().unwrap_or_default();
+        // Of partitions that nobody knows any more nothing could be said: what stands there stays.
+        let all = self.all().ok_or_else(|| io::Error::other("the broker has ended"))?;
+        for partition in all {
+            let key = (partition.topic.to_string(), partition.index);
+            match offset(&partition) {
+                Offset(0) => offsets.remove(&key),
+                at => offsets.insert(key, at),
+            };
+        }
+        Ok(offsets)
+    }
+
+    async fn write_offsets(&self, file: &'static str, offsets: &Offsets) -> io::Result<()> {
+        let written = replace_file(&self.disk, file, checkpoint::print(offsets).into()).await;
+        if let Err(e) = &written {
+            tracing::error!("writing {file} failed: {e}");
+        }
+        written
+    }
+}

@@ -1,0 +1,297 @@
+//! One flusher per log directory: syncs what waits, all of it in one round, without a timer.
+
+mod checkpoints;
+
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use ottla_core::{
+    env::{
+        Disk, Env,
+        disk::{parent, replace_file},
+        until,
+    },
+    errors::ErrorCode,
+    log::{
+        SyncSet,
+        checkpoint::Offsets,
+        unsynced::{UNSYNCED_FILE, Unsynced},
+    },
+    planted,
+    types::{LeaderEpoch, Mono, Offset},
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    ground::NO_PANIC,
+    storage::{
+        partition::{Partition, shared::Shared},
+        pending_syncs::PendingSyncs,
+        sync_state::SyncState,
+    },
+};
+
+/// The pause before files are opened again for which there was no descriptor.
+const EXHAUSTED_PAUSE: Duration = Duration::from_millis(10);
+
+/// Gives the partitions of a directory; `None` once its broker is no more.
+type Registry<E> = Arc<dyn Fn() -> Option<Vec<Arc<Partition<E>>>> + Send + Sync>;
+
+/// The offsets in the directory's checkpoints, by file.
+pub(crate) type Inherited = BTreeMap<&'static str, Offsets>;
+
+/// The flusher of one directory.
+pub(crate) struct Flusher<E: Env> {
+    env: E,
+    disk: E::Disk,
+    sync_state: SyncState<E::Disk>,
+    /// The state that the directory's partitions share with it.
+    pub(crate) shared: Arc<Shared<E>>,
+    /// One checkpoint or cut at a time: two would replace one file.
+    turn: tokio::sync::Mutex<()>,
+    /// How often both checkpoints were begun to be rewritten.
+    rewrites: AtomicU64,
+    /// The latest of these that is durable.
+    rewritten: AtomicU64,
+    registry: Mutex<Option<Registry<E>>>,
+    /// Offsets from an earlier process's checkpoints, for partitions that were not opened yet.
+    inherited: Mutex<Inherited>,
+    /// The marks of compactions that the directory has; `None` before they are first written.
+    compacted: Mutex<Option<Offsets>>,
+    unsynced: tokio::sync::Mutex<Noted>,
+    pending: PendingSyncs<E>,
+    /// A sync has failed: none proves anything any more until the process starts again.
+    pub(crate) failed: CancellationToken,
+}
+
+/// The partitions that acknowledge records before a sync covers them.
+#[derive(Default)]
+struct Noted {
+    /// The content of the file.
+    written: Unsynced,
+    /// The notes of an earlier process, kept until the controller knows which copies they make doubtful.
+    inherited: Unsynced,
+}
+
+/// Closes the queues when the flusher ends.
+struct End<E: Env>(Arc<Flusher<E>>);
+
+impl<E: Env> Drop for End<E> {
+    fn drop(&mut self) {
+        self.0.shared.queues.close();
+    }
+}
+
+impl<E: Env> Flusher<E> {
+    /// A flusher for `disk`; it works once [`Flusher::run`] is spawned.
+    pub(crate) fn new(env: E, disk: E::Disk, sync_state: SyncState<E::Disk>) -> Arc<Flusher<E>> {
+        Arc::new(Flusher {
+            pending: PendingSyncs::new(env.clone()),
+            shared: Shared::new(env.clone(), disk.clone()),
+            env,
+            disk,
+            sync_state,
+            turn: tokio::sync::Mutex::new(()),
+            rewrites: 0.into(),
+            rewritten: 0.into(),
+            registry: Mutex::new(None),
+            inherited: Mutex::default(),
+            compacted: Mutex::default(),
+            unsynced: tokio::sync::Mutex::default(),
+            failed: CancellationToken::new(),
+        })
+    }
+
+    /// From now on `all` are the partitions of the directory, beside those of which only its checkpoints and its note of
+    /// what is unsynced speak.
+    pub(crate) fn register(
+        &self,
+        inherited: Inherited,
+        unsynced: Unsynced,
+        all: impl Fn() -> Option<Vec<Arc<Partition<E>>>> + Send + Sync + 'static,
+    ) {
+        *self.inherited.lock().expect(NO_PANIC) = inherited;
+        let noted = self.unsynced.try_lock();
+        *noted.expect("it does not run yet") = Noted { written: unsynced.clone(), inherited: unsynced };
+        *self.registry.lock().expect(NO_PANIC) = Some(Arc::new(all));
+    }
+
+    /// Whether the disk has not answered a sync for long: a volume behind a network can hang without an error.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.pending.is_stuck()
+    }
+
+    /// The controller knows which partitions are in doubt: what was noted by earlier processes says nothing more.
+    pub(crate) async fn settled_doubts(&self) {
+        self.unsynced.lock().await.inherited = Unsynced::default();
+    }
+
+    /// Notes, durably, which partitions acknowledge what no sync has covered; from then on they may.
+    async fn note_unsynced(&self) {
+        let mut noted = self.unsynced.lock().await;
+        let Some(all) = self.all() else { return };
+        let (mut unsynced, mut others) = (noted.inherited.clone(), Vec::new());
+        for partition in all.into_iter().filter(|p| p.is_unsynced()) {
+            unsynced.insert((partition.topic_id, partition.index), self.env.boot_id());
+            others.push(partition);
+        }
+        if unsynced != noted.written {
+            if let Err(e) = replace_file(&self.disk, UNSYNCED_FILE, unsynced.to_file().into()).await {
+                tracing::error!("writing {UNSYNCED_FILE} failed: {e}; everything is synced meanwhile");
+                return;
+            }
+            noted.written = unsynced;
+        }
+        others.iter().for_each(|partition| partition.noted());
+    }
+
+    fn all(&self) -> Option<Vec<Arc<Partition<E>>>> {
+        let registry = self.registry.lock().expect(NO_PANIC).clone();
+        registry.and_then(|all| all())
+    }
+
+    /// Cuts a partition's log at `to`, or begins it anew there, in the steps that `core::log::truncate` names.
+    ///
+    /// # Errors
+    /// The partition does not follow in `epoch`, or the disk fails.
+    pub(crate) async fn cut(
+        &self,
+        partition: &Arc<Partition<E>>,
+        epoch: LeaderEpoch,
+        to: Offset,
+        anew: bool,
+    ) -> Result<(), ErrorCode> {
+        let _turn = self.turn.lock().await;
+        let must_write = partition.begin_cut(epoch, to, anew)?;
+        let result = self.cut_begun(partition, epoch, to, anew, must_write).await;
+        partition.end_cut();
+        result
+    }
+
+    async fn cut_begun(
+        &self,
+        partition: &Arc<Partition<E>>,
+        epoch: LeaderEpoch,
+        to: Offset,
+        anew: bool,
+        must_write: bool,
+    ) -> Result<(), ErrorCode> {
+        if must_write {
+            partition.may_cut(self.write_checkpoints().await)?;
+        }
+        let start = partition.checkpoint_offsets().1;
+        let set = partition.cut(epoch, to, anew, self.env.wall())?;
+        let is_synced = self.sync(std::slice::from_ref(partition), vec![Some(set)]).await;
+        // Records that come below the old start must not count as removed after a crash.
+        let is_below = partition.checkpoint_offsets().1 < start;
+        let is_told = !is_below || self.write_checkpoints().await.is_ok();
+        if is_synced && is_told { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
+    }
+
+    /// Queues partitions whose records have waited for a sync as long as `flush.ms` lets them.
+    pub(crate) async fn run_aging(self: Arc<Self>) {
+        let mut waiting: Vec<(Mono, Arc<Partition<E>>)> = Vec::new();
+        loop {
+            let woken = self.shared.queues.wake_aging.notified();
+            match waiting.iter().map(|(due, _)| *due).min() {
+                Some(due) => _ = until(self.env.sleep_until(due), woken).await,
+                None => woken.await,
+            }
+            waiting.extend(self.shared.queues.aging.take());
+            let now = self.env.now();
+            waiting.extract_if(.., |(due, _)| *due <= now).for_each(|(_, partition)| partition.has_aged());
+        }
+    }
+
+    /// Syncs what was opened.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub(crate) async fn sync_opened(
+        &self,
+        files: &[<E::Disk as Disk>::File],
+        dirs: &[&str],
+    ) -> io::Result<()> {
+        self.sync_state.sync(files, dirs).await
+    }
+
+    /// Notes that the recovered records are durable: the page cache can be trusted from now on.
+    pub(crate) async fn believe_cache(&self) -> io::Result<()> {
+        self.sync_state.believe().await
+    }
+
+    /// Syncs for as long as the node lives, which may end before the first turn.
+    pub(crate) fn run(self: Arc<Self>) -> impl Future<Output = ()> + Send {
+        let end = End(self);
+        async move { end.0.flush().await }
+    }
+
+    async fn flush(&self) {
+        loop {
+            let round = self.shared.queues.dirty.take();
+            if round.is_empty() {
+                self.shared.queues.wake.notified().await;
+                continue;
+            }
+            let sets: Vec<_> = round.iter().map(|p| p.sync_set()).collect();
+            let is_synced = self.sync(&round, sets).await;
+            if is_synced && round.iter().any(|p| p.waits_for_note()) {
+                self.note_unsynced().await;
+            }
+            if self.shared.queues.is_exhausted.swap(false, Ordering::Relaxed) {
+                self.env.sleep(EXHAUSTED_PAUSE).await;
+            }
+        }
+    }
+
+    /// Syncs the sets of partitions in one round and tells each; a failed sync is final for all of them.
+    async fn sync(&self, partitions: &[Arc<Partition<E>>], sets: Vec<Option<SyncSet<E::Disk>>>) -> bool {
+        let found = || sets.iter().flatten();
+        let files: Vec<_> = found().flat_map(|s| s.files.iter().cloned()).collect();
+        let mut dirs: Vec<&str> = found().flat_map(|s| s.dirs.iter().map(String::as_str)).collect();
+        dirs.sort_unstable();
+        dirs.dedup();
+        planted!("flusher/syncs-no-directories", dirs.clear(););
+        let under_way = self.pending.begin(found().map(|set| set.bytes).sum(), files.len() + dirs.len());
+        let mut result = self.sync_state.sync(&files, &dirs).await;
+        drop(under_way);
+        planted!("flusher/believes-failed-syncs", result = Ok(()););
+        let renames: Vec<_> = found().flat_map(|s| &s.renames).collect();
+        if result.is_ok() && !renames.is_empty() {
+            result = self.rename(&renames).await;
+        }
+        self.env.race("synced, and not told").await;
+        for (partition, set) in partitions.iter().zip(&sets) {
+            match (&result, set) {
+                (Ok(()), Some(set)) => partition.synced(set),
+                (Ok(()), None) => {}
+                (Err(e), _) => partition.fail(&format!("syncing failed: {e}")),
+            }
+        }
+        if let Err(e) = &result {
+            tracing::error!("syncing failed: {e}; {} partitions are offline", partitions.len());
+            self.failed.cancel();
+        }
+        result.is_ok()
+    }
+
+    /// Gives files their names, now that their contents are durable.
+    async fn rename(&self, renames: &[&(String, String)]) -> io::Result<()> {
+        for (from, to) in renames {
+            match self.disk.rename(from, to) {
+                // The partition was deleted meanwhile.
+                Err(e) if e.kind() == io::ErrorKind::NotFound => {}
+                result => result?,
+            }
+        }
+        let dirs: Vec<&str> = renames.iter().map(|(_, to)| parent(to)).collect();
+        self.sync_state.sync(&[], &dirs).await
+    }
+}
