@@ -17,13 +17,11 @@ use ottla_core::{
     errors::ErrorCode,
     group::{
         GroupConfig, GroupCoordinator,
-        consumer::{
-            ConsumerConfig, Heartbeat,
-            assignor::ASSIGNORS,
-            stored::{AWAY, Places, Stored},
-        },
-        messages::{Answer, Request},
+        assignor::ASSIGNORS,
+        consumer::ConsumerConfig,
+        messages::{Answer, Heartbeat, Request},
         records::Record,
+        stored::{AWAY, Places, Stored},
     },
     log::retention_clock::Expiry,
     shard::{Decision, Now, Shard, Ticket},

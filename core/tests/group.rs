@@ -16,14 +16,12 @@ use ottla_core::{
     errors::ErrorCode,
     group::{
         GroupConfig, GroupCoordinator,
-        consumer::{
-            ConsumerConfig, Heartbeat, Migration,
-            assignor::ASSIGNORS,
-            stored::{Change, Held, Places},
-        },
+        assignor::ASSIGNORS,
+        consumer::{ConsumerConfig, Migration},
         member::State,
-        messages::{Answer, Commit, Fetch, Identity, Join, Joined, Request, Sync, Synced},
+        messages::{Answer, Commit, Fetch, Heartbeat, Identity, Join, Joined, Request, Sync, Synced},
         records::{CommittedOffset, Record},
+        stored::{Change, Held, Places},
         subscription::{Named, read_assignment, write_assignment},
     },
     limits::GROUP_ANSWER_MAX_BYTES,

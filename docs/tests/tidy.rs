@@ -1,6 +1,7 @@
 //! House rules that a compiler does not check.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
 };
@@ -93,6 +94,67 @@ fn folders_of_the_broker_use_only_those_below_them() {
         }
     }
     assert!(100 < count, "imports were found: {count}");
+}
+
+/// Expands a path with groups: `a::{b, c::{d, e}}` names three.
+fn expand(path: &str) -> Vec<String> {
+    let Some((prefix, group)) = path.split_once('{') else { return vec![path.trim().to_owned()] };
+    let mut depth = 0;
+    let parts = group.trim_end().strip_suffix('}').unwrap_or(group).split(|c| {
+        depth += i32::from(c == '{') - i32::from(c == '}');
+        c == ',' && depth == 0
+    });
+    parts.flat_map(expand).map(|rest| format!("{}{rest}", prefix.trim())).collect()
+}
+
+/// The modules of a crate, each by its path, with the paths that its `use` lines name.
+fn modules(src: &str) -> BTreeMap<Vec<String>, Vec<Vec<String>>> {
+    let module = |(name, text): (String, String)| {
+        let file = name.strip_prefix(src)?.strip_suffix(".rs").filter(|file| !file.ends_with("tests"))?;
+        let own: Vec<String> = file.split('/').filter(|part| *part != "mod").map(str::to_owned).collect();
+        let resolve = |path: String| {
+            let mut found = own.clone();
+            for part in path.split("::") {
+                match part {
+                    "crate" => found.clear(),
+                    "super" => drop(found.pop()),
+                    part => found.push(part.to_owned()),
+                }
+            }
+            found
+        };
+        let lines = text.split("\nuse ").skip(1).filter_map(|rest| rest.split(';').next());
+        let used = lines.flat_map(expand).map(resolve).collect();
+        Some((own, used))
+    };
+    sources().into_iter().filter_map(module).collect()
+}
+
+/// A module and its own children may use each other. Neighbours in a folder may not, also by way of others.
+#[test]
+fn no_neighbours_import_each_other() {
+    for src in ["broker/src/", "core/src/", "chaos/twin/src/"] {
+        let modules = modules(src);
+        let mut uses = BTreeSet::new();
+        for (own, used) in modules.iter().flat_map(|(own, all)| all.iter().map(move |used| (own, used))) {
+            let parts_at = own.iter().zip(used).position(|(a, b)| a != b);
+            if let Some(at) = parts_at.filter(|at| modules.contains_key(&used[..=*at])) {
+                uses.insert((own[..=at].join("::"), used[..=at].join("::")));
+            }
+        }
+        assert!(20 < uses.len(), "imports were found in {src}");
+        // An import of a module that uses no other, or from a module that no other uses, is in no loop.
+        loop {
+            let before = uses.clone();
+            uses.retain(|(from, to)| {
+                before.iter().any(|(a, _)| a == to) && before.iter().any(|(_, b)| b == from)
+            });
+            if uses == before {
+                break;
+            }
+        }
+        assert!(uses.is_empty(), "{src} has a loop of imports: {uses:?}");
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 pub(crate) mod channel;
 mod common;
+mod deposed;
 pub(crate) mod placement;
 pub(crate) mod reach;
 

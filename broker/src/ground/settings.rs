@@ -8,7 +8,8 @@ use ottla_core::{
     controller::TopicDefaults,
     group::{
         GroupConfig,
-        consumer::{ConsumerConfig, Migration, assignor::Assignor},
+        assignor::Assignor,
+        consumer::{ConsumerConfig, Migration},
     },
     limits::TRANSACTIONAL_IDS_MAX,
     raft::Timing,

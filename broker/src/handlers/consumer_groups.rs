@@ -10,11 +10,8 @@ use ottla_core::{
     env::Env,
     errors::ErrorCode,
     group::{
-        consumer::{
-            Beaten, Heartbeat, Refused,
-            stored::{AWAY, Places},
-        },
-        messages::{Answer, ConsumerDescription, ConsumerMember, Request},
+        messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Heartbeat, Refused, Request},
+        stored::{AWAY, Places},
     },
     limits::{GROUP_ANSWER_MAX_BYTES, TOPIC_NAME_MAX_BYTES},
     types::Uuid,

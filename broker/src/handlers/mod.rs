@@ -9,6 +9,7 @@ mod codes;
 mod configs;
 mod consumer_groups;
 mod fetch;
+mod fetch_buffers;
 mod forwarded;
 mod group_admin;
 mod group_offsets;

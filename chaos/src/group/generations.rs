@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_core::{
-    group::{consumer::stored::Change, records::Record},
+    group::{records::Record, stored::Change},
     record::{BatchView, batch::records, retain::plain},
 };
 

@@ -5,9 +5,8 @@ use bytes::Bytes;
 use super::{
     GroupCoordinator, Live, Out, Stored,
     classic::ClassicGroup,
-    consumer::Refused,
     member::State,
-    messages::{ConsumerDescription, ConsumerMember, Described, Description, Listed},
+    messages::{ConsumerDescription, ConsumerMember, Described, Description, Listed, Refused},
     records::Record,
 };
 use crate::errors::ErrorCode;

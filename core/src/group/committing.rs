@@ -5,11 +5,11 @@ use std::{collections::BTreeSet, ops::Bound};
 use super::{
     GroupCoordinator, Live, Out,
     classic::ClassicGroup,
-    consumer::stored::Stored,
     member::State,
     messages::{Answer, Commit, Fetch},
     offsets::Committed,
     records::{CommittedOffset, OffsetKey, Record},
+    stored::Stored,
 };
 use crate::{errors::ErrorCode, limits::GROUP_ANSWER_MAX_BYTES, planted, shard::Now};
 

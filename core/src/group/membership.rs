@@ -5,9 +5,10 @@ use std::sync::Arc;
 use super::{
     GroupCoordinator, Live, Out, Stored,
     classic::ClassicGroup,
-    consumer::{self, Beaten, Heartbeat, Refused},
+    consumer,
     member::State,
-    messages::{Answer, Identity, Join, Joined, Sync, Synced},
+    messages::{Answer, Beaten, Heartbeat, Identity, Join, Joined, Refused, Sync, Synced},
+    stored,
 };
 use crate::{
     controller::Image,
@@ -199,7 +200,7 @@ impl GroupCoordinator {
         prepare: impl FnOnce(&mut consumer::Group<'_>),
         out: &mut Out<'_>,
     ) -> Result<Beaten, Refused> {
-        let mut stored = Box::<consumer::stored::Stored>::default();
+        let mut stored = Box::<stored::Stored>::default();
         let (mut live, mut records) = (consumer::Live::new(), self.tombstones(name));
         let mut group = consumer::Group {
             name,

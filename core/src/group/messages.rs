@@ -1,16 +1,16 @@
 //! The requests to a group coordinator, and its answers.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 
 use super::{
-    consumer::{
-        Beaten, Heartbeat, Refused,
-        stored::{Places, Subscription},
-    },
     member::{PROTOCOL_BYTES, State},
     records::CommittedOffset,
+    stored::{Classic, Places, Subscription},
 };
 use crate::{controller::Image, errors::ErrorCode, shard::Within, types::Uuid};
 
@@ -317,5 +317,64 @@ impl From<Joined> for Answer {
 impl From<Synced> for Answer {
     fn from(synced: Synced) -> Answer {
         Answer::Sync(synced)
+    }
+}
+
+/// A ConsumerGroupHeartbeat request.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Heartbeat {
+    /// The member's id.
+    pub member: String,
+    /// The member's epoch; 0 to join, -1 to leave, -2 to leave for a while.
+    pub epoch: i32,
+    /// The member's `group.instance.id`.
+    pub instance: Option<String>,
+    /// The member's rack.
+    pub rack: Option<String>,
+    /// The client's `client.id`.
+    pub client_id: String,
+    /// The client's host.
+    pub client_host: String,
+    /// How long the member may take to give partitions back; -1 as before.
+    pub rebalance_timeout_ms: i32,
+    /// The topics that the member names; `None` as before.
+    pub topics: Option<BTreeSet<String>>,
+    /// The member's regular expression, none if empty; `None` as before.
+    pub regex: Option<String>,
+    /// The assignor that the member wants; `None` as before.
+    pub assignor: Option<String>,
+    /// The partitions that the member has; `None` as before.
+    pub owned: Option<Places>,
+    /// The properties that only a member of the classic protocol has; `None` for others.
+    pub classic: Option<Classic>,
+    /// The topics that are there.
+    pub image: Arc<Image>,
+}
+
+/// The answer to a heartbeat.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Beaten {
+    /// The member's id.
+    pub member: String,
+    /// The member's epoch.
+    pub epoch: i32,
+    /// The time until the next heartbeat, in milliseconds; 0 if the member left.
+    pub interval_ms: i32,
+    /// All partitions that the member may read, if it must be told.
+    pub assignment: Option<Places>,
+}
+
+/// The reason why a request of the consumer protocol is refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refused {
+    /// The code.
+    pub code: ErrorCode,
+    /// A sentence.
+    pub why: String,
+}
+
+impl Refused {
+    pub(super) fn new<T>(code: ErrorCode, why: impl Into<String>) -> Result<T, Refused> {
+        Err(Refused { code, why: why.into() })
     }
 }

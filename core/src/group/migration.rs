@@ -5,12 +5,13 @@ use super::{
     GroupConfig, GroupCoordinator, Live, Out,
     classic::ClassicGroup,
     consumer::{
-        self, Beaten, Heartbeat, Refused,
+        self,
         classics::{CONSUMER, names_of, places_of},
-        stored::{Change, Classic, Current, Places, Subscription},
     },
     member::Member,
+    messages::{Beaten, Heartbeat, Refused},
     records::{StoredGroup, StoredMember},
+    stored::{self, Change, Classic, Current, Places, Subscription},
     subscription::{read_assignment, read_subscription, write_assignment},
 };
 use crate::{controller::Image, shard::Now, types::Timestamp};
@@ -118,7 +119,7 @@ impl GroupCoordinator {
 }
 
 /// A group of members of the classic protocol, as it would be stored in that protocol.
-fn as_classic(stored: &consumer::stored::Stored, image: &Image) -> StoredGroup {
+fn as_classic(stored: &stored::Stored, image: &Image) -> StoredGroup {
     let spoken = stored.spoken_by_all().unwrap_or_default();
     let first = stored.members.values().find_map(|member| member.classic.as_ref());
     let names = first.into_iter().flat_map(|classic| classic.protocols.iter().map(|(name, _)| name));

@@ -4,6 +4,7 @@
 //! the replay of the log. Waiting joins, sessions and timers are not: they begin anew with a coordinator.
 
 mod admin;
+pub mod assignor;
 pub mod classic;
 mod committing;
 pub mod consumer;
@@ -13,15 +14,17 @@ pub mod messages;
 mod migration;
 pub mod offsets;
 pub mod records;
+pub mod stored;
 pub mod subscription;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use classic::ClassicGroup;
-use consumer::{ConsumerConfig, stored::Change};
+use consumer::ConsumerConfig;
 use messages::{Answer, Request};
 use offsets::{Offsets, OpenOffsets};
 use records::{CommittedOffset, Record, StoredGroup};
+use stored::Change;
 
 use crate::{
     planted,
@@ -65,7 +68,7 @@ pub enum Stored {
     /// Of one of the classic protocol.
     Classic(StoredGroup),
     /// Of one of the consumer protocol.
-    Consumers(Box<consumer::stored::Stored>),
+    Consumers(Box<stored::Stored>),
 }
 
 /// A group as it works.
@@ -160,7 +163,7 @@ impl GroupCoordinator {
     }
 
     /// A group of the consumer protocol.
-    pub fn consumers(&self, name: &str) -> Option<&consumer::stored::Stored> {
+    pub fn consumers(&self, name: &str) -> Option<&stored::Stored> {
         match self.stored.get(name)? {
             Stored::Consumers(stored) => Some(stored),
             Stored::Classic(_) => None,
@@ -233,7 +236,7 @@ impl GroupCoordinator {
             // The tombstone belongs to a group that no longer exists.
             (Some(Stored::Classic(_)) | None, true) => {}
             (Some(Stored::Classic(_)) | None, false) => {
-                let mut stored = Box::new(consumer::stored::Stored::default());
+                let mut stored = Box::new(stored::Stored::default());
                 stored.replay(change);
                 self.stored.insert(name.to_owned(), Stored::Consumers(stored));
             }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use ottla_core::{controller::Image, env::Env, errors::ErrorCode, limits::FETCH_COPY_MAX_BYTES};
 use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
-use super::buffers::{Answer, FetchBuffers, is_of_a_replica};
 use crate::handlers::{
     codes::known_to,
+    fetch_buffers::{Answer, FetchBuffers, is_of_a_replica},
     produce::encode_endpoints,
     request::{Reply, Request, THROTTLE_MS},
 };

@@ -2,7 +2,6 @@
 //! copied into the answer. A connection keeps its [`FetchBuffers`], so that once it is warm a fetch allocates
 //! nothing.
 
-pub(crate) mod buffers;
 mod encode;
 
 use std::{sync::Arc, time::Duration};
@@ -17,11 +16,9 @@ use ottla_core::{
 use ottla_net::messages::generated::fetch::FetchRequest;
 use tokio::sync::Notify;
 
-use self::{
-    buffers::{Answer, FetchBuffers},
-    encode::encode,
-};
+use self::encode::encode;
 use super::{
+    fetch_buffers::{Answer, FetchBuffers},
     offsets::check_epoch,
     request::{Close, Origin, Reply, Request},
 };

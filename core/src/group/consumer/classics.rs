@@ -6,15 +6,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::{
-    Group, Heartbeat, Refused, after,
-    stored::{Classic, MemberState, Places, Stored},
-};
+use super::{Group, after};
 use crate::{
     controller::Image,
     errors::ErrorCode,
     group::{
-        messages::{Identity, Join, Joined, Sync, Synced},
+        messages::{Heartbeat, Identity, Join, Joined, Refused, Sync, Synced},
+        stored::{Classic, MemberState, Places, Stored},
         subscription::{Named, read_subscription, write_assignment},
     },
     limits::PROTOCOLS_MAX,

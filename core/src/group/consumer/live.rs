@@ -2,11 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::{
-    ConsumerConfig, after, positive,
-    stored::{Change, Current, Places, Stored, Subscription},
+use super::{ConsumerConfig, after, positive};
+use crate::{
+    controller::Image,
+    group::{
+        member::PROTOCOL_BYTES,
+        stored::{Change, Current, Places, Stored, Subscription},
+    },
+    shard::Now,
+    types::Mono,
 };
-use crate::{controller::Image, group::member::PROTOCOL_BYTES, shard::Now, types::Mono};
 
 /// How often each text is there.
 type Counted = BTreeMap<String, usize>;

@@ -1,15 +1,12 @@
 //! How members of a group come, go, and prove who they are.
 
-use super::{
-    Beaten, Group, Heartbeat, Refused,
-    live::bytes,
-    stored::{AWAY, Change, Current, Held, MemberState, Stored, Subscription, member_tombstones},
-};
+use super::{Group, live::bytes};
 use crate::{
     errors::ErrorCode,
     group::{
-        messages::{Commit, Identity},
+        messages::{Beaten, Commit, Heartbeat, Identity, Refused},
         records::CommittedOffset,
+        stored::{AWAY, Change, Current, Held, MemberState, Stored, Subscription, member_tombstones},
     },
     limits::{GROUP_MAX_BYTES, REGEXES_MAX},
     pattern::Pattern,

@@ -9,91 +9,33 @@
 //! the settings say, and [`reconcile`] moves each member towards its target. All of that is in records.
 //! Sessions and the deadlines for giving partitions back are not: they begin anew with a coordinator.
 
-pub mod assignor;
 pub(super) mod classics;
 mod live;
 mod members;
 mod reconcile;
-pub mod stored;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use assignor::{Assignor, Reader};
 pub use live::Live;
-use stored::{Change, Current, Places, Resolved, Stored};
 
-use super::{GroupConfig, records::Record};
+use super::{
+    GroupConfig,
+    assignor::{Assignor, Reader},
+    messages::{Beaten, Heartbeat, Refused},
+    records::Record,
+    stored::{Change, Current, Places, Resolved, Stored},
+};
 use crate::{
     controller::Image,
-    errors::ErrorCode,
     limits::REGEX_REFRESH_MIN_MS,
     pattern::Pattern,
     planted,
     shard::Now,
     types::{Mono, Uuid},
 };
-
-/// A ConsumerGroupHeartbeat request.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Heartbeat {
-    /// The member's id.
-    pub member: String,
-    /// The member's epoch; 0 to join, -1 to leave, -2 to leave for a while.
-    pub epoch: i32,
-    /// The member's `group.instance.id`.
-    pub instance: Option<String>,
-    /// The member's rack.
-    pub rack: Option<String>,
-    /// The client's `client.id`.
-    pub client_id: String,
-    /// The client's host.
-    pub client_host: String,
-    /// How long the member may take to give partitions back; -1 as before.
-    pub rebalance_timeout_ms: i32,
-    /// The topics that the member names; `None` as before.
-    pub topics: Option<BTreeSet<String>>,
-    /// The member's regular expression, none if empty; `None` as before.
-    pub regex: Option<String>,
-    /// The assignor that the member wants; `None` as before.
-    pub assignor: Option<String>,
-    /// The partitions that the member has; `None` as before.
-    pub owned: Option<Places>,
-    /// The properties that only a member of the classic protocol has; `None` for others.
-    pub classic: Option<stored::Classic>,
-    /// The topics that are there.
-    pub image: Arc<Image>,
-}
-
-/// The answer to a heartbeat.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Beaten {
-    /// The member's id.
-    pub member: String,
-    /// The member's epoch.
-    pub epoch: i32,
-    /// The time until the next heartbeat, in milliseconds; 0 if the member left.
-    pub interval_ms: i32,
-    /// All partitions that the member may read, if it must be told.
-    pub assignment: Option<Places>,
-}
-
-/// Why not.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
-    /// The code.
-    pub code: ErrorCode,
-    /// A sentence.
-    pub why: String,
-}
-
-impl Refused {
-    fn new<T>(code: ErrorCode, why: impl Into<String>) -> Result<T, Refused> {
-        Err(Refused { code, why: why.into() })
-    }
-}
 
 /// The settings of groups of this protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]

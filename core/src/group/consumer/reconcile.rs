@@ -14,7 +14,7 @@
 //! So a partition is in the hands of one member at a time: whoever gets it gets it after the other said that it
 //! stopped, or is gone.
 
-use super::stored::{Current, Held, MemberState, Places};
+use crate::group::stored::{Current, Held, MemberState, Places};
 use crate::types::Uuid;
 
 /// Where a member is to go.

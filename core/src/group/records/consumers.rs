@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fields::{Fields, put_compact_count, put_compact_string, put_i16, put_string};
 use crate::{
-    group::consumer::stored::{Change, Classic, Current, Held, MemberState, Places, Resolved, Subscription},
+    group::stored::{Change, Classic, Current, Held, MemberState, Places, Resolved, Subscription},
     record::varint,
     types::{Timestamp, Uuid},
 };

@@ -5,7 +5,7 @@ mod consumers;
 
 use bytes::Bytes;
 
-use super::consumer::stored::Change;
+use super::stored::Change;
 use crate::{
     fields::{Fields, put_bytes, put_compact_string, put_i16, put_string},
     shard::LogRecord,

@@ -1,0 +1,67 @@
+//! A broker that is cut off from the controller learns from the other brokers that it is fenced.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use ottla_core::{env::Env, types::Mono};
+use ottla_net::messages::{
+    ApiKey,
+    generated::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::channel::Channel;
+use crate::ground::{peers::Lane, topology::address};
+
+/// How often a broker that the controller does not answer asks the others about itself. Until it knows, a coordinator that was
+/// replaced tells the offsets of before.
+const ASK_INTERVAL: Duration = Duration::from_millis(250);
+/// How long each of them has for its answer.
+const ASK_MAX: Duration = Duration::from_millis(500);
+
+impl<E: Env> Channel<E> {
+    /// Notices when this broker is cut off from the controller and has been fenced: clients that still reach it must look
+    /// for the new leaders elsewhere. The silence alone is no proof, since there may be no controller at all, and then this
+    /// broker is as good as any. So another broker must say it.
+    pub(crate) async fn watch(self: Arc<Self>, session: Duration, stopping: CancellationToken) {
+        let reach = &self.reach;
+        while !stopping.is_cancelled() {
+            let heard_at = Mono(reach.controller_heard_at.load(Ordering::Relaxed));
+            if self.env.now() < heard_at + session {
+                self.env.sleep_until(heard_at + session).await;
+                continue;
+            }
+            let is_deposed = self.is_fenced_elsewhere().await;
+            // The controller may have answered meanwhile.
+            let is_silent = reach.controller_heard_at.load(Ordering::Relaxed) == heard_at.0;
+            if is_deposed && is_silent && !reach.is_deposed.swap(true, Ordering::Relaxed) {
+                tracing::warn!(
+                    "the controller has not answered for {} s, and other brokers say that this one is fenced: clients are \
+                     sent to the new leaders until the controller is reached again",
+                    session.as_secs()
+                );
+            }
+            self.env.sleep(ASK_INTERVAL).await;
+        }
+    }
+
+    /// Whether a broker that can be reached says that this one is fenced.
+    async fn is_fenced_elsewhere(&self) -> bool {
+        let image = self.quorum.image();
+        let request =
+            DescribeClusterRequest { endpoint_type: 1, include_fenced_brokers: true, ..Default::default() };
+        for broker in image.brokers().filter(|broker| broker.node != self.node) {
+            let Some(endpoint) = broker.endpoint(&self.inter_broker) else { continue };
+            let address = address(&endpoint.host, endpoint.port as u16);
+            let asked =
+                self.peers.ask(&address, Lane::Broker, ApiKey::DescribeCluster, &request, ASK_MAX).await;
+            let Ok::<DescribeClusterResponse, _>(answer) = asked else { continue };
+            if answer.brokers.iter().any(|b| b.broker_id == self.node.0 && b.is_fenced) {
+                return true;
+            }
+        }
+        false
+    }
+}
