@@ -329,7 +329,7 @@ impl<E: Env> Broker<E> {
         for (name, wanted) in wanted {
             let mut partitions = Vec::new();
             for (index, offset) in wanted {
-                let result = self.delete_partition_records(name, index, offset);
+                let result = self.delete_partition_records(name, index, Offset(offset));
                 let (low_watermark, error_code) = match result {
                     Err(code) => (-1, code.code()),
                     Ok((partition, start)) => {
@@ -386,7 +386,7 @@ impl<E: Env> Broker<E> {
         &self,
         topic: &str,
         index: i32,
-        offset: i64,
+        offset: Offset,
     ) -> Result<(Arc<Partition<E>>, Offset), ErrorCode> {
         let partition = self.find_here(topic, index)?;
         // An operator lets a log that nobody can read go on behind its damage.
@@ -398,7 +398,7 @@ impl<E: Env> Broker<E> {
         if config.compact && !config.delete && !is_damaged {
             return Err(ErrorCode::PolicyViolation);
         }
-        let start = partition.delete_records(offset)?;
+        let start = partition.delete_records(offset.0)?;
         Ok((partition, start))
     }
 }

@@ -160,7 +160,7 @@ fn record_group(
     for (name, value) in values.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
         config::check_group(broker, name, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.why))?;
     }
-    let records = changed((GROUP, group), image.group_configs(group), values);
+    let records = changed(GROUP, group, image.group_configs(group), values);
     if !records.is_empty() {
         all_read(image, "Settings of groups")?;
     }
@@ -174,7 +174,7 @@ fn record_client_metrics(image: &Image, subscription: &str, values: Values) -> R
     for (name, value) in values.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
         client_metrics::check(name, value)?;
     }
-    let records = changed((SUBSCRIPTION, subscription), image.client_metrics(subscription), values);
+    let records = changed(SUBSCRIPTION, subscription, image.client_metrics(subscription), values);
     if !records.is_empty() {
         all_read(image, "Subscriptions to metrics")?;
     }
@@ -182,7 +182,7 @@ fn record_client_metrics(image: &Image, subscription: &str, values: Values) -> R
 }
 
 /// The records of those values that are others than `now`.
-fn changed((kind, name): (i32, &str), now: &BTreeMap<String, String>, values: Values) -> Vec<Record> {
+fn changed(kind: i32, name: &str, now: &BTreeMap<String, String>, values: Values) -> Vec<Record> {
     let changed = values.into_iter().filter(|(name, value)| now.get(name) != value.as_ref());
     let record = |(setting, value)| {
         let resource = name.to_owned();
@@ -244,15 +244,9 @@ fn record_broker(image: &Image, node: Option<NodeId>, values: Values) -> Result<
             return refuse(ErrorCode::InvalidConfig, why);
         }
     }
-    let configs = image.broker_configs(node);
-    let changed = values.into_iter().filter(|(name, value)| configs.get(name) != value.as_ref());
-    let mut records: Vec<Record> = changed
-        .map(|(name, value)| {
-            let resource = node.map_or(String::new(), |node| node.to_string());
-            let value = value.map(|value| value.trim().to_owned());
-            Record::Config(records::Config { resource_type: BROKER, resource, name, value })
-        })
-        .collect();
+    let trimmed = values.into_iter().map(|(name, value)| (name, value.map(|value| value.trim().to_owned())));
+    let name = node.map_or(String::new(), |node| node.to_string());
+    let mut records = changed(BROKER, &name, image.broker_configs(node), trimmed.collect());
     if records.is_empty() {
         return Ok(records);
     }

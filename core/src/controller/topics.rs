@@ -111,7 +111,7 @@ fn create_topic(
         })
     }));
     for (index, nodes) in replicas.into_iter().enumerate() {
-        records.push(partition(image, (id, &given), index as i32, nodes)?);
+        records.push(partition(image, id, &given, index as i32, nodes)?);
     }
     Ok(records)
 }
@@ -121,7 +121,8 @@ fn create_topic(
 /// eligible: they have all that is committed, which is nothing.
 fn partition(
     image: &Image,
-    (topic, configs): (Uuid, &BTreeMap<String, String>),
+    topic: Uuid,
+    configs: &BTreeMap<String, String>,
     index: i32,
     replicas: Vec<i32>,
 ) -> Result<Record, Refusal> {
@@ -322,7 +323,7 @@ pub fn create_partitions(
         }
     };
     let new = replicas.into_iter().enumerate();
-    new.map(|(at, nodes)| partition(image, (topic.id, &topic.configs), have + at as i32, nodes)).collect()
+    new.map(|(at, nodes)| partition(image, topic.id, &topic.configs, have + at as i32, nodes)).collect()
 }
 
 /// Takes the next block of producer ids: the first of them, and the record.

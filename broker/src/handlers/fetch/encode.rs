@@ -5,11 +5,14 @@ use std::collections::BTreeSet;
 use ottla_core::{controller::Image, env::Env, errors::ErrorCode, limits::FETCH_COPY_MAX_BYTES};
 use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
-use crate::handlers::{
-    codes::known_to,
-    fetch_buffers::{Answer, FetchBuffers, is_of_a_replica},
-    produce::encode_endpoints,
-    request::{Reply, Request, THROTTLE_MS},
+use crate::{
+    broker::fetch_session::FetchKey,
+    handlers::{
+        codes::known_to,
+        fetch_buffers::{Answer, FetchBuffers, is_of_a_replica},
+        produce::encode_endpoints,
+        request::{Reply, Request, THROTTLE_MS},
+    },
 };
 
 /// Writes the response; long ranges are left in their files.
@@ -50,7 +53,7 @@ pub(super) fn encode<E: Env>(
         }
         w.array_length(Some(topic.len()));
         for at in topic {
-            in_files += encode_partition(reply, v, partitions[*at].key.index, &answers[*at]);
+            in_files += encode_partition(reply, v, &partitions[*at].key, &answers[*at]);
         }
         Writer::new(&mut reply.out, 12 <= v).no_tags();
     }
@@ -66,9 +69,9 @@ pub(super) fn encode<E: Env>(
 }
 
 /// Writes one partition; returns how many bytes of it lie in a file.
-fn encode_partition<E: Env>(reply: &mut Reply<E>, v: i16, index: i32, answer: &Answer<E>) -> u64 {
+fn encode_partition<E: Env>(reply: &mut Reply<E>, v: i16, key: &FetchKey, answer: &Answer<E>) -> u64 {
     let mut w = Writer::new(&mut reply.out, 12 <= v);
-    w.i32(index);
+    w.i32(key.index);
     w.i16(known_to(ApiKey::Fetch, v, answer.error).code());
     w.i64(answer.high_watermark);
     w.i64(answer.last_stable);
