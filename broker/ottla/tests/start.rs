@@ -5,7 +5,9 @@ mod nodes;
 
 use std::{
     io::{BufRead, BufReader},
+    net::{TcpListener, TcpStream},
     path::Path,
+    process::Stdio,
 };
 
 use nodes::{Node, ottla, port, tool};
@@ -276,4 +278,37 @@ fn a_path_that_only_a_shell_understands_is_refused() {
         assert!(said.contains("log.dirs") && said.contains("shell"), "{said}");
     }
     assert!(!Path::new("~").exists(), "a refused start makes nothing");
+}
+
+#[test]
+fn the_log_tells_a_healthy_day_even_if_its_variable_is_empty() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut command = tool(0, &["serve", "--set", "ottla.http.listener="]);
+    nodes::without_settings(&mut command);
+    for setting in alone(dir.path(), &[]) {
+        command.args(["--set", &setting]);
+    }
+    command.env("RUST_LOG", "").stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut node = Node::of(command.spawn().expect("the binary is built"));
+    node.serves();
+    let log = node.0.stderr.take().expect("it is piped");
+    node.stop();
+    let said = std::io::read_to_string(log).expect("it is text");
+    for told in [concat!("ottla ", env!("CARGO_PKG_VERSION"), " (commit "), "ready: ", "stopped"] {
+        assert!(said.contains(told), "«{told}» is missing: {said}");
+    }
+}
+
+#[test]
+fn a_listener_for_all_addresses_takes_ipv4_and_ipv6() {
+    let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
+    let listeners =
+        [format!("listeners=PLAINTEXT://:{at}"), format!("advertised.listeners=PLAINTEXT://127.0.0.1:{at}")];
+    let mut node = Node::start(&alone(dir.path(), &[&listeners[0], &listeners[1]]));
+    node.serves();
+    // A machine may have no IPv6.
+    for host in ["127.0.0.1", "::1"].into_iter().filter(|host| TcpListener::bind((*host, 0)).is_ok()) {
+        TcpStream::connect((host, at)).unwrap_or_else(|e| panic!("{host}: {e}"));
+    }
+    node.stop();
 }
