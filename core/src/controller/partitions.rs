@@ -12,7 +12,7 @@
 //!   as long as the replica would be. The replica is eligible again once its broker is active with that directory.
 //! - A broker whose disk is full leads only if no other replica in sync, or eligible, has room. It leaves the in-sync set if
 //!   enough stay, as it would hold up every write that waits for all replicas in sync.
-//! - A reassignment is over once all that it adds are in sync.
+//! - A reassignment is over once all that it adds are in sync; one that leaves fewer replicas, once all that stay are.
 
 use std::collections::BTreeSet;
 
@@ -129,14 +129,16 @@ impl<'a> Change<'a> {
         is_active && !self.damaged.contains(&node)
     }
 
-    /// Ends the reassignment if everybody that it adds is in sync.
+    /// Ends the reassignment if the replicas that it waits for are in sync.
     fn complete_reassignment(&mut self) {
         if self.adding.is_empty() && self.removing.is_empty() {
             return;
         }
         let stays = |node: &i32| !self.removing.contains(node);
         let in_sync: Vec<i32> = self.in_sync.iter().copied().filter(stays).collect();
-        let has_all = self.adding.iter().all(|node| in_sync.contains(node));
+        // A replica that goes without a successor may hold one of the few complete copies.
+        let awaited = if self.adding.len() < self.removing.len() { &self.replicas } else { &self.adding };
+        let has_all = awaited.iter().filter(|node| stays(node)).all(|node| in_sync.contains(node));
         planted!("controller/completes-moves-early": has_all = true);
         if in_sync.is_empty() || !has_all {
             return;
@@ -148,7 +150,7 @@ impl<'a> Change<'a> {
     }
 
     /// How many replicas must be in sync for the partition to commit.
-    fn min_in_sync(&self) -> usize {
+    pub(super) fn min_in_sync(&self) -> usize {
         self.image.min_in_sync(self.topic, self.replicas.len() - self.adding.len())
     }
 

@@ -110,19 +110,21 @@ fn cancel(image: &Image, topic: &TopicImage, at: usize) -> Result<Option<Record>
     move_to_new_replicas(partition, change)
 }
 
-/// Decides for the replicas of a change, unless none of them has what is committed.
+/// Decides for the replicas of a change, unless too few of them have what is committed.
 fn move_to_new_replicas(
     partition: &PartitionImage,
     mut change: Change<'_>,
 ) -> Result<Option<Record>, Refusal> {
     let replicas = change.replicas.clone();
     let absent = partition.absent.iter().map(|absent| &absent.node);
-    let mut complete = partition.in_sync.iter().chain(&partition.eligible).chain(absent).peekable();
-    if complete.peek().is_some() && !complete.any(|node| replicas.contains(node)) {
-        return refuse(
-            ErrorCode::InvalidReplicaAssignment,
-            "None of the replicas that would be left is in sync: wait until one is.",
+    let complete = partition.in_sync.iter().chain(&partition.eligible).chain(absent);
+    let (left, dropped): (Vec<i32>, Vec<i32>) = complete.partition(|node| replicas.contains(node));
+    if !dropped.is_empty() && left.len() < change.min_in_sync() {
+        let why = format!(
+            "The copies on the brokers {dropped:?} would go, and fewer than min.insync.replicas of the others are in sync: wait \
+             until they are, or move the partition to brokers that include these."
         );
+        return refuse(ErrorCode::InvalidReplicaAssignment, why);
     }
     change.in_sync.retain(|node| replicas.contains(node));
     Ok(change.decide())
