@@ -66,9 +66,7 @@ impl<E: Env> Controller<E> {
         decide: impl Fn(&Image, &R) -> Result<Vec<Record>, Refusal>,
     ) -> Vec<Result<(), Refusal>> {
         let decided = self.quorum.command(|image, _, _| {
-            let mut records = Vec::new();
-            let one = |resource| decide(image, resource).map(|decided| records.extend(decided));
-            let outcomes = resources.iter().map(one).collect();
+            let (records, outcomes) = in_turn(image, resources, decide);
             (if validate_only { Vec::new() } else { records }, outcomes)
         });
         decided.await.unwrap_or_else(|code| resources.iter().map(|_| controller::refuse(code, "")).collect())
@@ -113,7 +111,7 @@ impl<E: Env> Controller<E> {
     /// Lets a broker go for good.
     ///
     /// # Errors
-    /// The broker is not registered, or still runs; or this node is not the controller.
+    /// The broker is not registered, or this node is not the controller.
     pub(crate) async fn unregister(&self, node: NodeId) -> Result<(), Refusal> {
         let unclean = self.quorum.unclean();
         let decided = self.quorum.command(|image, _, _| match brokers::unregister(image, node, unclean) {
@@ -253,4 +251,22 @@ impl<E: Env> Controller<E> {
 
 fn unwritten(code: ErrorCode) -> Refusal {
     Refusal { code, message: "The metadata log cannot be written.".into() }
+}
+
+/// Decides about one after the other, each by what the ones before it have decided.
+fn in_turn<P, R: IntoIterator<Item = Record>, T>(
+    image: &Image,
+    asked: &[P],
+    mut decide: impl FnMut(&Image, &P) -> Result<R, T>,
+) -> (Vec<Record>, Vec<Result<(), T>>) {
+    let (mut image, mut records) = (image.clone(), Vec::new());
+    let one = |request: &P| {
+        for record in decide(&image, request)? {
+            image.replay(&record);
+            records.push(record);
+        }
+        Ok(())
+    };
+    let outcomes = asked.iter().map(one).collect();
+    (records, outcomes)
 }

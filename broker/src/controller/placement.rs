@@ -1,14 +1,12 @@
 //! The controller's commands about the leaders and replicas of partitions.
 
 use ottla_core::{
-    controller::{
-        Image, Refusal, elections::elect, partitions::Election, reassign::reassign, records::Record,
-    },
+    controller::{Image, Refusal, elections::elect, partitions::Election, reassign::reassign},
     env::Env,
     errors::ErrorCode,
 };
 
-use super::Controller;
+use super::{Controller, in_turn};
 
 /// A request about one partition.
 pub(crate) struct Wanted<'a, T> {
@@ -40,23 +38,4 @@ impl<E: Env> Controller<E> {
         };
         self.quorum.command(|image, _, _| decide(image)).await
     }
-}
-
-/// Decides about one after the other, each by what the ones before it have decided.
-fn in_turn<P, T>(
-    image: &Image,
-    places: &[P],
-    mut decide: impl FnMut(&Image, &P) -> Result<Option<Record>, T>,
-) -> (Vec<Record>, Vec<Result<(), T>>) {
-    let (mut image, mut records) = (image.clone(), Vec::new());
-    let one = |place: &P| {
-        let record = decide(&image, place)?;
-        if let Some(record) = record {
-            image.replay(&record);
-            records.push(record);
-        }
-        Ok(())
-    };
-    let outcomes = places.iter().map(one).collect();
-    (records, outcomes)
 }

@@ -30,7 +30,7 @@ mod voters;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_core::env::Env;
+use ottla_core::{env::Env, limits::STRING_LENGTH_MAX_BYTES};
 use ottla_net::{
     header::{RequestHeader, is_flexible, peek},
     messages::ApiKey,
@@ -206,9 +206,11 @@ impl<E: Env> Broker<E> {
     }
 }
 
-/// A string of the response, where one is there.
+/// A string of the response, where one is there. It is cut where the wire cannot carry it: earlier releases stored such settings.
 fn text(value: impl Into<String>) -> Option<Str> {
-    Some(Str::from(value.into()))
+    let mut value = value.into();
+    value.truncate(value.floor_char_boundary(STRING_LENGTH_MAX_BYTES));
+    Some(Str::from(value))
 }
 
 /// Longest message of a response: one may quote names as long as the wire can carry.

@@ -14,6 +14,19 @@ use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
 };
+use ottla_net::{
+    messages::{
+        ApiKey,
+        generated::{
+            describe_topic_partitions::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse},
+            incremental_alter_configs::{
+                IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+                request::{AlterConfigsResource, AlterableConfig},
+            },
+        },
+    },
+    wire::Str,
+};
 use ottla_sim::{Crash, disk::DiskFaults, run};
 
 use crate::nodes::{
@@ -486,4 +499,41 @@ fn a_throttled_move_takes_its_time_and_holds_up_no_producer() {
             assert!(Duration::from_secs(14) < took, "{side}: 10 MB took only {took:?}");
         });
     }
+}
+
+/// Each change was judged without the other, so a replica stayed eligible while records were committed without it.
+#[test]
+fn settings_of_one_request_count_together_for_eligible_replicas() {
+    run(1, 0, |world| async move {
+        const MIN: &str = "min.insync.replicas";
+        let client = cluster(&world, 3).await;
+        let env = client.env().clone();
+        client.alter_topic_config("t", MIN, Some("3")).await.expect("it is a number");
+        let [controller, away, _] = roles(&client).await;
+        world.crash(NODES[away as usize - 1], Crash::Process).await;
+        let client = Client::new(env.clone(), ClientConfig::new(&format!("b{controller}:9092")));
+        let eligible = || async {
+            let request =
+                DescribeTopicPartitionsRequest { response_partition_limit: 100, ..Default::default() };
+            let told: DescribeTopicPartitionsResponse =
+                client.call(ApiKey::DescribeTopicPartitions, &request).await.expect("it answers");
+            let partitions = told.topics.into_iter().flat_map(|topic| topic.partitions);
+            partitions.flat_map(|partition| partition.eligible_leader_replicas).flatten().count()
+        };
+        until_so(&env, 5 * SESSION, "the broker is eligible", || async { eligible().await == 6 }).await;
+
+        let change = |resource_type, name: &str, value: Option<&str>| {
+            let config_operation = i8::from(value.is_none());
+            let config =
+                AlterableConfig { name: Str::from(MIN), config_operation, value: value.map(Str::from) };
+            AlterConfigsResource { resource_type, resource_name: Str::from(name), configs: vec![config] }
+        };
+        let (topic, brokers) = (change(2, "t", None), change(4, "", Some("2")));
+        let request =
+            IncrementalAlterConfigsRequest { resources: vec![topic, brokers], validate_only: false };
+        let told: IncrementalAlterConfigsResponse =
+            client.call(ApiKey::IncrementalAlterConfigs, &request).await.expect("it answers");
+        assert!(told.responses.iter().all(|response| response.error_code == 0), "{told:?}");
+        until_so(&env, SESSION, "no replica is eligible", || async { eligible().await == 0 }).await;
+    });
 }

@@ -12,6 +12,7 @@ use super::{
 use crate::{
     config::{self, BrokerConfig, Kind, Setting},
     errors::ErrorCode,
+    limits::STRING_LENGTH_MAX_BYTES,
     types::{NodeId, TopicName},
 };
 
@@ -135,7 +136,15 @@ fn edited(
             (Edit::Append, Some(_)) | (Edit::Subtract, None) => {}
         }
     }
-    Ok(items.join(","))
+    let value = items.join(",");
+    if STRING_LENGTH_MAX_BYTES < value.len() {
+        let why = format!(
+            "{name} would have {} bytes: a value has at most {STRING_LENGTH_MAX_BYTES}.",
+            value.len()
+        );
+        return refuse(ErrorCode::InvalidConfig, why);
+    }
+    Ok(value)
 }
 
 /// The records of new values.
@@ -432,5 +441,13 @@ mod tests {
         let records = replace_configs(&image, all, &[]).unwrap();
         records.iter().for_each(|record| image.replay(record));
         assert!(image.broker_configs(None).is_empty());
+    }
+
+    /// No response could hold the value, and the broker that described it ended.
+    #[test]
+    fn a_list_does_not_grow_beyond_a_string_of_the_wire() {
+        let (name, half) = ("leader.replication.throttled.replicas", |item: &str| item.repeat(17_000));
+        let grown = edited(name, config::topic_setting(name), Some(&half("1")), Edit::Append, &half("2"));
+        assert_eq!(grown.unwrap_err().code, ErrorCode::InvalidConfig);
     }
 }
