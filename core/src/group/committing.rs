@@ -164,7 +164,8 @@ impl GroupCoordinator {
             Some(Live::Consumers(_)) => read = self.consumers(name).map(Stored::topics).unwrap_or_default(),
             None => return,
         }
-        let keeps = |topic: &str| read.contains(topic);
+        // A tombstone would end the offset of an open transaction, too.
+        let keeps = |topic: &str, index| read.contains(topic) || self.open.has(name, topic, index);
         let ended = self.offsets.expired(name, base, keeps, self.config.retention_ms, now.expiry);
         let left = self.offsets.of(name).map_or(0, |c| c.len()) - ended.len();
         out.decision.records.extend(ended);

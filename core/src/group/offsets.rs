@@ -80,24 +80,24 @@ impl Offsets {
     }
 
     /// The tombstones of offsets whose time is over (KIP-211): what a client gave them, or the retention since
-    /// `base`, the end of the group, or since their own commit where there is none. Those of topics that
+    /// `base`, the end of the group, or since their own commit where there is none. Those of partitions that
     /// `keeps` names live on.
     pub fn expired(
         &self,
         group: &str,
         base: Option<Timestamp>,
-        keeps: impl Fn(&str) -> bool,
+        keeps: impl Fn(&str, i32) -> bool,
         retention_ms: i64,
         expiry: Expiry,
     ) -> Vec<Record> {
-        self.tombstones(group, |topic, _, offset| {
+        self.tombstones(group, |topic, index, offset| {
             let is_over = match offset.expires {
                 Some(expires) => {
                     expiry.is_over(offset.committed, expires.0.saturating_sub(offset.committed.0))
                 }
                 None => expiry.is_over(base.unwrap_or(offset.committed), retention_ms),
             };
-            is_over && !keeps(topic)
+            is_over && !keeps(topic, index)
         })
     }
 }
