@@ -551,6 +551,17 @@ fn a_damaged_index_is_made_anew_from_its_segment() {
 }
 
 #[test]
+fn a_missing_time_index_is_made_anew_from_its_segment() {
+    let (disk, open) = closed_cleanly(CONFIG);
+    let path = segment::path(DIR, Offset(0), "timeindex");
+    let read = || crate::env::disk::read_file(&disk, &path).unwrap();
+    let whole = read();
+    disk.remove(&path).unwrap();
+    assert_eq!(open(&disk).unwrap().log_end(), Offset(4));
+    assert_eq!(read(), whole);
+}
+
+#[test]
 fn a_damaged_time_index_makes_no_record_old() {
     let (disk, open) = closed_cleanly(LogConfig { retention_ms: Some(1_000), ..CONFIG });
     let path = segment::path(DIR, Offset(0), "timeindex");

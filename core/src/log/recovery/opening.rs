@@ -155,6 +155,15 @@ impl<D: Disk> Opening<'_, D> {
             (offsets, Index::load(self.disk, path("timeindex"), |e: &TimeEntry| below(e.relative)))
         };
         let (offsets, times) = (step("reading an index", offsets)?, step("reading an index", times)?);
+        // Without the time index, the last batches alone would say how old the segment is.
+        let is_missing = || {
+            self.disk
+                .open(times.path(), OpenMode::Existing)
+                .is_err_and(|e| e.kind() == std::io::ErrorKind::NotFound)
+        };
+        if 0 < offsets.count() && times.count() == 0 && is_missing() {
+            return Ok((Segment::unindexed(self.dir, base, size, now), size));
+        }
         Ok((Segment::existing(self.dir, base, size, now, offsets, times), size))
     }
 
