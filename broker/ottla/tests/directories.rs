@@ -134,6 +134,43 @@ fn a_refused_start_changes_nothing() {
     node.stop();
 }
 
+/// A producer that lived through a restore shared its id with a new one, and its records passed for repetitions.
+#[test]
+fn each_restore_of_a_backup_gives_other_producer_ids() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let (dir, at) = (parent.path().join("data"), port());
+    let first_id = |dir: &Path| {
+        let node = serving(dir, at);
+        ottla(at, &["produce", "orders"], "one\n");
+        let id = TokioEnv::run(1, async |env| {
+            let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
+            let producers = client.describe_producers("orders", 0).await.expect("it is led");
+            producers.iter().map(|producer| producer.producer_id).max()
+        });
+        node.stop();
+        id.expect("the command is an idempotent producer")
+    };
+    first_id(&dir);
+    let backup = tree(&dir);
+    let mut ids = vec![first_id(&dir)];
+    for (name, uses_command) in [("a", false), ("b", false), ("c", true), ("d", true)] {
+        let copy = parent.path().join(name);
+        for (path, bytes) in
+            backup.iter().filter_map(|(path, bytes)| Some((copy.join(path), bytes.as_ref()?)))
+        {
+            fs::create_dir_all(path.parent().expect("it lies in a directory")).expect("it can be made");
+            fs::write(path, bytes).expect("it can be written");
+        }
+        if uses_command {
+            write(&copy, &[("notes-2026", "a file with the name of a partition")]);
+            ottla(at, &["restore", "--dir", &copy.display().to_string()], "");
+        }
+        let id = first_id(&copy);
+        assert!(!ids.contains(&id), "{id} was given before: {ids:?}");
+        ids.push(id);
+    }
+}
+
 #[test]
 fn a_start_says_that_it_begins_with_no_data() {
     let parent = tempfile::tempdir().expect("a directory");

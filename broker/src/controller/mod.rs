@@ -190,6 +190,17 @@ impl<E: Env> Controller<E> {
         Ok(first..first + PRODUCER_ID_BLOCK)
     }
 
+    /// Passes over the producer ids that the original of a copied directory may have given out.
+    ///
+    /// # Errors
+    /// This node is not the controller.
+    pub(crate) async fn skip_producer_ids(&self) -> Result<(), ErrorCode> {
+        let random = self.env.random_u64();
+        self.quorum
+            .command(|image, _, _| (vec![controller::restore::skip_producer_ids(image, random)], ()))
+            .await
+    }
+
     /// Makes topics, or only judges them; returns each as it is, or would be.
     pub(crate) async fn create_topics(
         &self,

@@ -493,6 +493,14 @@ impl<E: Env> Broker<E> {
         }
         flusher.settled_doubts().await;
         self.serve_replicas(&opened).await;
+        // Where other controllers vote, they know the ids that were given out since the copy was made.
+        let is_only_voter = self.quorum.members().voters.len() == 1 && self.quorum.is_active();
+        if is_only_voter && (checkpoints.is_copy || checkpoints.is_moved) {
+            let skipped = self.channel.here.skip_producer_ids().await;
+            skipped.map_err(|code| {
+                StartError::disk("writing the metadata", io::Error::other(code.to_string()))
+            })?;
+        }
         // Metadata that was restored from a backup is older than the logs, too.
         let next_producer = ProducerId(self.quorum.image().next_producer_id());
         if checkpoints.is_copy || Some(next_producer) <= report.last_producer {

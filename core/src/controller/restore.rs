@@ -23,6 +23,16 @@ pub fn restored_producer_id(image: &Image) -> ProducerId {
     ProducerId(image.next_producer_id() + PRODUCER_IDS_BETWEEN)
 }
 
+/// The largest drawn step over producer ids.
+const SKIPPED_MAX: u64 = 1 << 40;
+
+/// Passes over the producer ids that a cluster may have given out after this metadata was copied. A producer that lives through a
+/// restore keeps its id, and its records would pass for repetitions of another's with that id. The step is drawn, because one backup
+/// may be restored twice.
+pub fn skip_producer_ids(image: &Image, random: u64) -> Record {
+    Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 + (random % SKIPPED_MAX) as i64 })
+}
+
 /// The log end of each copy of a partition, by topic id, number and node.
 pub type Copies = BTreeMap<(Uuid, i32), BTreeMap<i32, LogEnd>>;
 

@@ -12,7 +12,10 @@ use ottla_core::{config::BrokerConfig, types::ClusterId};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Failure, Output, serve::raise_descriptor_limit};
+use super::{
+    Failure, Output,
+    serve::{SettingsArguments, raise_descriptor_limit},
+};
 
 #[derive(Args)]
 pub(super) struct RestoreArguments {
@@ -26,10 +29,13 @@ pub(super) struct RestoreArguments {
     /// those end before their damage of which all copies are damaged.
     #[arg(long)]
     accept_loss: bool,
+    /// The brokers' settings file, if they take larger batches than the default (message.max.bytes).
+    #[arg(long)]
+    config: Option<String>,
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Output) -> Result<(), Failure> {
-    let RestoreArguments { dirs, cluster_id, accept_loss } = arguments;
+    let RestoreArguments { dirs, cluster_id, accept_loss, config } = arguments;
     if let Some(missing) = dirs.iter().find(|dir| !Path::new(dir).is_dir()) {
         return Err(format!("--dir {missing}: there is no such directory").into());
     }
@@ -47,7 +53,8 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
         return Err("--cluster-id: give a text, or leave it out".into());
     }
     raise_descriptor_limit();
-    let config = BrokerConfig::default();
+    let read = |file| SettingsArguments::of_file(file).read().map_err(|mistakes| mistakes.join("\n"));
+    let config = config.map(read).transpose()?.map_or_else(BrokerConfig::default, |(config, _)| config);
     let restored = restore_all(&env, &config, &dirs, cluster.map(ClusterId::from), accept_loss).await?;
     let Restored { cluster, nodes, topics, partitions, notes } = restored;
     match output {

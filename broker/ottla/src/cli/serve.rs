@@ -59,6 +59,11 @@ pub(super) struct ServeArguments {
 }
 
 impl SettingsArguments {
+    /// The settings of a file and the environment.
+    pub(super) fn of_file(file: String) -> SettingsArguments {
+        SettingsArguments { config: Some(file), ..SettingsArguments::default() }
+    }
+
     /// Collects the settings, with warnings about the file's. Every mistake in them has a sentence of its own.
     pub(super) fn read(&self) -> Result<(BrokerConfig, Vec<String>), Vec<String>> {
         settings(self)

@@ -3,7 +3,7 @@
 //! Directories that were copied one after the other contradict each other. A partition may have moved between two copies, and
 //! offsets may be newer than the records that they point behind.
 
-use std::{collections::BTreeMap, future::poll_fn};
+use std::{collections::BTreeMap, future::poll_fn, io::ErrorKind};
 
 use bytes::BytesMut;
 use ottla_core::{
@@ -131,7 +131,8 @@ impl Logs {
         for dir in step("listing the log directory", &path, source.disk.list(""))? {
             let Some((topic, index)) = dir.rsplit_once('-') else { continue };
             let Ok(index) = index.parse::<i32>() else { continue };
-            if topic == METADATA_TOPIC || TopicName::new(topic).is_err() {
+            let is_file = source.disk.list(&dir).is_err_and(|e| e.kind() == ErrorKind::NotADirectory);
+            if topic == METADATA_TOPIC || TopicName::new(topic).is_err() || is_file {
                 continue;
             }
             let id = read_file(&source.disk, &format!("{dir}/{PARTITION_FILE}"));

@@ -19,7 +19,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::BytesMut;
 use ottla_core::{
     config::{BrokerConfig, parse_properties, print_property},
-    controller::{Image, records::QuorumState, restore::restore, snapshot},
+    controller::{
+        Image,
+        records::QuorumState,
+        restore::{restore, skip_producer_ids},
+        snapshot,
+    },
     env::{
         Disk, Env,
         disk::{read_file, replace_file},
@@ -140,9 +145,11 @@ pub async fn restore_all<E: Env>(
             Err(why) => notes.push(format!("{}: its metadata is not used: {why}", source.path)),
         }
     }
-    let Some(Metadata { end, image, last }) = metadata else {
+    let Some(Metadata { end, mut image, last }) = metadata else {
         return refused(format!("none of the directories has readable metadata: {}", notes.join("; ")));
     };
+    image.replay(&skip_producer_ids(&image, env.random_u64()));
+    let config = &config.changed([image.broker_configs(None)]).0;
     // An old backup beside newer ones looks whole, as nobody counts what was acknowledged after it.
     for (source, seen) in
         sources.iter().filter_map(|s| Some((s, seen.iter().find(|seen| seen.node == s.node.0)?)))
