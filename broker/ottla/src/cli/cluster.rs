@@ -270,7 +270,10 @@ impl Local {
     fn start(&self, node: u16) -> Result<Child, Failure> {
         let dir = directory(&self.dir, node);
         std::fs::create_dir_all(&dir).map_err(|e| format!("--dir: {}: {e}", dir.display()))?;
-        let log = File::create(self.dir.join(format!("node-{node}.log")))?;
+        let log = self.dir.join(format!("node-{node}.log"));
+        // The last log may say why the node has ended. A first start has none.
+        let _ = std::fs::rename(&log, log.with_extension("log.1"));
+        let log = File::create(log)?;
         let voters: Vec<String> =
             (1..=self.nodes).map(|n| format!("{n}@127.0.0.1:{}", self.controller_port(n))).collect();
         let replicas = self.nodes.min(3);
