@@ -239,6 +239,8 @@ fn only_what_is_needless_is_removed() {
     // A broker that was down when its topic was deleted has served without that, and finds the topic at its next start.
     bring_back("gone-0");
     bring_back("replication-offset-checkpoint");
+    let own = fs::read_to_string(dir.join("gone-0/partition.metadata")).expect("it is back");
+    write(dir, &[("saved-20261217/partition.metadata", &own), ("saved-20261217/notes", "the last copy")]);
     write(dir, &[("gone-1.HR6Sptf8Rc2K6XHI1ELYYA-delete/00000000000000000000.log", "records")]);
 
     let node = serving(dir, at);
@@ -252,6 +254,11 @@ fn only_what_is_needless_is_removed() {
     for (path, contents) in foreign {
         assert_eq!(now.get(*path), Some(&Some(contents.as_bytes().to_vec())), "{path}");
     }
+    assert!(
+        now.keys().any(|name| name.starts_with("saved-") && name.ends_with("-stray/notes")),
+        "{:?}",
+        now.keys()
+    );
     let strays: Vec<&String> = now.keys().filter(|name| name.starts_with("lost-0")).collect();
     assert!(strays.len() == 3 && strays[0].ends_with("-stray"), "{strays:?}");
     assert_eq!(ottla(at, &["consume", "orders"], ""), "one\ntwo\n");

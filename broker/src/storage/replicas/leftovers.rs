@@ -1,7 +1,11 @@
 //! Directories in the log directory that belong to no partition of this broker. What is removed is Ottla's by its name or
 //! its id, and the metadata log shows that it is needless. Anything else is renamed or left.
 
-use std::{collections::BTreeSet, io::ErrorKind, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::ErrorKind,
+    time::Duration,
+};
 
 use ottla_core::{
     controller::{
@@ -17,7 +21,10 @@ use ottla_core::{
 };
 
 use super::{PARTITION_FILE, ReplicaManager, directory};
-use crate::{ground::StartError, storage::partition::Partition};
+use crate::{
+    ground::{NO_PANIC, StartError},
+    storage::partition::Partition,
+};
 
 /// The longest name of a file (limits.h, `NAME_MAX`).
 const NAME_MAX_BYTES: usize = 255;
@@ -40,6 +47,8 @@ struct Needless {
     deleted: BTreeSet<Uuid>,
     /// Partitions that have moved to other brokers.
     moved: BTreeSet<(Uuid, i32)>,
+    /// The names of the directories that the metadata log has given to this broker.
+    given: BTreeSet<String>,
 }
 
 /// The name of a partition's directory once it is out of use: the topic's name is cut where the whole would be too long.
@@ -123,7 +132,9 @@ impl<E: Env> ReplicaManager<E> {
             }
             let needless = needless.get_or_insert_with(|| self.needless(served));
             let is_needless = needless.deleted.contains(&id) || needless.moved.contains(&(id, index));
-            if is_needless {
+            // An operator's copy of a partition has its topic's id, too, under another name.
+            let is_named = || self.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), index));
+            if is_needless && (needless.given.contains(&name) || is_named()) {
                 let renamed = self.rename_unused(topic, index, id, DELETED);
                 strays.discarded.push(renamed.map_err(|e| StartError::disk(&format!("renaming {name}"), e))?);
             } else {
@@ -135,13 +146,15 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     fn needless(&self, served: Offset) -> Needless {
-        let (Needless { mut deleted, mut moved }, mut held) = (Needless::default(), BTreeSet::new());
+        let Needless { mut deleted, mut moved, mut given } = Needless::default();
+        let (mut held, mut names) = (BTreeSet::new(), BTreeMap::<Uuid, String>::new());
         let node = self.node.0;
         let read = self.metadata.read_all(|batch| {
             let Some(view) = BatchView::new(batch).filter(|view| !view.is_control()) else { return };
             let was_served = view.last_offset() < served;
-            let mut place = |partition: (Uuid, i32), nodes: &[i32]| {
+            let mut place = |names: &BTreeMap<Uuid, String>, partition: (Uuid, i32), nodes: &[i32]| {
                 if nodes.contains(&node) {
+                    given.extend(names.get(&partition.0).map(|topic| directory(topic, partition.1)));
                     moved.remove(&partition);
                     held.insert(partition);
                 } else if held.remove(&partition) && !was_served {
@@ -153,10 +166,11 @@ impl<E: Env> ReplicaManager<E> {
                     Ok(Record::RemoveTopic(gone)) if !was_served => {
                         deleted.insert(uuid(&gone.id));
                     }
-                    Ok(Record::Partition(p)) => place((uuid(&p.topic_id), p.index), &p.replicas),
+                    Ok(Record::Topic(topic)) => drop(names.insert(uuid(&topic.id), topic.name)),
+                    Ok(Record::Partition(p)) => place(&names, (uuid(&p.topic_id), p.index), &p.replicas),
                     Ok(Record::PartitionChange(p)) => {
                         if let Some(replicas) = &p.replicas {
-                            place((uuid(&p.topic_id), p.index), &replicas.nodes);
+                            place(&names, (uuid(&p.topic_id), p.index), &replicas.nodes);
                         }
                     }
                     _ => {}
@@ -166,7 +180,7 @@ impl<E: Env> ReplicaManager<E> {
         if let Err(code) = read {
             tracing::warn!("the metadata log cannot be searched for deleted topics: {code}");
         }
-        Needless { deleted, moved }
+        Needless { deleted, moved, given }
     }
 
     /// Renames a directory with a partition's name whose records may still be needed; returns its new name.
