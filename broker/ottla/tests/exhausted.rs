@@ -305,6 +305,23 @@ fn records_leave_inodes_to_what_must_be_written() {
     end(&mut child);
 }
 
+/// The partitions of a large topic took the inode of the reserve, too. After a restart no node could vote for its deletion.
+#[test]
+fn a_topic_that_takes_all_inodes_can_be_deleted_after_a_restart() {
+    if !is_root() {
+        return;
+    }
+    let space = Space::new("size=64m,nr_inodes=400");
+    let (mut child, address) = space.serving();
+    create(&address, 300);
+    end(&mut child);
+    let (mut child, address) = space.serving();
+    let mut delete = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let deleted = delete.args(["topic", "delete", "bench", "-b", &address]).output().expect("it runs");
+    assert!(deleted.status.success(), "{deleted:?}");
+    end(&mut child);
+}
+
 /// The metadata log has a reserve, and another program may take that too.
 #[test]
 fn the_metadata_log_waits_for_room() {

@@ -22,9 +22,10 @@ use std::{
 
 use bytes::Bytes;
 use ottla_core::{
+    controller::METADATA_TOPIC,
     env::{
         Disk, File, OpenMode, Region,
-        disk::{Trouble, Volume},
+        disk::{Trouble, Volume, parent},
     },
     types::Timestamp,
 };
@@ -325,6 +326,11 @@ fn move_files(from: &Path, to: &Path) -> io::Result<()> {
     fs::remove_dir(from)
 }
 
+/// Whether a directory is that of a topic's partition: neither the log directory itself, nor the metadata log.
+fn is_partition(dir: &str) -> bool {
+    !dir.is_empty() && dir.strip_suffix("-0") != Some(METADATA_TOPIC)
+}
+
 impl Disk for TokioDisk {
     type Region = TokioRegion;
     type File = TokioFile;
@@ -341,6 +347,9 @@ impl Disk for TokioDisk {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<TokioFile> {
         if mode != OpenMode::Existing {
             self.home.check()?;
+            if is_partition(parent(path)) {
+                self.room.spare_inode(&self.path(path))?;
+            }
         }
         let mut options = fs::OpenOptions::new();
         options
@@ -357,6 +366,9 @@ impl Disk for TokioDisk {
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
         self.home.check()?;
+        if is_partition(path) {
+            self.room.spare_inode(&self.path(path))?;
+        }
         match self.room.give(|| fs::create_dir(self.path(path))) {
             Err(e) if e.kind() != io::ErrorKind::AlreadyExists => Err(e),
             _ => Ok(()),

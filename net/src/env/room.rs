@@ -13,7 +13,7 @@ use std::{
 use ottla_core::{env::disk::Trouble, limits::DISK_RESERVED_BYTES};
 use rustix::{
     fs::{FallocateFlags, StatVfs, fallocate, statvfs},
-    io::retry_on_intr,
+    io::{Errno, retry_on_intr},
 };
 
 /// The file whose room is given up once the disk is full.
@@ -30,6 +30,8 @@ const SLACK_BYTES: u64 = 256 * 1024;
 const REFUSED: Duration = Duration::from_secs(30);
 /// Free inodes that records leave, at most: a round of checkpoints makes as many files.
 const SLACK_FILES: u64 = 192;
+/// Free inodes that the files of partitions leave to votes, checkpoints and the metadata log.
+const LAST_FILES: u64 = 16;
 
 /// Whether files can be made beside those that records need. A file system that counts no inodes makes them as it needs
 /// them (btrfs).
@@ -121,6 +123,14 @@ impl Room {
         }
         retry_on_intr(|| fallocate(&file, FallocateFlags::empty(), 0, bytes))?;
         file.set_len(bytes)
+    }
+
+    /// Refuses a new file or directory of a partition while the last inodes are left. A node without them can neither vote nor
+    /// start, so that nobody could delete the topic that has taken them.
+    pub(super) fn spare_inode(&self, path: &Path) -> io::Result<()> {
+        let system = self.path.parent().and_then(|root| statvfs(root).ok());
+        let is_short = system.is_some_and(|system| system.f_files != 0 && system.f_favail <= LAST_FILES);
+        if is_short && !path.exists() { Err(Errno::NOSPC.into()) } else { Ok(()) }
     }
 
     /// Does what must be done though the disk may be full: the reserve is given up for it then.
