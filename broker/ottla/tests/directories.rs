@@ -134,6 +134,22 @@ fn a_refused_start_changes_nothing() {
     node.stop();
 }
 
+/// A drill beside the original wrote into the original's partition.
+#[test]
+fn a_copy_with_a_link_to_a_partition_is_not_restored() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let (dir, elsewhere, at) = (parent.path().join("data"), parent.path().join("elsewhere"), port());
+    let node = serving(&dir, at);
+    ottla(at, &["produce", "orders"], "one\n");
+    node.stop();
+    fs::rename(dir.join("orders-0"), &elsewhere).expect("it is there");
+    std::os::unix::fs::symlink(&elsewhere, dir.join("orders-0")).expect("the name is free");
+    let before = tree(parent.path());
+    let told = nodes::tool(at, &["restore", "--dir"]).arg(&dir).output().expect("it runs");
+    assert!(String::from_utf8_lossy(&told.stderr).contains("orders-0 is a link"), "{told:?}");
+    assert_eq!(tree(parent.path()), before);
+}
+
 /// A producer that lived through a restore shared its id with a new one, and its records passed for repetitions.
 #[test]
 fn each_restore_of_a_backup_gives_other_producer_ids() {

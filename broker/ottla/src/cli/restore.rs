@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::{
     Failure, Output,
-    serve::{SettingsArguments, raise_descriptor_limit},
+    serve::{SettingsArguments, linked_partition, raise_descriptor_limit},
 };
 
 #[derive(Args)]
@@ -47,6 +47,10 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
         let why =
             "its files are hard links, so that the original would change with them: copy it with `cp -a`";
         return Err(format!("--dir {linked}: {why}").into());
+    }
+    if let Some(link) = dirs.iter().find_map(|dir| linked_partition(dir)) {
+        let why = "is a link, so that the original would change with it: copy what it points to (tar --dereference, cp -aL)";
+        return Err(format!("--dir: {} {why}", link.display()).into());
     }
     let cluster = cluster_id.as_deref().map(str::trim);
     if cluster == Some("") {

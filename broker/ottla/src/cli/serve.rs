@@ -7,6 +7,7 @@ use std::{
     env, fs,
     net::ToSocketAddrs,
     panic::PanicHookInfo,
+    path::PathBuf,
     process::ExitCode,
     sync::Arc,
 };
@@ -182,6 +183,13 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
     );
     raise_descriptor_limit();
     check_advertised(&config);
+    if let Some(link) = config.log_dirs().iter().find_map(|dir| linked_partition(dir)) {
+        tracing::warn!(
+            "{} is a link: a backup of log.dirs lacks its records, and a copy of log.dirs writes to the same files. Back it up \
+             with tar --dereference",
+            link.display()
+        );
+    }
     let cores = match config.number("ottla.cores") {
         0 => std::thread::available_parallelism().map_or(1, usize::from),
         cores => cores as usize,
@@ -199,6 +207,15 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
     };
     log.finish();
     code
+}
+
+/// Returns a partition's directory that is a symbolic link, if a log directory has one.
+pub(super) fn linked_partition(dir: &str) -> Option<PathBuf> {
+    let links = fs::read_dir(dir)
+        .ok()?
+        .flatten()
+        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_symlink()));
+    links.map(|entry| entry.path()).find(|link| link.join("partition.metadata").exists())
 }
 
 /// Warns of advertised names that nobody knows here: clients elsewhere may, and a name server may take long.
