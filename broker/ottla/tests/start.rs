@@ -266,7 +266,7 @@ fn nodes_that_zookeeper_joined_begin_no_clusters_of_their_own() {
     std::fs::write(&file, format!("{settings}{}\n", data.display())).expect("it can be written");
     let refused = tool(0, &["serve", &file.display().to_string()]).output().expect("the binary is built");
     let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(!refused.status.success() && said.contains("controller.quorum.voters"), "{said}");
+    assert!(!refused.status.success() && said.contains("controller.quorum.bootstrap.servers"), "{said}");
     assert!(!data.exists(), "a refused start makes nothing");
 }
 

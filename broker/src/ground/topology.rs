@@ -215,7 +215,12 @@ fn own_controller(
     let advertised = parse_listeners(config, "advertised.listeners")?;
     let advertised = advertised.into_iter().find(|(name, ..)| is_same(name, &spec.name));
     let named = voters.get(node).map(|voter| voter.endpoints.clone()).unwrap_or_default();
-    match advertised {
+    // Kafka's sample file advertises `localhost`, where other nodes would find themselves.
+    let is_local = |host: &str| {
+        host == "localhost" || host.parse::<core::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    };
+    let is_named_for_others = named.iter().any(|endpoint| !is_local(&endpoint.host));
+    match advertised.filter(|(_, host, _)| !(is_named_for_others && is_local(host))) {
         Some((listener, host, port)) => Ok(vec![VoterEndpoint { listener, host, port }]),
         None if !named.is_empty() => Ok(named),
         None if is_bound_to_all(&spec.host) => refused(format!(
@@ -369,7 +374,8 @@ impl Topology {
                 Some((_, host, port)) => (host.clone(), *port),
                 None if is_bound_to_all(&spec.host) => {
                     return refused(
-                        "advertised.listeners: give the address that clients shall use, as the listener is bound to all",
+                        "advertised.listeners: give the address that clients shall use, as the listener is bound to all. The \
+                         host's name serves instead only if it resolves",
                     );
                 }
                 None => (spec.host.clone(), *port),
@@ -408,6 +414,8 @@ mod tests {
         assert_eq!(audiences, [Audience::Brokers, Audience::Controllers]);
         assert_eq!(both.voters.address(NodeId(3)).as_deref(), Some("c:9093"));
         assert_eq!(both.controller[0].address(), "a:9093");
+        let sample = read(&[VOTERS, BOTH, ("advertised.listeners", "CONTROLLER://localhost:9093")]).unwrap();
+        assert_eq!(sample.controller[0].address(), "a:9093");
         let found = read(&[("controller.quorum.bootstrap.servers", "a:9093,b:9093"), BOTH]).unwrap();
         assert!(found.voters.is_empty() && found.bootstrap.len() == 2 && !found.is_standalone);
         let first = read(&[BOTH]).unwrap();

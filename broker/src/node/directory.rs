@@ -53,7 +53,7 @@ pub(crate) fn given_cluster(config: &BrokerConfig) -> Option<ClusterId> {
 /// # Errors
 /// A shell would have made another path of it.
 pub(crate) fn check_path(dir: &str) -> Result<(), StartError> {
-    if dir.contains("${") {
+    if dir.contains("${") || dir.contains("{{") {
         return Err(StartError::Refused(format!(
             "log.dirs: {dir} has a variable that nobody has replaced: write the whole path"
         )));
@@ -218,7 +218,8 @@ pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str)
     }
     Err(StartError::Refused(format!(
         "{ZOOKEEPER}: there is no ZooKeeper, and without it this node would begin a cluster of its own in {dir}. Let the nodes \
-         of one cluster find each other by controller.quorum.voters (docs/operations.md); for a node alone, remove {ZOOKEEPER}"
+         of one cluster find each other by controller.quorum.bootstrap.servers and a CONTROLLER listener (docs/operations.md, \
+         «Start a cluster»); for a node alone, remove {ZOOKEEPER}"
     )))
 }
 

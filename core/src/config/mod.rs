@@ -472,7 +472,13 @@ impl BrokerConfig {
             let name = name_of(listener);
             !is_given || !named.contains(&name) && name.is_some_and(|name| controllers.contains(&name))
         };
-        let own = self.list("listeners").into_iter().filter(is_missing);
+        // The voters tell where their members are reached, and other hosts need not know this one's name.
+        let id = format!("{}@", self.number("node.id"));
+        let is_voter = self.list("controller.quorum.voters").iter().any(|voter| voter.starts_with(&id));
+        let is_told =
+            |listener: &String| is_voter && name_of(listener).is_some_and(|name| controllers.contains(&name));
+        let own =
+            self.list("listeners").into_iter().filter(|listener| is_missing(listener) && !is_told(listener));
         let mut sent = Vec::new();
         let mut place = |listener: String| {
             let (name, address) = listener.split_once("://")?;
@@ -655,6 +661,15 @@ mod tests {
             Some("A://log-1:9092,controller://ka-1:1")
         );
         assert_eq!(completed("A://ka-1:9092,CONTROLLER://ka-1:9093"), None);
+    }
+
+    #[test]
+    fn the_hosts_name_does_not_replace_the_address_of_a_voter() {
+        let mut config = BrokerConfig::default();
+        config.set("listeners", "A://:9092,CONTROLLER://:9093").expect("it is legal");
+        config.set("controller.quorum.voters", "1@10.9.0.1:9093,2@10.9.0.2:9093").expect("it is legal");
+        assert_eq!(config.advertise("log-1"), ["A"]);
+        assert_eq!(config.get("advertised.listeners"), Some("A://log-1:9092"));
     }
 
     #[test]

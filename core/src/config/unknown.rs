@@ -20,6 +20,14 @@ pub(super) fn unknown(name: &str) -> Option<ConfigError> {
     }
     let why = match (gone(name), nearest(name)) {
         (Some(instead), _) => format!("Kafka no longer has this setting: {instead}"),
+        // Such a character may be invisible, so that both names look the same.
+        (None, Some(near)) if !name.is_ascii() => {
+            let sign = name.chars().find(|sign| !sign.is_ascii()).unwrap_or_default();
+            format!(
+                "{NO_SUCH}, as the name has the character U+{:04X}; did you mean «{near}»?",
+                u32::from(sign)
+            )
+        }
         (None, Some(near)) => format!("{NO_SUCH}; did you mean «{near}»?"),
         (None, None) => NO_SUCH.into(),
     };
@@ -102,6 +110,7 @@ mod tests {
         meant("node_id", "node.id");
         meant("Num.Partitions", "num.partitions");
         assert_eq!(said("confluent.license"), "confluent.license: there is no such setting");
+        assert!(said("\u{a0}log.retention.hours").contains("has the character U+00A0; did you mean"));
         assert_eq!(said("x"), "x: there is no such setting");
         assert_eq!(
             said("zookeeper.connect"),

@@ -239,7 +239,7 @@ fn misused(mut error: clap::Error) -> ExitCode {
         ["--set", "--config", "--override"].contains(&argument.split('=').next().unwrap_or_default())
     };
     if error.kind() == ErrorKind::UnknownArgument && arguments.get(1).as_ref().is_some_and(is_setting) {
-        report(Output::Text, "settings go to a command: `ottla serve --set NAME=VALUE`");
+        report(Output::Text, "settings go to a command: `ottla serve --config FILE --set NAME=VALUE`");
         return ExitCode::from(EXIT_USAGE);
     }
     // The likeliest word by its letters is rarely the one that was meant.
