@@ -386,11 +386,14 @@ impl<E: Env> Broker<E> {
         for driver in self.transactions.start_all() {
             let listed = match driver.ask(Request::List).await {
                 Ok(Answer::Listed(listed)) => listed,
-                Err(Unanswered::Loading) => {
-                    let code = ErrorCode::CoordinatorLoadInProgress.code();
-                    return ListTransactionsResponse { error_code: code, ..Default::default() };
+                // A list without these would let their transactions pass for hanging.
+                unanswered => {
+                    let code = match unanswered {
+                        Err(Unanswered::Loading) => ErrorCode::CoordinatorLoadInProgress,
+                        _ => ErrorCode::CoordinatorNotAvailable,
+                    };
+                    return ListTransactionsResponse { error_code: code.code(), ..Default::default() };
                 }
-                _ => continue,
             };
             for (id, known) in listed {
                 let is_wanted = (states.is_empty()

@@ -272,3 +272,21 @@ fn transactions_that_end_do_not_count_as_hanging() {
         until(writes, looks).await.expect("the writer never ends");
     });
 }
+
+/// The transactions of a coordinator that was down passed for hanging, and an operator aborted committed records.
+#[test]
+fn no_transaction_counts_as_hanging_while_a_coordinator_is_missing() {
+    program(60, |world, client| async move {
+        let created = TransactionalProducer::create(client.clone(), "id", ProducerConfig::default()).await;
+        let mut producer = created.expect("it begins");
+        producer.begin().expect("none is open");
+        producer.post(to_first("x")).await.await.expect("it is stored");
+        client.reassign(&[(("__transaction_state".into(), 0), Some(vec![3]))]).await.expect("it moves");
+        client.env().sleep(5 * SECOND).await;
+        world.crash(NODES[2], Crash::Process).await;
+        client.env().sleep(15 * SECOND).await;
+        client.retry_for(10 * SECOND, || client.describe_producers("t", 0)).await.expect("it is led");
+        let why = client.hanging_transactions("t", 0).await.expect_err("nobody can tell").to_string();
+        assert!(why.contains("__transaction_state-0 has no leader"), "{why}");
+    });
+}

@@ -29,9 +29,19 @@ use ottla_net::{
 use crate::{
     Client, ClientError, check,
     coordinator::{Coordinator, Kind, UpTo},
+    metadata::about,
 };
 
 const DESCRIBE: UpTo = UpTo(ApiKey::DescribeTransactions, 0);
+const STATE_TOPIC: &str = "__transaction_state";
+
+/// The transactions of a missing coordinator look as if they hung, though they may be committed.
+fn incomplete(why: &str) -> ClientError {
+    ClientError::Broker(
+        ErrorCode::CoordinatorNotAvailable,
+        format!("not all transactions are known, as {why}"),
+    )
+}
 
 /// An open transaction of a partition that no coordinator will end: readers of what is committed get nothing behind it.
 ///
@@ -78,11 +88,15 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// A broker cannot be reached, or still reads its log.
+    /// A broker cannot be reached, or still reads its log, or a coordinator is missing: the list would be incomplete.
     pub async fn list_transactions(&self) -> Result<Vec<Listed>, ClientError> {
         let request = ListTransactionsRequest { duration_filter: -1, ..Default::default() };
+        let before = self.coordinators().await?;
         let answers: Vec<ListTransactionsResponse> =
             self.call_all(ApiKey::ListTransactions, &request).await?;
+        if !before.is_empty() && before != self.coordinators().await? {
+            return Err(incomplete("a coordinator has moved meanwhile: ask again"));
+        }
         let mut all = Vec::new();
         for answer in answers {
             check(answer.error_code, None)?;
@@ -90,6 +104,20 @@ impl<E: Env> Client<E> {
         }
         all.sort_by(|a, b| a.transactional_id.cmp(&b.transactional_id));
         Ok(all)
+    }
+
+    /// Returns the leader and its epoch for each partition of the coordinators' topic.
+    async fn coordinators(&self) -> Result<BTreeMap<i32, (i32, i32)>, ClientError> {
+        let metadata = self.ask_metadata(about([STATE_TOPIC].into_iter(), false)).await?;
+        let mut leaders = BTreeMap::new();
+        for p in metadata.topics.iter().flat_map(|topic| &topic.partitions) {
+            if !metadata.brokers.iter().any(|broker| broker.node_id == p.leader_id) {
+                let index = p.partition_index;
+                return Err(incomplete(&format!("{STATE_TOPIC}-{index} has no leader: start its brokers")));
+            }
+            leaders.insert(p.partition_index, (p.leader_id, p.leader_epoch));
+        }
+        Ok(leaders)
     }
 
     /// The state of a transactional id.
@@ -167,7 +195,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// A broker cannot be reached.
+    /// A broker cannot be reached, or a coordinator is missing.
     pub async fn hanging_transactions(
         &self,
         topic: &str,
