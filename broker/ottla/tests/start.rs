@@ -150,6 +150,15 @@ fn a_quorum_is_found_by_addresses_and_its_voters_come_and_go() {
 
     let mut fourth = Node::start(&settings(4));
     fourth.serves();
+    for wrong in [ports[3].0, ports[2].1] {
+        let told = tool(at, &["quorum", "add", &format!("4@127.0.0.1:{wrong}")])
+            .output()
+            .expect("the binary is built");
+        assert!(
+            String::from_utf8_lossy(&told.stderr).contains("does not answer as a controller"),
+            "{told:?}"
+        );
+    }
     assert_eq!(role(4), ["observer"]);
     let said = ottla(at, &["quorum", "add", &format!("4@127.0.0.1:{}", ports[3].1)], "");
     assert!(said.starts_with("node 4 votes"), "{said}");

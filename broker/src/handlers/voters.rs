@@ -71,6 +71,19 @@ impl<E: Env> Broker<E> {
             );
             return Err((ErrorCode::RequestTimedOut, why));
         }
+        // Brokers fetch the metadata too, and would never answer a candidate. The first release tells no directory.
+        let address = endpoints.first().map(VoterEndpoint::address).unwrap_or_default();
+        let is_new = |told: &DescribeClusterResponse| {
+            told.error_code == 0 && [new.directory, Uuid::ZERO].contains(&told.directory_id)
+        };
+        if !self.quorum.describe(&address).await.is_some_and(|told| is_new(&told)) {
+            let why = format!(
+                "Node {} does not answer as a controller at {address}: give it the role controller, and name the address of its \
+                 controller listener.",
+                new.node
+            );
+            return Err((ErrorCode::RequestTimedOut, why));
+        }
         let to = self.quorum.members().voters.with(new.node, Voter { directory: new.directory, endpoints });
         self.change(to).await
     }

@@ -318,7 +318,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Asks a controller's listener who it is, and where it knows the voters.
-    async fn describe(&self, place: &str) -> Option<DescribeClusterResponse> {
+    pub(crate) async fn describe(&self, place: &str) -> Option<DescribeClusterResponse> {
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
         let asked = self.peers.ask(place, Lane::Election, ApiKey::DescribeCluster, &request, STEP_MAX).await;
         asked.ok()
