@@ -1,6 +1,9 @@
 //! `ottla reassign` and `ottla elect`: where partitions are, and who leads them.
 
-use std::io::{IsTerminal as _, Write as _, stdin, stdout};
+use std::{
+    collections::BTreeMap,
+    io::{IsTerminal as _, Write as _, stdin, stdout},
+};
 
 use clap::{Args, Subcommand};
 use ottla_client::{
@@ -111,8 +114,20 @@ pub(super) async fn reassign(
     Ok(())
 }
 
-/// Every partition that a broker holds, with another broker in its place: one that is up, does not hold it yet, and
-/// has the fewest.
+/// Chooses the broker for the copy that `leaving` gives up: the one with the fewest, in a rack without another copy if possible.
+fn successor<'a>(
+    holds: &BTreeMap<i32, usize>,
+    holders: &[i32],
+    leaving: i32,
+    rack: impl Fn(i32) -> Option<&'a str>,
+) -> Option<i32> {
+    let taken: Vec<&str> = holders.iter().filter(|id| **id != leaving).filter_map(|id| rack(*id)).collect();
+    let free = holds.iter().filter(|(id, _)| !holders.contains(id));
+    let best = free.min_by_key(|(id, count)| (rack(**id).is_some_and(|rack| taken.contains(&rack)), **count));
+    best.map(|(id, _)| *id)
+}
+
+/// Every partition that a broker holds, with another broker in its place: one that is up, and does not hold it yet.
 async fn drained(client: &Client<TokioEnv>, broker: i32) -> Result<Vec<(Place, Option<Vec<i32>>)>, Failure> {
     let cluster = client.describe_cluster().await?;
     let metadata = client.describe_topics(None).await?;
@@ -124,15 +139,16 @@ async fn drained(client: &Client<TokioEnv>, broker: i32) -> Result<Vec<(Place, O
         return Err(format!("there is no broker {broker}: see `ottla cluster status`").into());
     }
     let up = cluster.brokers.iter().filter(|b| !b.is_fenced && b.broker_id != broker).map(|b| b.broker_id);
-    let mut holds: std::collections::BTreeMap<i32, usize> = up.map(|id| (id, 0)).collect();
+    let mut holds: BTreeMap<i32, usize> = up.map(|id| (id, 0)).collect();
     // A copy that another move removes counts for nothing.
-    let moving: std::collections::BTreeMap<Place, _> = client.reassignments().await?.into_iter().collect();
+    let moving: BTreeMap<Place, _> = client.reassignments().await?.into_iter().collect();
     let partitions = || metadata.topics.iter().flat_map(|t| t.partitions.iter().map(move |p| (t, p)));
     for (_, p) in partitions() {
         p.replica_nodes.iter().for_each(|node| {
             holds.entry(*node).and_modify(|count| *count += 1);
         });
     }
+    let rack = |id: i32| cluster.brokers.iter().find(|b| b.broker_id == id).and_then(|b| b.rack.as_deref());
     let mut moves = Vec::new();
     for (topic, p) in partitions() {
         let name = topic.name.as_deref().unwrap_or_default().to_owned();
@@ -142,8 +158,7 @@ async fn drained(client: &Client<TokioEnv>, broker: i32) -> Result<Vec<(Place, O
         if !holders.contains(&broker) {
             continue;
         }
-        let free = holds.iter().filter(|(id, _)| !holders.contains(id)).min_by_key(|(_, count)| **count);
-        let Some(other) = free.map(|(id, _)| *id) else {
+        let Some(other) = successor(&holds, &holders, broker, rack) else {
             let copies = holders.len();
             return Err(format!(
                 "{name}-{}: no other broker that is up could hold one of its {copies} copies",
@@ -222,4 +237,19 @@ fn tell(outcomes: &[Outcome], output: Output, success: &str) -> Result<(), Failu
     let is_needed = |e: &&ClientError| !matches!(e, ClientError::Broker(ErrorCode::ElectionNotNeeded, _));
     let refused = outcomes.iter().filter_map(|(_, outcome)| outcome.as_ref().err()).filter(is_needed).count();
     if refused == 0 { Ok(()) } else { Err(format!("{refused} of {} were refused", outcomes.len()).into()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_drained_copy_goes_to_a_rack_without_another() {
+        let holds = BTreeMap::from([(2, 5), (3, 0), (4, 9)]);
+        let rack = |id| Some(if id == 2 || id == 3 { "b" } else { "a" });
+        assert_eq!(successor(&holds, &[1, 2], 1, rack), Some(4));
+        assert_eq!(successor(&holds, &[1, 2], 1, |_| None), Some(3));
+        assert_eq!(successor(&holds, &[1, 2, 4], 1, rack), Some(3));
+        assert_eq!(successor(&holds, &[1, 2, 3, 4], 1, rack), None);
+    }
 }

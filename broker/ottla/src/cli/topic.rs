@@ -152,7 +152,15 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             if !yes {
                 confirm_internal(&name, "remove records of it", &format!("{name} was not trimmed"))?;
             }
-            client.delete_records(&name, partition, before).await.map_err(|e| missing(&name, e))?;
+            client.delete_records(&name, partition, before).await.map_err(|e| match e {
+                ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
+                    format!("there is no partition {name}-{partition}: see `ottla topic list`")
+                }
+                ClientError::Broker(ErrorCode::InvalidTopicException, _) if name.starts_with("__") => {
+                    format!("{name} belongs to the cluster, and keeps its records")
+                }
+                e => missing(&name, e),
+            })?;
             done(output, "trimmed", &name)?;
         }
         TopicCommand::List => list(&client, output).await?,
