@@ -169,6 +169,8 @@ fn each_restore_of_a_backup_gives_other_producer_ids() {
     first_id(&dir);
     let backup = tree(&dir);
     let mut ids = vec![first_id(&dir)];
+    // A snapshot of the volume looks like the original, so that a plain start must not count on from its last block either.
+    assert!(1_000_000 < ids[0], "{ids:?}");
     for (name, uses_command) in [("a", false), ("b", false), ("c", true), ("d", true)] {
         let copy = parent.path().join(name);
         for (path, bytes) in
