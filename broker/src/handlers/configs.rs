@@ -367,7 +367,9 @@ impl<E: Env> Broker<E> {
 fn describe(entry: &Entry, with_synonyms: bool) -> DescribeConfigsResourceResult {
     // Passwords are told to no client.
     let is_sensitive = entry.kind == Kind::Password;
-    let is_hidden = is_sensitive || !entry.has_effect;
+    // Tools read what was set at run time, and write it back.
+    let is_dynamic = matches!(entry.source, Source::DynamicBroker | Source::DynamicDefault);
+    let is_hidden = is_sensitive || !entry.has_effect && !is_dynamic;
     let synonym = |(name, value, source): &(String, String, Source)| DescribeConfigsSynonym {
         name: Str::from(name.clone()),
         value: if is_hidden { None } else { text(value.clone()) },

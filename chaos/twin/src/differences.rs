@@ -187,7 +187,7 @@ pub const MEANT: &[Meant] = &[
     Meant {
         id: "settings-without-effect",
         kafka: "returns the value of each setting of a broker",
-        ottla: "returns null for those without effect",
+        ottla: "returns null for those without effect, unless they were set at run time",
         why: "a value would say that the broker uses it",
         matches: |d| {
             let name = d.path.split_once(".value ").map(|(_, name)| name.trim_matches('"'));

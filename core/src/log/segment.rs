@@ -301,7 +301,8 @@ impl<D: Disk> Segment<D> {
             return true;
         };
         let found = self.find(disk, offset).ok().flatten();
-        if found.is_some_and(|batch| batch.max_timestamp == newest) {
+        // Without entries, only the last batches have told their time.
+        if 0 < self.times.count() && found.is_some_and(|batch| batch.max_timestamp == newest) {
             return true;
         }
         let mut newest = -1;

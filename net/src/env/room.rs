@@ -129,7 +129,11 @@ impl Room {
     /// start, so that nobody could delete the topic that has taken them.
     pub(super) fn spare_inode(&self, path: &Path) -> io::Result<()> {
         let system = self.path.parent().and_then(|root| statvfs(root).ok());
-        let is_short = system.is_some_and(|system| system.f_files != 0 && system.f_favail <= LAST_FILES);
+        // Partitions that exist need further files before retention can free any.
+        let grows =
+            path.extension().is_some_and(|ending| ending == "log") || path.parent() == self.path.parent();
+        let left = if grows { 2 * LAST_FILES } else { LAST_FILES };
+        let is_short = system.is_some_and(|system| system.f_files != 0 && system.f_favail <= left);
         if is_short && !path.exists() { Err(Errno::NOSPC.into()) } else { Ok(()) }
     }
 
