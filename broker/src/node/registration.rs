@@ -63,13 +63,18 @@ impl<E: Env> Broker<E> {
     /// The cluster is another, or another process has this node's id.
     pub(crate) async fn register(&self, identity: &Identity) -> Result<(), StartError> {
         let in_doubt = identity.in_doubt.iter();
+        // A report of damage must not depend on the disk that has just failed.
+        let previous_epoch = match self.channel.epoch() {
+            BrokerEpoch::NONE => self.last_epoch()?,
+            registered => registered,
+        };
         let mut registration = Registration {
             node: self.node.0,
             incarnation: identity.incarnation,
             endpoints: identity.endpoints.clone(),
             rack: self.settings.latest().rack.clone(),
             directories: vec![identity.directory],
-            previous_epoch: self.last_epoch()?,
+            previous_epoch,
             in_doubt: in_doubt.clone().map(|(id, doubted)| (*id, doubted.partitions.clone())).collect(),
             damaged: in_doubt.map(|(id, doubted)| (*id, doubted.damaged.clone())).collect(),
             connection: 0,

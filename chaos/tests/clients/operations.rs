@@ -537,3 +537,21 @@ fn settings_of_one_request_count_together_for_eligible_replicas() {
         until_so(&env, SESSION, "no replica is eligible", || async { eligible().await == 0 }).await;
     });
 }
+
+/// A leader that could read neither a log nor its own epoch told nobody, and its partition took no records.
+#[test]
+fn damage_is_reported_though_the_disk_reads_nothing_else() {
+    run(9, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        write(&world, &producer, "t", 0, "a").await;
+        let leader = leaders(&client, "t").await[0].0;
+        for path in ["t-0/00000000000000000000.log", "broker-epoch"] {
+            assert!(world.break_sector(NODES[leader as usize - 1], path, 0), "{path}");
+        }
+        let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        consumer.assign("t", 0, Position::Earliest).await.expect("it has a leader");
+        let reads = async { while !consumer.poll().await.is_ok_and(|records| !records.is_empty()) {} };
+        until(world.sleep(Duration::from_secs(60)), reads).await.expect("another replica leads");
+    });
+}

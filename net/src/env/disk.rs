@@ -108,7 +108,8 @@ impl File for TokioFile {
     }
 
     fn is_linked(&self) -> bool {
-        rustix::fs::fstat(&self.0).is_ok_and(|found| 0 < found.st_nlink)
+        // A disk behind a network fails for a moment, which says nothing about the file's name.
+        rustix::fs::fstat(&self.0).map_or_else(|e| e != rustix::io::Errno::STALE, |found| 0 < found.st_nlink)
     }
 
     fn reserve(&self, until: u64) -> bool {

@@ -133,7 +133,10 @@ impl Room {
         let grows =
             path.extension().is_some_and(|ending| ending == "log") || path.parent() == self.path.parent();
         let left = if grows { 2 * LAST_FILES } else { LAST_FILES };
-        let is_short = system.is_some_and(|system| system.f_files != 0 && system.f_favail <= left);
+        // XFS and ZFS count their free inodes by their free blocks: the reserve helps against a lack of those.
+        let has_blocks = |system: &StatVfs| SLACK_BYTES <= system.f_bavail.saturating_mul(system.f_frsize);
+        let is_short =
+            system.filter(has_blocks).is_some_and(|system| system.f_files != 0 && system.f_favail <= left);
         if is_short && !path.exists() { Err(Errno::NOSPC.into()) } else { Ok(()) }
     }
 
