@@ -8,7 +8,7 @@ use std::{
 };
 
 use ottla_core::env::{
-    Env, Listener, Network,
+    Disk, Env, Listener, Network,
     contract::{Loss, check, check_connections, check_lock, check_refusals, check_stream},
 };
 use ottla_net::env::TokioEnv;
@@ -66,6 +66,17 @@ fn real_files_survive_power_losses() {
     };
     TokioEnv::run(1, async |env| {
         for round in 0..20 {
+            let look = format!("{dir}/look");
+            let mount = || {
+                let disk = env.open_disk(&look).unwrap();
+                let id = disk.lock(".lock").map(|()| disk.mount_id()).unwrap();
+                drop(disk);
+                // The disk's thread closes both a moment later, and until then nobody can unmount them.
+                for path in [look.clone(), format!("{look}/.lock")] {
+                    std::fs::File::open(path).and_then(|file| file.lock()).unwrap();
+                }
+                id
+            };
             let dir = format!("{dir}/round-{round}");
             // The directory of a disk itself is made durable by whoever makes it.
             std::fs::create_dir_all(&dir).unwrap();
@@ -74,7 +85,11 @@ fn real_files_survive_power_losses() {
             let disk = env.open_disk(&dir).unwrap();
             let strike = async |disk| {
                 drop(disk);
+                let before = mount();
+                assert_eq!(before, mount(), "the page cache is the same");
                 assert!(Command::new("sh").args(["-c", &cut]).status().unwrap().success());
+                // Some containers show no file systems in `/sys`.
+                assert!(before == 0 || before != mount(), "the page cache is gone");
                 env.open_disk(&dir).unwrap()
             };
             check(disk, Loss::Power, strike).await;

@@ -8,7 +8,7 @@ use ottla_core::{
     controller::Image,
     env::{Disk, Env},
     errors::ErrorCode,
-    log::Log,
+    log::{Log, unsynced::cache_id},
     raft::{Membership, ReplicaKey},
     record::batch,
     types::{LeaderEpoch, NodeId, Offset, Uuid},
@@ -55,8 +55,8 @@ pub async fn recover<E: Env>(
     let dir = dirs.first().ok_or("log.dirs is empty")?;
     let disk = env.open_disk(dir).map_err(failed("opening log.dirs"))?;
     let (_, believed) = SyncState::open(&disk).map_err(failed("opening the sync state"))?;
-    let checkpoints =
-        Checkpoints::read(&disk, !believed, env.boot_id(), true).map_err(|refused| refused.to_string())?;
+    let checkpoints = Checkpoints::read(&disk, !believed, cache_id(env, &disk), true)
+        .map_err(|refused| refused.to_string())?;
     let mut recovered = BTreeMap::new();
     for (topic, index) in partitions {
         let dir = directory(topic, *index);

@@ -12,7 +12,7 @@ use ottla_core::{
     controller::restore::PRODUCER_IDS_BETWEEN,
     env::{Disk, Env, OpenMode, disk::replace_file, until},
     group::consumer::Migration,
-    log::unsynced::UNSYNCED_FILE,
+    log::unsynced::{UNSYNCED_FILE, cache_id},
     types::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Uuid},
 };
 use tokio_util::sync::CancellationToken;
@@ -198,7 +198,7 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     };
     let (sync_state, believed) =
         SyncState::open(&disk).map_err(|e| StartError::disk("opening the sync state", e))?;
-    let checkpoints = Checkpoints::read(&disk, !believed, env.boot_id(), was_used)?;
+    let checkpoints = Checkpoints::read(&disk, !believed, cache_id(env, &disk), was_used)?;
     let remove = |file| match disk.remove(file) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
         _ => Ok(()),

@@ -221,6 +221,11 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// The disk cannot tell.
     fn volume(&self) -> io::Result<Volume>;
 
+    /// A number that changes when the file system is mounted anew, which empties its page cache; 0 if the disk cannot tell.
+    fn mount_id(&self) -> u64 {
+        0
+    }
+
     /// Makes durable what was submitted to `files` before this call, and the entries of `dirs`.
     fn sync(&self, files: &[Self::File], dirs: &[&str]) -> Self::Ticket;
 }

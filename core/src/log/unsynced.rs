@@ -2,14 +2,15 @@
 //!
 //! A topic with page-cache flush acknowledges records once they are written, and a power loss may take them.
 //! A replica that comes back from one must not pass for complete. So a file of the log directory names each
-//! partition, durably, before its first such acknowledgement. The file also notes the kernel's boot: a
-//! process that is started again under the same kernel finds everything in the page cache.
+//! partition, durably, before its first such acknowledgement. The file also notes the kernel's boot and the
+//! mount: a process that is started again under the same ones finds everything in the page cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
 
 use crate::{
+    env::{Disk, Env},
     framed::{frame, unframe},
     types::Uuid,
 };
@@ -19,6 +20,11 @@ pub const UNSYNCED_FILE: &str = ".ottla-unsynced";
 
 /// A partition: the topic's id, and its number.
 pub type Place = (Uuid, i32);
+
+/// Names the page cache of a disk: the boot, told apart by the mount. A volume that has failed is mounted again without a boot.
+pub fn cache_id(env: &impl Env, disk: &impl Disk) -> Uuid {
+    Uuid((u128::from_be_bytes(env.boot_id().0) ^ u128::from(disk.mount_id())).to_be_bytes())
+}
 
 /// The contents of the file: the partitions, and the boot in which each was noted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

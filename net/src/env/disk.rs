@@ -432,6 +432,10 @@ impl Disk for TokioDisk {
         self.file_max_bytes
     }
 
+    fn mount_id(&self) -> u64 {
+        self.home.mount_id()
+    }
+
     fn volume(&self) -> io::Result<Volume> {
         let system = rustix::fs::statvfs(&*self.root)?;
         Ok(Volume {

@@ -19,10 +19,29 @@ const LOCK_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub(super) struct Home {
     root: Arc<Path>,
-    /// The open directory: while it is open, no other one gets its inode.
-    opened: Arc<OnceLock<fs::File>>,
+    opened: Arc<OnceLock<Opened>>,
     /// Files whose lock ends with the process.
     locks: Arc<Mutex<Vec<fs::File>>>,
+}
+
+/// The directory as it was when it was locked.
+#[derive(Debug)]
+struct Opened {
+    /// While the directory is open, no other one gets its inode.
+    dir: fs::File,
+    device: u64,
+    inode: u64,
+    mount: u64,
+}
+
+/// Tells the mounts of a block device apart: the kernel makes a directory in `/sys/fs` for each, with a new inode. The mount ids of
+/// statx(2) would not do, as each container and each service of systemd gets new ones for the same page cache.
+fn mount_of(device: u64) -> Option<u64> {
+    let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+    let link = fs::read_link(format!("/sys/dev/block/{major}:{minor}")).ok()?;
+    let name = link.file_name()?;
+    let of_kind = |kind| fs::metadata(Path::new(kind).join(name)).ok();
+    ["/sys/fs/ext4", "/sys/fs/xfs"].into_iter().find_map(of_kind).map(|found| found.ino())
 }
 
 impl Home {
@@ -34,6 +53,7 @@ impl Home {
     pub(super) fn lock(&self, name: &str) -> io::Result<()> {
         make_durable(&self.root)?;
         let opened = fs::File::open(&self.root)?;
+        let (device, inode) = opened.metadata().map(|found| (found.dev(), found.ino()))?;
         let path = self.root.join(name);
         let lock = |file: &fs::File| rustix::fs::flock(file, FlockOperation::NonBlockingLockExclusive);
         let found = fs::OpenOptions::new().write(true).open(&path).ok();
@@ -51,21 +71,25 @@ impl Home {
         };
         self.locks.lock().expect("no thread panics with the lock").push(file);
         // A disk that is locked twice stays in the directory that it was locked in first.
-        let _ = self.opened.set(opened);
+        let _ = self.opened.set(Opened { dir: opened, device, inode, mount: mount_of(device).unwrap_or(0) });
         Ok(())
     }
 
     /// Syncs the whole file system: that takes no further descriptor.
     pub(super) fn sync_file_system(&self) -> Option<io::Result<()>> {
-        self.opened.get().map(|dir| Ok(rustix::fs::syncfs(dir)?))
+        self.opened.get().map(|opened| Ok(rustix::fs::syncfs(&opened.dir)?))
+    }
+
+    /// The mount that the directory was locked in, or 0.
+    pub(super) fn mount_id(&self) -> u64 {
+        self.opened.get().map_or(0, |opened| opened.mount)
     }
 
     /// Checks that the path still leads to the directory that was locked.
     pub(super) fn check(&self) -> io::Result<()> {
         let Some(opened) = self.opened.get() else { return Ok(()) };
-        let place = |found: &fs::Metadata| (found.dev(), found.ino());
         match fs::metadata(&self.root) {
-            Ok(found) if place(&found) == place(&opened.metadata()?) => Ok(()),
+            Ok(found) if (found.dev(), found.ino()) == (opened.device, opened.inode) => Ok(()),
             Err(e) if !matches!(e.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
                 // Out of memory, or a directory above that may not be entered: that says nothing of this one.
                 Ok(())

@@ -22,7 +22,7 @@ use ottla_core::{
     log::{
         SyncSet,
         checkpoint::Offsets,
-        unsynced::{UNSYNCED_FILE, Unsynced},
+        unsynced::{UNSYNCED_FILE, Unsynced, cache_id},
     },
     planted,
     types::{LeaderEpoch, Mono, Offset},
@@ -139,7 +139,7 @@ impl<E: Env> Flusher<E> {
         let Some(all) = self.all() else { return };
         let (mut unsynced, mut others) = (noted.inherited.clone(), Vec::new());
         for partition in all.into_iter().filter(|p| p.is_unsynced()) {
-            unsynced.insert((partition.topic_id, partition.index), self.env.boot_id());
+            unsynced.insert((partition.topic_id, partition.index), cache_id(&self.env, &self.disk));
             others.push(partition);
         }
         if unsynced != noted.written {
