@@ -154,6 +154,22 @@ fn a_limit_of_threads_ends_no_broker() {
     }
 }
 
+/// The event queues of the cores took all descriptors, and the start ended with a panic.
+#[test]
+fn many_cores_leave_descriptors_to_the_logs() {
+    let dir = directory();
+    let mut command = Command::new("bash");
+    command.arg("-c").arg(format!(
+        "ulimit -n 256; exec {} serve --set listeners=PLAINTEXT://127.0.0.1:0 --set ottla.http.listener= \
+         --set ottla.cores=64 --set log.dirs={}",
+        env!("CARGO_BIN_EXE_ottla"),
+        dir.path().display()
+    ));
+    let (mut child, address) = serving(&mut command);
+    create(&address, 8);
+    end(&mut child);
+}
+
 fn serves_with(threads: u8, cores: u8) {
     let dir = directory();
     let data = dir.path().join("data");

@@ -194,7 +194,7 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         0 => std::thread::available_parallelism().map_or(1, usize::from),
         cores => cores as usize,
     };
-    let result = TokioEnv::run(cores, async |env| serve(env, config, &log, levels).await);
+    let result = TokioEnv::run(within_open_files(cores), async |env| serve(env, config, &log, levels).await);
     let code = match result {
         Ok(code) => code,
         Err(e) => {
@@ -276,6 +276,21 @@ const HUNG_UP: u8 = 129;
 
 /// Open files that a broker needs at least: with fewer it leads partitions, and has none left for their clients.
 const OPEN_FILES_MIN: u64 = 128;
+
+/// Open files for each core: its event queue takes four, and the rest is left to partitions and connections.
+const OPEN_FILES_OF_A_CORE: u64 = 16;
+
+/// Returns as many of the cores as the limit of open files leaves room for.
+fn within_open_files(cores: usize) -> usize {
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let most = (limit / OPEN_FILES_OF_A_CORE).max(1) as usize;
+    if most < cores {
+        tracing::warn!(
+            "this process may open {limit} files (ulimit -n, LimitNOFILE): it uses {most} cores of {cores}"
+        );
+    }
+    cores.min(most)
+}
 
 fn check_open_files() -> Result<(), StartError> {
     match getrlimit(Resource::Nofile).current {
