@@ -407,7 +407,7 @@ impl<E: Env> Produce<E> {
 
     /// Takes in what the coordinator has answered: the partitions that do not belong to the transaction.
     pub(crate) fn admitted(&mut self, answer: &Result<Partitions, ErrorCode>) {
-        let asked = self.unverified.first().map(|first| first.speaker.clone());
+        let is_of_one = self.unverified.windows(2).all(|pair| pair[0].speaker == pair[1].speaker);
         for Unverified { partition, incoming, speaker, version } in std::mem::take(&mut self.unverified) {
             let is_missing = |missing: &Partitions| {
                 missing
@@ -416,7 +416,7 @@ impl<E: Env> Produce<E> {
             };
             let code = match answer {
                 // All batches of a request are of one producer.
-                _ if asked.as_ref() != Some(&speaker) => ErrorCode::InvalidProducerIdMapping,
+                _ if !is_of_one => ErrorCode::InvalidProducerIdMapping,
                 Ok(missing) if is_missing(missing) => ErrorCode::InvalidTxnState,
                 Ok(_) => {
                     self.stage(&partition, incoming);
