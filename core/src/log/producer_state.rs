@@ -258,6 +258,13 @@ impl ProducerState {
             |b: &&AppendedBatch| b.first_sequence == first && b.last_sequence() == batch.last_sequence();
         if let Some(duplicate) = producer.batches().iter().find(same) {
             planted!("producer/appends-duplicates", return Verdict::Append;);
+            // After an abort, librdkafka gives the numbers of a batch without an answer to the next one. Nobody waits for a batch of
+            // a transaction that has ended, and an acknowledgement would lose the new records.
+            let has_ended = producer.open_since.is_none_or(|since| duplicate.last_offset < since);
+            if batch.is_transactional() && has_ended {
+                reached(Situation::OutOfOrder);
+                return Verdict::Refuse(ErrorCode::OutOfOrderSequenceNumber);
+            }
             reached(Situation::Duplicate);
             return Verdict::Duplicate(*duplicate);
         }
@@ -456,6 +463,29 @@ mod tests {
             Verdict::Duplicate(batch) => Ok(Some(batch.base_offset().0)),
             Verdict::Refuse(code) => Err(code),
         }
+    }
+
+    #[test]
+    fn a_batch_of_a_transaction_that_has_ended_is_no_duplicate() {
+        let within = |sequence: i32, offset: i64| {
+            let mut builder = BatchBuilder::new(Codec::None);
+            (builder.producer, builder.flags) =
+                (Some((ProducerId(9), 0)), crate::record::batch::attributes::TRANSACTIONAL);
+            (builder.base_sequence, builder.base_offset) = (sequence, Offset(offset));
+            builder.push(1, None, None, &[]);
+            builder.build()
+        };
+        let judged = |state: &ProducerState, bytes: &[u8]| state.judge(&BatchView::new(bytes).unwrap());
+        let (mut state, first, second) = (ProducerState::default(), within(0, 0), within(1, 2));
+        state.note(&BatchView::new(&first).unwrap());
+        assert!(matches!(judged(&state, &first), Verdict::Duplicate(_)));
+        let abort = Marker { is_committed: false, coordinator_epoch: 0 };
+        state.note(&BatchView::new(&abort.batch(ProducerId(9), 0, crate::types::Timestamp(1))).unwrap());
+        let refused = Verdict::Refuse(ErrorCode::OutOfOrderSequenceNumber);
+        assert_eq!(judged(&state, &first), refused);
+        state.note(&BatchView::new(&second).unwrap());
+        assert_eq!(judged(&state, &first), refused);
+        assert!(matches!(judged(&state, &second), Verdict::Duplicate(_)));
     }
 
     #[test]
