@@ -10,7 +10,9 @@ use ottla_client::{Client, ClientConfig};
 use ottla_core::{
     config::BrokerConfig,
     env::{Env, Network, Stream, until},
+    errors::ErrorCode,
     record::{BatchBuilder, Codec},
+    types::ProducerId,
 };
 use ottla_net::frame::split_frame;
 use ottla_sim::{SimEnv, net::SimNetwork, run};
@@ -68,7 +70,10 @@ fn waiting_fetch() -> Vec<u8> {
 
 /// Produce, version 7, of one record to partition 0 of `t`.
 fn produce(acks: i16) -> Bytes {
-    let mut builder = BatchBuilder::new(Codec::None);
+    produce_to(0, acks, BatchBuilder::new(Codec::None))
+}
+
+fn produce_to(partition: i32, acks: i16, mut builder: BatchBuilder) -> Bytes {
     builder.push(-1, None, Some(b"value"), &[]);
     let batch = builder.build();
     let numbers = [0i16, 7, 0, 1, -1, -1, acks].map(i16::to_be_bytes).concat();
@@ -78,7 +83,7 @@ fn produce(acks: i16) -> Bytes {
         &1i32.to_be_bytes(),
         b"\x00\x01t",
         &1i32.to_be_bytes(),
-        &0i32.to_be_bytes(),
+        &partition.to_be_bytes(),
         &(batch.len() as i32).to_be_bytes(),
         &batch,
     ]
@@ -158,4 +163,41 @@ fn who_sends_with_acks_0_and_asks_for_the_end_finds_it_behind_what_was_sent() {
             }
         });
     }
+}
+
+/// Sends one record of an idempotent producer to partition 1 of `t`, and returns the answer's code.
+async fn numbered(stream: &impl Stream, producer: i64, sequence: i32) -> i16 {
+    let mut builder = BatchBuilder::new(Codec::None);
+    (builder.producer, builder.base_sequence) = (Some((ProducerId(producer), 0)), sequence);
+    send(stream, produce_to(1, -1, builder)).await.expect("it reads");
+    let mut buf = BytesMut::with_capacity(4096);
+    loop {
+        assert!(0 < stream.recv(&mut buf, RECEIVE_MAX).await.expect("it answers"));
+        if let Some(mut frame) = split_frame(&mut buf, RECEIVE_MAX).expect("it is a frame") {
+            frame.advance(19);
+            return frame.get_i16();
+        }
+    }
+}
+
+/// A new producer's first batch was refused and its second one taken: librdkafka reported both as delivered.
+#[test]
+fn no_batch_passes_a_refused_one_of_its_producer() {
+    with_connection(0, |env, stream| async move {
+        let (missing, again) =
+            (ErrorCode::UnknownTopicOrPartition.code(), ErrorCode::NotEnoughReplicas.code());
+        for producer in [7, 8] {
+            assert_eq!(numbered(&stream, producer, 0).await, missing);
+        }
+        let admin = Client::new(env.clone(), ClientConfig::new("b1:9092"));
+        admin.create_partitions("t", 2).await.expect("it grows");
+        env.sleep(Duration::from_secs(1)).await;
+        for (sequence, code) in [(1, again), (2, again), (0, 0), (1, 0), (2, 0)] {
+            assert_eq!(numbered(&stream, 7, sequence).await, code, "sequence {sequence}");
+        }
+        // A producer that has given its first batch up goes on with its next try.
+        for code in [again, 0] {
+            assert_eq!(numbered(&stream, 8, 1).await, code);
+        }
+    });
 }

@@ -4,6 +4,7 @@
 //!
 //! Once a connection is warm, its requests allocate nothing: lists are taken from and returned to spare ones.
 
+mod gaps;
 mod walk;
 
 use std::{
@@ -32,7 +33,10 @@ use ottla_net::{
 };
 use tokio::sync::Notify;
 
-use self::walk::Walk;
+use self::{
+    gaps::{Gaps, Numbered},
+    walk::Walk,
+};
 use super::request::THROTTLE_MS;
 use crate::{
     ground::metrics::Requests,
@@ -54,7 +58,17 @@ struct Part<E: Env> {
     topic: usize,
     index: i32,
     partition: Option<Arc<Partition<E>>>,
+    numbered: Option<Numbered>,
     state: State,
+}
+
+impl<E: Env> Part<E> {
+    /// Notes the gap that the batch leaves if it was refused.
+    fn note_gap(&self, gaps: &mut Gaps) {
+        if let (State::Refused(code, ..), Some(numbered)) = (&self.state, self.numbered) {
+            gaps.refused(numbered, *code);
+        }
+    }
 }
 
 enum State {
@@ -122,6 +136,7 @@ pub(crate) struct Produce<E: Env> {
     unverified: Vec<Unverified<E>>,
     /// By topic and partition, the last append with acks=0 that was not kept yet when its request was done.
     unkept: BTreeMap<PartitionId, Unkept<E>>,
+    gaps: Gaps,
 }
 
 /// A batch that begins a transaction in its partition.
@@ -180,6 +195,7 @@ impl<E: Env> Produce<E> {
             order: Vec::new(),
             unverified: Vec::new(),
             unkept: BTreeMap::new(),
+            gaps: Gaps::default(),
         }
     }
 
@@ -270,14 +286,22 @@ impl<E: Env> Produce<E> {
             } else {
                 replicas.find_by_id(topic.id, part.index)
             };
+            let first = records.as_deref().and_then(|records| check::single_batch(records).ok());
+            part.numbered = first.and_then(|batch| Numbered::of(&batch, topic.key(), part.index));
+            let behind_gap = part.numbered.filter(|numbered| self.gaps.is_behind(*numbered));
             part.state = match partition.as_ref() {
                 None if 13 <= head.version => refuse(replicas.absence_by_id(topic.id, part.index)),
                 None => refuse(replicas.absence(name, part.index)),
+                // The numbers of a known producer show the gap themselves. At this code every client sends the batch again.
+                Some(partition) if behind_gap.is_some_and(|batch| !partition.knows(batch.producer())) => {
+                    refuse(ErrorCode::NotEnoughReplicas)
+                }
                 Some(partition) => {
                     self.check_batch(head, partition, records, Slot { request: number, part: slot }, wall)
                 }
             };
             part.partition = partition;
+            part.note_gap(&mut self.gaps);
         }
         for part in pending.parts.iter().filter(|p| p.partition.is_some()) {
             // The frame is let go of: the partition knows its name.
@@ -427,8 +451,9 @@ impl<E: Env> Produce<E> {
             let Slot { request, part } = incoming.slot;
             partition.release(speaker.producer, speaker.epoch, incoming.guard);
             let blame = Some(Box::new(BatchError::Transaction(code)));
-            let state = State::Refused(of_transaction(code, version), blame, -1);
-            self.pending[request - self.answered].parts[part].state = state;
+            let part = &mut self.pending[request - self.answered].parts[part];
+            part.state = State::Refused(of_transaction(code, version), blame, -1);
+            part.note_gap(&mut self.gaps);
         }
     }
 
@@ -452,7 +477,8 @@ impl<E: Env> Produce<E> {
             staged.partition.append(&mut staged.batches, wall, signal);
             for incoming in staged.batches.drain(..) {
                 let Slot { request, part } = incoming.slot;
-                self.pending[request - self.answered].parts[part].state = match incoming.result {
+                let part = &mut self.pending[request - self.answered].parts[part];
+                part.state = match incoming.result {
                     Ok(appended) => State::Waiting(appended),
                     // The transaction has ended, or this broker leads anew, since the coordinator was asked: it is asked again.
                     Err(ErrorCode::InvalidTxnState) if incoming.guard.is_some() => {
@@ -460,6 +486,7 @@ impl<E: Env> Produce<E> {
                     }
                     Err(code) => State::Refused(code, None, log_start(&staged.partition)),
                 };
+                part.note_gap(&mut self.gaps);
             }
         }
         self.drained = 0;
@@ -480,6 +507,8 @@ impl<E: Env> Produce<E> {
             }
             let mut pending = self.pending.pop_front().expect("it is there");
             self.answered += 1;
+            // A batch that was appended may have been cut off since.
+            pending.parts.iter().for_each(|part| part.note_gap(&mut self.gaps));
             known.requests.answered(ApiKey::Produce, now.since(pending.began));
             if pending.acks == 0 {
                 self.unkept.extend(pending.unkept());
@@ -548,7 +577,13 @@ fn read_topics<E: Env>(walk: &mut Walk, head: &Head, pending: &mut Pending<E>) -
                 None => None,
             };
             walk.skip_tags()?;
-            pending.parts.push(Part { topic: at, index, partition: None, state: State::Read(records) });
+            pending.parts.push(Part {
+                topic: at,
+                index,
+                partition: None,
+                numbered: None,
+                state: State::Read(records),
+            });
         }
         walk.skip_tags()?;
         pending.topics.push(topic);

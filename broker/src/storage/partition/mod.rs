@@ -245,7 +245,7 @@ impl<E: Env> Partition<E> {
     /// is left in it.
     pub(crate) fn append(self: &Arc<Self>, batches: &mut [Incoming], now: Timestamp, signal: &Arc<Notify>) {
         let bytes = batches.iter().map(|incoming| incoming.batch.len() as u64).sum();
-        let room = self.shared.room.check(bytes);
+        let mut room = self.shared.room.check(bytes);
         let mut inner = self.lock();
         let epoch = inner.epoch;
         let mut wait_for = [None; 2];
@@ -254,6 +254,10 @@ impl<E: Env> Partition<E> {
             let size = batch.len() as u64;
             let may_append = inner.may_append(incoming.for_all).and(room);
             incoming.result = may_append.and_then(|()| inner.stage(batch, epoch, now, incoming.guard));
+            // A smaller batch may fit where this one needs a new segment, and must not pass it.
+            if incoming.result == Err(ErrorCode::KafkaStorageError) {
+                room = Err(ErrorCode::KafkaStorageError);
+            }
             let appended = incoming.result.as_ref().ok();
             self.was_written(appended.map(|appended| ((appended.end - appended.base) as u64, size)));
             if let Ok(appended) = &incoming.result {

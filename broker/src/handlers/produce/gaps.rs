@@ -1,0 +1,111 @@
+//! Batches that were sent behind a refused one.
+//!
+//! A producer that a partition does not know may begin at any sequence number (KIP-360). If its first batch is refused for a
+//! moment and the next one is taken, the log has a gap that no check finds. librdkafka concludes from the second answer that
+//! the first batch is stored too, and reports it as delivered (KAFKA-14312, KAFKA-14920). Both batches come on one connection.
+//! So the connection refuses the later ones until the producer has gone back.
+
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash},
+};
+
+use ottla_core::{errors::ErrorCode, record::BatchView, types::ProducerId};
+
+/// The most gaps that a connection remembers. A client can name any number of producers and partitions.
+const GAPS_MAX: usize = 16 * 1024;
+/// Sequence numbers wrap around at 2^31. One that is less than half of that ahead counts as later.
+const AHEAD_MAX: i32 = 1 << 30;
+
+/// The batches of one producer's epoch for one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Series {
+    producer: ProducerId,
+    epoch: i16,
+    /// The hash of the topic as the request names it: this broker may not know the topic yet.
+    topic: u64,
+    index: i32,
+}
+
+/// The place of a batch in its series.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Numbered {
+    series: Series,
+    sequence: i32,
+}
+
+impl Numbered {
+    /// The place of a batch; `None` if its producer is not idempotent.
+    pub(super) fn of(batch: &BatchView<'_>, topic: impl Hash, index: i32) -> Option<Numbered> {
+        let producer = batch.producer_id().filter(|_| 0 <= batch.base_sequence())?;
+        let topic = BuildHasherDefault::<DefaultHasher>::default().hash_one(topic);
+        let series = Series { producer, epoch: batch.producer_epoch(), topic, index };
+        Some(Numbered { series, sequence: batch.base_sequence() })
+    }
+
+    pub(super) fn producer(&self) -> ProducerId {
+        self.series.producer
+    }
+
+    fn is_after(&self, sequence: i32) -> bool {
+        (1..AHEAD_MAX).contains(&(self.sequence.wrapping_sub(sequence) & i32::MAX))
+    }
+}
+
+/// The sequence number of the latest batch that was refused and will be sent again, for each series of one connection.
+#[derive(Default)]
+pub(super) struct Gaps(BTreeMap<Series, i32>);
+
+impl Gaps {
+    /// Notes a refusal, if the producer will send the batch again. The header of a corrupt batch tells nothing.
+    pub(super) fn refused(&mut self, batch: Numbered, code: ErrorCode) {
+        if !code.is_retriable() || code == ErrorCode::CorruptMessage {
+            return;
+        }
+        if GAPS_MAX <= self.0.len() && !self.0.contains_key(&batch.series) {
+            self.0.pop_first();
+        }
+        let latest = self.0.entry(batch.series).or_insert(batch.sequence);
+        if batch.is_after(*latest) {
+            *latest = batch.sequence;
+        }
+    }
+
+    /// Whether a batch lies behind a refused one. Any other batch shows that the producer has heard of the refusal and has
+    /// gone back. Either way the gap is forgotten, unless this batch is refused too.
+    pub(super) fn is_behind(&mut self, batch: Numbered) -> bool {
+        self.0.remove(&batch.series).is_some_and(|latest| batch.is_after(latest))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn batch(index: i32, sequence: i32) -> Numbered {
+        Numbered { series: Series { producer: ProducerId(7), epoch: 0, topic: 1, index }, sequence }
+    }
+
+    #[test]
+    fn a_gap_concerns_one_partition_and_outlasts_the_wrap_of_its_numbers() {
+        let mut gaps = Gaps::default();
+        gaps.refused(batch(0, i32::MAX - 1), ErrorCode::NotEnoughReplicas);
+        assert!(!gaps.is_behind(batch(1, 3)));
+        assert!(gaps.is_behind(batch(0, 3)));
+    }
+
+    #[test]
+    fn a_batch_that_is_not_sent_again_leaves_no_gap() {
+        let mut gaps = Gaps::default();
+        gaps.refused(batch(0, 0), ErrorCode::MessageTooLarge);
+        assert!(!gaps.is_behind(batch(0, 1)));
+    }
+
+    #[test]
+    fn gaps_take_bounded_memory() {
+        let mut gaps = Gaps::default();
+        (0..2 * GAPS_MAX as i32)
+            .for_each(|index| gaps.refused(batch(index, 0), ErrorCode::UnknownTopicOrPartition));
+        assert_eq!(gaps.0.len(), GAPS_MAX);
+    }
+}
