@@ -3,6 +3,7 @@
 use ottla_core::{
     config::BrokerConfig,
     controller::records::Endpoint,
+    env::net::{is_loopback, join_address},
     raft::{Voter, VoterEndpoint, VoterSet},
     types::NodeId,
 };
@@ -55,8 +56,7 @@ fn refused<T>(why: impl Into<String>) -> Result<T, StartError> {
 
 /// Host and port of an address; IPv6 hosts stand in brackets.
 pub(crate) fn address(host: &str, port: u16) -> String {
-    let host = if host.is_empty() { "0.0.0.0" } else { host };
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    join_address(if host.is_empty() { "0.0.0.0" } else { host }, port)
 }
 
 /// Kafka takes names of listeners and protocols in capital and small letters alike.
@@ -216,11 +216,8 @@ fn own_controller(
     let advertised = advertised.into_iter().find(|(name, ..)| is_same(name, &spec.name));
     let named = voters.get(node).map(|voter| voter.endpoints.clone()).unwrap_or_default();
     // Kafka's sample file advertises `localhost`, where other nodes would find themselves.
-    let is_local = |host: &str| {
-        host == "localhost" || host.parse::<core::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
-    };
-    let is_named_for_others = named.iter().any(|endpoint| !is_local(&endpoint.host));
-    match advertised.filter(|(_, host, _)| !(is_named_for_others && is_local(host))) {
+    let is_named_for_others = named.iter().any(|endpoint| !is_loopback(&endpoint.host));
+    match advertised.filter(|(_, host, _)| !(is_named_for_others && is_loopback(host))) {
         Some((listener, host, port)) => Ok(vec![VoterEndpoint { listener, host, port }]),
         None if !named.is_empty() => Ok(named),
         None if is_bound_to_all(&spec.host) => refused(format!(

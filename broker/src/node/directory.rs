@@ -7,6 +7,7 @@ use ottla_core::{
     env::{
         Disk, Env, OpenMode,
         disk::{read_file, replace_file},
+        net::is_loopback,
     },
     log::checkpoint::{self, Offsets},
     types::{ClusterId, NodeId, Uuid},
@@ -206,13 +207,12 @@ const OF_SEVERAL: [&str; 4] = [
 /// would go to one or another.
 pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str) -> Result<(), StartError> {
     let hosts = config.list(ZOOKEEPER);
-    let is_local =
-        |host: &String| ["localhost", "127.0.0.1", "[::1]"].iter().any(|own| host.starts_with(own));
     // Kafka's samples for a node alone have this host and one of these ids.
     let is_several =
         |name: &&str| config.given(name).and_then(|n| n.parse().ok()).is_some_and(|n: i32| 1 < n);
-    let is_alone =
-        topology.node <= NodeId(1) && hosts.iter().all(is_local) && !OF_SEVERAL.iter().any(is_several);
+    let is_alone = topology.node <= NodeId(1)
+        && hosts.iter().all(|host| is_loopback(host))
+        && !OF_SEVERAL.iter().any(is_several);
     if !topology.is_standalone || hosts.is_empty() || is_alone {
         return Ok(());
     }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{Method, Request, Response, StatusCode, body::Incoming, header, service::service_fn};
 use ottla_core::{
-    env::{Env, Incoming as _, Listener, Stream, until},
+    env::{Env, Incoming as _, Listener, Stream, net::is_loopback, until},
     types::BrokerEpoch,
 };
 use ottla_net::http::HttpStream;
@@ -114,8 +114,7 @@ impl<E: Env> Broker<E> {
 /// Whether a `Host` header names this listener: by an address, as `localhost`, or as it is configured. A listener that other
 /// hosts reach has names that only they know.
 fn is_ours(named: &str, configured: &str) -> bool {
-    let is_local = configured == "localhost" || configured.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-    if !is_local {
+    if !is_loopback(configured) {
         return true;
     }
     let name = match named.rsplit_once(':') {

@@ -528,9 +528,11 @@ impl BrokerConfig {
 
     /// Whether clients are told an address that other machines can reach.
     fn is_advertised_to_others(&self) -> bool {
-        let is_own = |at: &str| ["127.", "localhost", "[::1]"].iter().any(|own| at.starts_with(own));
         let advertised = self.given("advertised.listeners").unwrap_or_default();
-        advertised.split(',').filter_map(|one| one.split_once("://")).any(|(_, at)| !is_own(at))
+        advertised
+            .split(',')
+            .filter_map(|one| one.split_once("://"))
+            .any(|(_, at)| !crate::env::net::is_loopback(at))
     }
 
     /// The value as a number.

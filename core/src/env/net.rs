@@ -185,3 +185,43 @@ pub trait Stream: Send + Sync + 'static {
     /// The peer or the network is gone ([`is_gone`]). Else a region cannot be read, and is at the front of the queue.
     fn send(&self, queue: &mut OutQueue<Self::Region>) -> impl Future<Output = io::Result<()>> + Send;
 }
+
+/// Joins a host and a port; an IPv6 host stands in brackets.
+pub fn join_address(host: &str, port: impl std::fmt::Display) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// Whether a host, with or without a port, can only be this machine.
+pub fn is_loopback(address: &str) -> bool {
+    let is_own = |host: &str| {
+        let host = host.trim_matches(['[', ']']);
+        let first_label = host.split('.').next().unwrap_or_default();
+        first_label == "localhost" || host.parse::<core::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    };
+    let has_port = address.starts_with('[') || address.matches(':').count() == 1;
+    is_own(address) || has_port && address.rsplit_once(':').is_some_and(|(host, _)| is_own(host))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_loopback;
+
+    #[test]
+    fn loopback_hosts_are_known_in_each_spelling() {
+        for own in [
+            "localhost",
+            "localhost.localdomain:9092",
+            "127.0.1.1",
+            "127.0.0.1:2181/kafka",
+            "::1",
+            "[::1]:9092",
+        ] {
+            assert!(is_loopback(own), "{own}");
+        }
+        for other in
+            ["", ":9092", "0.0.0.0:9092", "::", "::1:2", "host-1", "127.example.com", "localhost-2:9092"]
+        {
+            assert!(!is_loopback(other), "{other}");
+        }
+    }
+}

@@ -37,8 +37,7 @@ pub struct VoterEndpoint {
 impl VoterEndpoint {
     /// Host and port; an IPv6 host stands in brackets.
     pub fn address(&self) -> String {
-        let (host, port) = (&self.host, self.port);
-        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+        crate::env::net::join_address(&self.host, self.port)
     }
 }
 

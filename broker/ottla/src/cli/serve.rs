@@ -16,7 +16,7 @@ use clap::Args;
 use ottla_broker::{StartError, real};
 use ottla_core::{
     config::{BrokerConfig, Read, print_property},
-    env::{Env, until},
+    env::{Env, net::is_loopback, until},
 };
 use ottla_net::env::TokioEnv;
 use rustix::{
@@ -245,10 +245,8 @@ fn check_advertised(config: &BrokerConfig) {
 fn nearest(advertised: &[String], served: &[String]) -> String {
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
     let mut names = advertised.iter().filter_map(|listener| Some(listener.split_once("://")?.1));
-    let near = names.find(|name| {
-        ["localhost:", "127.0.0.1:"].iter().any(|host| name.starts_with(host))
-            && served.iter().any(|address| port(address) == port(name))
-    });
+    let near =
+        names.find(|name| is_loopback(name) && served.iter().any(|address| port(address) == port(name)));
     near.or(served.first().map(String::as_str)).unwrap_or_default().to_owned()
 }
 

@@ -417,8 +417,7 @@ impl Status {
 
 /// Where a broker listens, as a client is told it.
 pub(super) fn address(b: &DescribeClusterBroker) -> String {
-    let host = if b.host.contains(':') { format!("[{}]", b.host) } else { b.host.to_string() };
-    format!("{host}:{}", b.port)
+    ottla_core::env::net::join_address(&b.host, b.port)
 }
 
 fn broker(b: &DescribeClusterBroker) -> (i32, BrokerStatus) {
