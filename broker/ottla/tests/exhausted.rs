@@ -580,3 +580,30 @@ fn end(child: &mut Child) {
     child.kill().expect("it lives");
     child.wait().expect("it ends");
 }
+
+/// After a power cut the name server was not up yet. The start ended as for a wrong setting, and systemd never tried again.
+#[test]
+fn a_later_start_needs_no_name_server() {
+    if !is_root() {
+        return;
+    }
+    let dir = directory();
+    // In a network of its own, no name server is reached.
+    let start = |host: &str| {
+        let serve = format!(
+            "echo {host} > /proc/sys/kernel/hostname && exec {} serve --set listeners=PLAINTEXT://:9092 \
+             --set ottla.http.listener= --set log.dirs={}",
+            env!("CARGO_BIN_EXE_ottla"),
+            dir.path().display()
+        );
+        let mut command = Command::new("unshare");
+        command.args(["-un", "sh", "-c", &serve]).stdout(Stdio::piped()).stderr(Stdio::piped());
+        nodes::Node::of(command.spawn().expect("root may"))
+    };
+    assert!(start("broker-1.invalid").refuses().contains("advertised.listeners"));
+    for host in ["localhost", "broker-1.invalid"] {
+        let mut node = start(host);
+        node.serves();
+        node.stop();
+    }
+}

@@ -82,8 +82,10 @@ fn settings(arguments: &SettingsArguments) -> Result<(BrokerConfig, Vec<String>)
         BrokerConfig::read(file, environment, &arguments.settings);
     warnings.extend(use_metadata_dir(&mut config));
     let host = uname().nodename().to_string_lossy().into_owned();
-    // A name that nobody finds leads clients nowhere: then the start asks for an address.
-    if (host.as_str(), 0).to_socket_addrs().is_ok_and(|mut found| found.next().is_some()) {
+    // A name that nobody finds leads clients nowhere: then the first start asks for an address. Later starts do not depend on
+    // the name server, which may be down after a power cut.
+    let was_started = config.log_dirs().iter().any(|dir| has_file(dir, "meta.properties"));
+    if was_started || (host.as_str(), 0).to_socket_addrs().is_ok_and(|mut found| found.next().is_some()) {
         let sent = config.advertise(&host);
         if !sent.is_empty() {
             warnings.push(format!(
@@ -102,13 +104,18 @@ fn settings(arguments: &SettingsArguments) -> Result<(BrokerConfig, Vec<String>)
     Err(mistakes)
 }
 
+fn has_file(dir: &str, file: &str) -> bool {
+    std::path::Path::new(dir).join(file).exists()
+}
+
 /// A controller of Kafka may name only `metadata.log.dir`: that is its log directory then. Returns a sentence that says so.
 fn use_metadata_dir(config: &mut BrokerConfig) -> Option<String> {
     let is_named = ["log.dirs", "log.dir"].iter().any(|name| config.given(name).is_some());
     let dir = config.given("metadata.log.dir").filter(|dir| !is_named && !dir.is_empty())?.to_owned();
-    let has = |dir: &str, file: &str| std::path::Path::new(dir).join(file).exists();
     // Earlier releases took the default, and left the named directory to Kafka.
-    if !has(&dir, ".ottla-original") && config.log_dirs().iter().any(|dir| has(dir, "meta.properties")) {
+    if !has_file(&dir, ".ottla-original")
+        && config.log_dirs().iter().any(|dir| has_file(dir, "meta.properties"))
+    {
         return None;
     }
     config.set("log.dirs", &dir).ok()?;
