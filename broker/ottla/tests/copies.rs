@@ -197,6 +197,27 @@ fn a_copy_of_a_node_that_stands_still_is_refused() {
     nodes.into_iter().for_each(Node::stop);
 }
 
+/// A restored node took its own listener, which the cluster knew by another name, for an original that stands still.
+#[test]
+fn a_copy_may_give_its_address_another_name() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let cluster = Cluster::new(parent.path(), "node");
+    let mut nodes = cluster.start();
+    drop(nodes.pop());
+    let copied = format!("{}-copy", cluster.dirs[2]);
+    copy(&cluster.dirs[2], &copied);
+    let (mut settings, (clients, controllers)) = (cluster.settings(3), cluster.ports[2]);
+    settings.push(format!("log.dirs={copied}"));
+    settings.push(format!("listeners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://0.0.0.0:{controllers}"));
+    settings.push(format!(
+        "advertised.listeners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://localhost:{controllers}"
+    ));
+    let mut node = Node::start(&settings);
+    node.serves();
+    node.stop();
+    nodes.into_iter().for_each(Node::stop);
+}
+
 #[test]
 fn a_backup_of_a_running_cluster_is_restored_beside_it() {
     let parent = tempfile::tempdir().expect("a directory");

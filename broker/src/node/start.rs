@@ -38,7 +38,7 @@ use crate::{
         scrub,
     },
     quorum::{self, Quorum},
-    server::listener::{ListenerOf, http_address, listen, listen_http},
+    server::listener::{ListenerOf, http_address, listen, listen_http, turn_away},
     storage::{
         flusher::Flusher,
         original,
@@ -233,6 +233,18 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     })
 }
 
+/// Looks for the original of a copied directory. The cluster may know this node's own listener by another name.
+async fn refuse_copy<E: Env>(
+    env: &E,
+    quorum: &Quorum<E>,
+    topology: &Topology,
+    listeners: &mut [ListenerOf<E>],
+) -> Result<(), StartError> {
+    let own = topology.listeners.iter().position(|spec| spec.audience == Audience::Controllers);
+    let turned_away = turn_away(env, own.map(|at| &mut listeners[at]));
+    until(turned_away, quorum.refuse_copy()).await.expect("connections are turned away for ever")
+}
+
 impl<E: Env> Broker<E> {
     /// Opens the data directory, recovers it, joins the quorum and the cluster, and listens. In a cluster it waits
     /// for a majority of the voters.
@@ -261,7 +273,7 @@ impl<E: Env> Broker<E> {
             topology,
             mut directory,
             formatted,
-            listening: Listening { listeners, ports, http },
+            listening: Listening { mut listeners, ports, http },
             disk,
             flusher,
             mut checkpoints,
@@ -287,6 +299,7 @@ impl<E: Env> Broker<E> {
         if !checkpoints.is_copy {
             quorum.refuse_without_vote()?;
         } else if !topology.is_standalone {
+            refuse_copy(&env, &quorum, &topology, &mut listeners).await?;
             Self::disown_copy(&env, &disk, &topology, &mut directory, &mut quorum).await?;
         }
         let parts = replicas::Parts {
@@ -362,7 +375,6 @@ impl<E: Env> Broker<E> {
         directory: &mut Directory,
         quorum: &mut Arc<Quorum<E>>,
     ) -> Result<(), StartError> {
-        quorum.refuse_copy().await?;
         let voters = &quorum.members().voters;
         // The only voter keeps its vote: no other node has the metadata that it has committed.
         if voters.len() == 1 && voters.has(quorum.replica()) {

@@ -22,6 +22,9 @@ use crate::{
 
 pub(crate) type ListenerOf<E> = <<E as Env>::Network as Network>::Listener;
 
+/// The pause after a connection could not be accepted.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
 /// Binds the listeners; returns their real ports too.
 pub(crate) async fn listen<E: Env>(
     env: &E,
@@ -37,6 +40,17 @@ pub(crate) async fn listen<E: Env>(
     }
     let ports = listeners.iter().map(Listener::port).collect();
     Ok((listeners, ports))
+}
+
+/// Closes each connection that comes to a listener, as long as it is polled. A node that does not serve yet then differs from one
+/// that stands still, whose connections stay open.
+pub(crate) async fn turn_away<E: Env>(env: &E, listener: Option<&mut ListenerOf<E>>) {
+    let Some(listener) = listener else { return std::future::pending().await };
+    loop {
+        if listener.accept().await.and_then(Incoming::open).is_err() {
+            env.sleep(ACCEPT_PAUSE).await;
+        }
+    }
 }
 
 /// The address of the operator's endpoints, and its host; `None` if there are to be none.
@@ -106,7 +120,7 @@ impl<E: Env> Broker<E> {
                     if self.metrics.may_log("", self.env.now()) {
                         tracing::warn!("accepting a connection failed: {e}");
                     }
-                    self.env.sleep(Duration::from_millis(50)).await;
+                    self.env.sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
             };
