@@ -1,6 +1,8 @@
 //! Why a node does not start.
 
-use std::{fmt, io};
+use std::{fmt, io, time::Duration};
+
+use ottla_core::env::{Env, disk::Trouble};
 
 /// The setting of the operator's endpoints.
 pub(crate) const HTTP_LISTENER: &str = "ottla.http.listener";
@@ -22,6 +24,28 @@ pub enum StartError {
 impl StartError {
     pub(crate) fn disk(doing: &str, source: io::Error) -> StartError {
         StartError::Failed { doing: doing.to_owned(), source }
+    }
+}
+
+/// The pause before a step of a start is taken again.
+const ROOM_PAUSE: Duration = Duration::from_secs(1);
+
+/// Takes a step of a start again and again while it lacks room on the disk, or a descriptor.
+pub(crate) async fn with_room<F>(env: &impl Env, doing: &str, step: impl Fn() -> F) -> Result<(), StartError>
+where
+    F: Future<Output = io::Result<()>>,
+{
+    let mut is_said = false;
+    loop {
+        match step().await {
+            Err(e) if matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted) => {
+                if !std::mem::replace(&mut is_said, true) {
+                    tracing::error!("{doing} failed: {e}; the start goes on once there is room");
+                }
+            }
+            result => return result.map_err(|e| StartError::disk(doing, e)),
+        }
+        env.sleep(ROOM_PAUSE).await;
     }
 }
 

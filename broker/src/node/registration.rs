@@ -23,7 +23,7 @@ use ottla_core::{
 
 use crate::{
     broker::Broker,
-    ground::{StartError, files::EPOCH_FILE},
+    ground::{StartError, error::with_room, files::EPOCH_FILE},
     storage::replicas::Doubted,
 };
 
@@ -110,8 +110,10 @@ impl<E: Env> Broker<E> {
             self.forget_mended(&mut registration);
         };
         // Before it serves anything: what it holds from now on is of this epoch.
-        let written = replace_file(&self.disk, EPOCH_FILE, format!("{}\n", epoch.0).into()).await;
-        written.map_err(|e| StartError::disk("writing broker-epoch", e))?;
+        if epoch != self.channel.epoch() {
+            let write = || replace_file(&self.disk, EPOCH_FILE, format!("{}\n", epoch.0).into());
+            with_room(&self.env, "writing broker-epoch", write).await?;
+        }
         self.registers.store(false, Ordering::Relaxed);
         self.channel.is_registered(epoch);
         let registered = async { self.quorum.reached(Offset(epoch.0 + 1)).await };

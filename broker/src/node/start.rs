@@ -22,7 +22,7 @@ use crate::{
     coordinators::groups::GroupStats,
     ground::{
         StartError,
-        error::Mistakes,
+        error::{Mistakes, with_room},
         files::{EPOCH_FILE, META_FILE},
         published::Published,
         settings::Settings,
@@ -528,8 +528,7 @@ impl<E: Env> Broker<E> {
         }
         // Where a copy could not be opened the cache is believed from the next start on, once that copy was fetched anew.
         if self.replicas.all().iter().all(|p| p.offline().is_none()) {
-            let noted = flusher.believe_cache().await;
-            noted.map_err(|e| StartError::disk("writing the sync state", e))?;
+            with_room(&self.env, "writing the sync state", || flusher.believe_cache()).await?;
         }
         // Count what recovery has read: after a crash it is read again, until a checkpoint covers it.
         flusher.shared.queues.count(report.scanned_bytes);
@@ -574,8 +573,8 @@ impl<E: Env> Broker<E> {
             self.env.sleep(Duration::from_millis(10)).await;
         }
         let text = meta_properties(self.quorum.cluster_id().as_ref(), topology.node, directory.id);
-        let written = replace_file(&self.disk, META_FILE, text.into()).await;
-        written.map_err(|e| StartError::disk("writing meta.properties", e))
+        let write = || replace_file(&self.disk, META_FILE, text.clone().into());
+        with_room(&self.env, "writing meta.properties", write).await
     }
 
     fn spawn_housekeeping(self: &Arc<Self>, flusher: &Arc<Flusher<E>>, clock: KeptClock) {

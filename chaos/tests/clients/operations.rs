@@ -129,6 +129,28 @@ fn writes_go_on_while_one_disk_of_three_is_full() {
     }
 }
 
+/// Another program had taken the room that is kept for the metadata. The start ended at the file of the broker's epoch.
+#[test]
+fn a_start_without_any_room_waits_for_some() {
+    run(8, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        // More than the simulated disk keeps back.
+        for at in 0..6 {
+            write(&world, &producer, "t", at, &"x".repeat(300_000)).await;
+        }
+        let [_, node, _] = roles(&client).await;
+        let name = NODES[node as usize - 1];
+        world.crash(name, Crash::Process).await;
+        world.set_disk_faults(name, DiskFaults { capacity_bytes: 0, ..DiskFaults::default() });
+        start(&world, node as usize, 2);
+        client.env().sleep(5 * SESSION).await;
+        world.set_disk_faults(name, DiskFaults::default());
+        all_are_in(&client).await;
+        all_are_in_sync(&client).await;
+    });
+}
+
 /// A volume behind a network can hang without an error: its broker stayed active, and every write waited for it.
 #[test]
 fn others_lead_while_a_disk_hangs() {
