@@ -7,7 +7,13 @@ mod deposed;
 pub(crate) mod placement;
 pub(crate) mod reach;
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use ottla_core::{
     controller::{
@@ -21,7 +27,7 @@ use ottla_core::{
     env::Env,
     errors::ErrorCode,
     limits::PRODUCER_ID_BLOCK,
-    types::{BrokerEpoch, NodeId, Uuid},
+    types::{BrokerEpoch, LeaderEpoch, NodeId, Uuid},
 };
 
 pub(crate) use self::{
@@ -38,11 +44,13 @@ pub(crate) struct Controller<E: Env> {
     env: E,
     quorum: Arc<Quorum<E>>,
     settings: Arc<Published<Settings>>,
+    /// This process has stepped over the producer ids that it may not know of.
+    has_skipped: AtomicBool,
 }
 
 impl<E: Env> Controller<E> {
     pub(crate) fn new(env: E, quorum: Arc<Quorum<E>>, settings: Arc<Published<Settings>>) -> Controller<E> {
-        Controller { env, quorum, settings }
+        Controller { env, quorum, settings, has_skipped: false.into() }
     }
 
     /// The partition count and replication factor of topics that do not name their own.
@@ -179,6 +187,7 @@ impl<E: Env> Controller<E> {
         from: NodeId,
         epoch: BrokerEpoch,
     ) -> Result<Range<i64>, ErrorCode> {
+        self.skip_producer_ids().await?;
         let decided = self.quorum.command(|image, _, _| {
             if image.broker(from).is_none_or(|b| b.epoch != epoch) {
                 return (Vec::new(), Err(ErrorCode::StaleBrokerEpoch));
@@ -190,15 +199,19 @@ impl<E: Env> Controller<E> {
         Ok(first..first + PRODUCER_ID_BLOCK)
     }
 
-    /// Passes over the producer ids that the original of a copied directory may have given out.
-    ///
-    /// # Errors
-    /// This node is not the controller.
-    pub(crate) async fn skip_producer_ids(&self) -> Result<(), ErrorCode> {
-        let random = self.env.random_u64();
-        self.quorum
-            .command(|image, _, _| (vec![controller::restore::skip_producer_ids(image, random)], ()))
-            .await
+    /// Steps over the producer ids that the original of this directory may have given out. Each start but the first may be from
+    /// a snapshot of the volume, which looks like the original. Where other controllers vote, they know those ids.
+    async fn skip_producer_ids(&self) -> Result<(), ErrorCode> {
+        let is_alone = self.quorum.members().voters.len() == 1;
+        // An only voter begins an epoch at each start.
+        let is_first_start = self.quorum.leader().0 <= LeaderEpoch(1);
+        if is_alone && !is_first_start && !self.has_skipped.load(Ordering::Relaxed) {
+            let random = self.env.random_u64();
+            let skip = |image: &Image| vec![controller::restore::skip_producer_ids(image, random)];
+            self.quorum.command(|image, _, _| (skip(image), ())).await?;
+            self.has_skipped.store(true, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Makes topics, or only judges them; returns each as it is, or would be.

@@ -13,7 +13,7 @@ use ottla_core::{
     env::{Disk, Env, OpenMode, disk::replace_file, until},
     group::consumer::Migration,
     log::unsynced::{UNSYNCED_FILE, cache_id},
-    types::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Uuid},
+    types::{BrokerEpoch, Offset, ProducerId, Uuid},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -506,15 +506,6 @@ impl<E: Env> Broker<E> {
         flusher.settled_doubts().await;
         self.serve_replicas(&opened).await;
         let next_producer = ProducerId(self.quorum.image().next_producer_id());
-        // Each start but the first may be from a snapshot of the volume, which looks like the original. Where other controllers
-        // vote, they know the ids that were given out since.
-        let is_only_voter = self.quorum.members().voters.len() == 1 && self.quorum.is_active();
-        if is_only_voter && LeaderEpoch(1) < self.quorum.leader().0 {
-            let skipped = self.channel.here.skip_producer_ids().await;
-            skipped.map_err(|code| {
-                StartError::disk("writing the metadata", io::Error::other(code.to_string()))
-            })?;
-        }
         // Metadata that was restored from a backup is older than the logs, too.
         if checkpoints.is_copy || Some(next_producer) <= report.last_producer {
             self.settle_copy(flusher, report.last_producer).await?;
