@@ -561,6 +561,18 @@ fn a_missing_time_index_is_made_anew_from_its_segment() {
     assert_eq!(read(), whole);
 }
 
+/// A segment of records without timestamps has an empty time index too, so that none is rebuilt at each start.
+#[test]
+fn an_emptied_time_index_makes_no_record_old() {
+    let (disk, open) = closed_cleanly(LogConfig { retention_ms: Some(1_000), ..CONFIG });
+    let path = segment::path(DIR, Offset(0), "timeindex");
+    disk.open(&path, OpenMode::Existing).unwrap().set_len(0).unwrap();
+    let at = |now: i64| retention_clock::RetentionClock::new(Mono(0), Timestamp(now)).time(Timestamp(now));
+    let log = open(&disk).unwrap();
+    let count = |now| log.expired(Offset(4), Some(at(now))).map(|gone| gone.to.0);
+    assert_eq!((count(1_400), count(1_600)), (None, Some(4)));
+}
+
 #[test]
 fn a_damaged_time_index_makes_no_record_old() {
     let (disk, open) = closed_cleanly(LogConfig { retention_ms: Some(1_000), ..CONFIG });
