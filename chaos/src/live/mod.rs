@@ -258,8 +258,8 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
             Action::Release(node) => self.nodes.pause(node, false),
             Action::Block(from, to) => self.nodes.block(from, to, true)?,
             Action::Unblock(from, to) => self.nodes.block(from, to, false)?,
-            Action::BlockClients(node, out, inn) => self.nodes.block_clients(node, (out, inn), true)?,
-            Action::UnblockClients(node, out, inn) => self.nodes.block_clients(node, (out, inn), false)?,
+            Action::BlockClients(links) => self.nodes.block_clients(links, true)?,
+            Action::UnblockClients(links) => self.nodes.block_clients(links, false)?,
             Action::Operate(operation) => {
                 let (bootstrap, trimmed) = (self.nodes.bootstrap(), self.trimmed.clone());
                 self.spawn(&self.clients, operate(self.env.clone(), bootstrap, operation, trimmed));

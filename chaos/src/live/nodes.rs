@@ -11,7 +11,10 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Options, hosts::Hosts};
-use crate::{plan::Plan, run::settings};
+use crate::{
+    plan::Plan,
+    run::{nemesis::ClientLinks, settings},
+};
 
 pub(super) struct Nodes {
     plan: Plan,
@@ -134,18 +137,13 @@ impl Nodes {
         }
     }
 
-    pub(super) fn block_clients(
-        &mut self,
-        node: usize,
-        (out, inn): (bool, bool),
-        is_blocked: bool,
-    ) -> Result<(), String> {
+    pub(super) fn block_clients(&mut self, links: ClientLinks, is_blocked: bool) -> Result<(), String> {
         let Some(hosts) = &mut self.hosts else { return Err("links are cut between hosts only".into()) };
-        if out {
-            hosts.block(Some(node), None, is_blocked)?;
+        if links.outward {
+            hosts.block(Some(links.node), None, is_blocked)?;
         }
-        if inn {
-            hosts.block(None, Some(node), is_blocked)?;
+        if links.inward {
+            hosts.block(None, Some(links.node), is_blocked)?;
         }
         Ok(())
     }

@@ -27,6 +27,16 @@ const STOP_MS: u64 = 3_000;
 /// How far operators asked to have each partition's records removed.
 pub(crate) type Trimmed = Arc<Mutex<BTreeMap<i32, i64>>>;
 
+/// The links between a node and all clients.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClientLinks {
+    pub(crate) node: usize,
+    /// From the node to the clients.
+    pub(crate) outward: bool,
+    /// From the clients to the node.
+    pub(crate) inward: bool,
+}
+
 /// The action of a fault at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Action {
@@ -36,9 +46,8 @@ pub(crate) enum Action {
     Release(usize),
     Block(usize, usize),
     Unblock(usize, usize),
-    /// From and to the clients.
-    BlockClients(usize, bool, bool),
-    UnblockClients(usize, bool, bool),
+    BlockClients(ClientLinks),
+    UnblockClients(ClientLinks),
     Reset(usize),
     Jump(usize, i64),
     Disk(usize, DiskFaults),
@@ -145,8 +154,8 @@ impl Run<'_> {
             }
             Action::Block(from, to) => self.block(&name(from), &name(to), true),
             Action::Unblock(from, to) => self.block(&name(from), &name(to), false),
-            Action::BlockClients(node, out, inn) => self.block_clients(node, (out, inn), true),
-            Action::UnblockClients(node, out, inn) => self.block_clients(node, (out, inn), false),
+            Action::BlockClients(links) => self.block_clients(links, true),
+            Action::UnblockClients(links) => self.block_clients(links, false),
             Action::Reset(node) => world.reset_connections(&name(node)),
             Action::Jump(node, by_ms) => world.jump_clock(&name(node), by_ms),
             // After a sync that failed the page cache is not believed.
@@ -272,13 +281,13 @@ impl Run<'_> {
         usize::try_from(node).ok()
     }
 
-    fn block_clients(&mut self, node: usize, (out, inn): (bool, bool), is_blocked: bool) {
+    fn block_clients(&mut self, links: ClientLinks, is_blocked: bool) {
         for client in self.clients() {
-            if out {
-                self.block(&name(node), &client, is_blocked);
+            if links.outward {
+                self.block(&name(links.node), &client, is_blocked);
             }
-            if inn {
-                self.block(&client, &name(node), is_blocked);
+            if links.inward {
+                self.block(&client, &name(links.node), is_blocked);
             }
         }
     }
@@ -459,8 +468,9 @@ pub(super) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
                     add(at + for_ms, Action::Unblock(other, node));
                 }
             }
-            add(at, Action::BlockClients(node, outward, inward));
-            add(at + for_ms, Action::UnblockClients(node, outward, inward));
+            let links = ClientLinks { node, outward, inward };
+            add(at, Action::BlockClients(links));
+            add(at + for_ms, Action::UnblockClients(links));
         }
         Fault::Reset { node } => add(at, Action::Reset(node)),
         Fault::Jump { node, by_ms } => add(at, Action::Jump(node, by_ms)),
