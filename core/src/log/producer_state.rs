@@ -197,7 +197,8 @@ impl ProducerState {
         })
     }
 
-    /// Judges a marker; says whether it is to be appended: one that came before is not.
+    /// Judges a marker; says whether it is to be appended. One that came before is not, unless a later coordinator sends it: its
+    /// epoch in the log is all that keeps the earlier one from ending the next transaction of a producer that keeps its epoch.
     ///
     /// # Errors
     /// The marker is of an earlier coordinator, or of an earlier transaction of the producer. From version 2 on a marker has
@@ -221,7 +222,8 @@ impl ProducerState {
         if is_late {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
-        let judged = Ok(is_open || producer.epoch < epoch || producer.coordinator_epoch < 0);
+        let is_new_coordinator = producer.coordinator_epoch < marker.coordinator_epoch.max(0);
+        let judged = Ok(is_open || producer.epoch < epoch || is_new_coordinator);
         planted!(
             "transaction/refuses-a-second-marker",
             if judged == Ok(false) {
@@ -486,6 +488,24 @@ mod tests {
         state.note(&BatchView::new(&second).unwrap());
         assert_eq!(judged(&state, &first), refused);
         assert!(matches!(judged(&state, &second), Verdict::Duplicate(_)));
+    }
+
+    /// A coordinator stood still, and the next one repeated its abort. When it woke, it aborted the producer's next transaction.
+    #[test]
+    fn a_repeated_marker_of_a_later_coordinator_fences_the_earlier_one() {
+        let mut state = ProducerState::default();
+        let mut end = |coordinator_epoch| {
+            let abort = Marker { is_committed: false, coordinator_epoch };
+            let is_appended = state.judge_marker(ProducerId(9), 0, abort, 0)?;
+            if is_appended {
+                state.note(
+                    &BatchView::new(&abort.batch(ProducerId(9), 0, crate::types::Timestamp(1))).unwrap(),
+                );
+            }
+            Ok(is_appended)
+        };
+        let fenced = Err(ErrorCode::TransactionCoordinatorFenced);
+        assert_eq!([0, 0, 1, 1, 0].map(&mut end), [Ok(true), Ok(false), Ok(true), Ok(false), fenced]);
     }
 
     #[test]
