@@ -60,6 +60,15 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// A coordinator of the transactional ids of one partition.
 type Driver<E> = ShardDriver<E, TransactionCoordinator>;
 
+/// How a decided transaction came to light.
+#[derive(Clone, Copy)]
+enum Found {
+    /// A request has decided it, and has no answer yet.
+    ByRequest,
+    /// A sweep has seen it: it may be complete by now.
+    BySweep,
+}
+
 /// The coordinators of transactions that this broker runs.
 pub(crate) struct Transactions<E: Env> {
     common: Common<E>,
@@ -194,7 +203,9 @@ impl<E: Env> Transactions<E> {
         loop {
             match driver.ask(make(fresh)).await? {
                 Answer::Identity(identity, prepared) => {
-                    prepared.into_iter().for_each(|prepared| self.carry_out(&driver, prepared));
+                    prepared
+                        .into_iter()
+                        .for_each(|prepared| self.carry_out(&driver, prepared, Found::ByRequest));
                     return Ok(identity);
                 }
                 Answer::NeedsProducer => match self.producer_ids.next().await {
@@ -299,15 +310,29 @@ impl<E: Env> Transactions<E> {
     }
 
     /// Writes the markers of a transaction whose outcome is committed, and completes it; nobody waits for that.
-    fn carry_out(self: &Arc<Self>, driver: &Arc<Driver<E>>, prepared: Prepared) {
+    fn carry_out(self: &Arc<Self>, driver: &Arc<Driver<E>>, prepared: Prepared, found: Found) {
         if !self.ending.lock().expect(NO_PANIC).insert(prepared.speaker.clone()) {
             return;
         }
         let (this, driver) = (self.clone(), driver.clone());
         self.common.env.spawn("end-transaction", async move {
-            this.end(&driver, &prepared).await;
+            match found {
+                Found::ByRequest => this.end(&driver, &prepared).await,
+                Found::BySweep => this.end_if_prepared(&driver, &prepared.speaker).await,
+            }
             this.ending.lock().expect(NO_PANIC).remove(&prepared.speaker);
         });
+    }
+
+    /// Asks again, now that no other task can complete the transaction. All transactions of a producer may have one epoch, so the
+    /// markers of one that is complete would end the next.
+    async fn end_if_prepared(self: &Arc<Self>, driver: &Driver<E>, speaker: &Speaker) {
+        if let Ok(Answer::Described(Some(known))) = driver.ask(Request::Describe(speaker.id.clone())).await
+            && let Some(prepared) =
+                known.prepared(&speaker.id).filter(|prepared| prepared.speaker == *speaker)
+        {
+            self.end(driver, &prepared).await;
+        }
     }
 
     async fn end(self: &Arc<Self>, driver: &Driver<E>, prepared: &Prepared) {
@@ -332,7 +357,8 @@ impl<E: Env> Transactions<E> {
         }
         env.race("a transaction has its markers, and is not complete").await;
         let complete = || driver.ask(Request::Complete(prepared.speaker.clone()));
-        while let Err(Unanswered::TooFewInSync | Unanswered::Late) = complete().await {
+        // One that is late was appended: a second one could complete the producer's next transaction, without its markers.
+        while let Err(Unanswered::TooFewInSync) = complete().await {
             env.sleep(Duration::from_millis(PAUSES_MS[tries])).await;
         }
     }
@@ -350,7 +376,9 @@ impl<E: Env> Transactions<E> {
             for driver in self.coordinators.start_all() {
                 for request in [Request::Sweep, Request::Prepared] {
                     if let Ok(Answer::Prepared(found)) = driver.ask(request).await {
-                        found.into_iter().for_each(|prepared| self.carry_out(&driver, prepared));
+                        found
+                            .into_iter()
+                            .for_each(|prepared| self.carry_out(&driver, prepared, Found::BySweep));
                     }
                 }
             }

@@ -110,6 +110,11 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// The markers that are due for this id, if the outcome is decided and the transaction is not complete.
+    pub fn prepared(&self, id: &str) -> Option<Prepared> {
+        self.status.is_prepared().then(|| prepared(id, self))
+    }
+
     /// The state of an id in a copy of its log. The logs that it writes to may have been copied later, and know later epochs of its
     /// producer: they would take its next records for old ones. So the producer goes on as `fresh`, and what is open is aborted
     /// by the last epoch that there is.
@@ -594,8 +599,7 @@ impl Shard for TransactionCoordinator {
             }
             Request::Sweep => Answer::Prepared(self.sweep(now, out)),
             Request::Prepared => {
-                let open = self.stored.iter().filter(|(_, known)| known.status.is_prepared());
-                let found = open.map(|(id, known)| prepared(id, known)).collect();
+                let found = self.stored.iter().filter_map(|(id, known)| known.prepared(id)).collect();
                 planted!("transaction/forgets-what-is-prepared": found = Vec::new());
                 Answer::Prepared(found)
             }
