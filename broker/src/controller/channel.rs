@@ -193,6 +193,7 @@ impl<E: Env> Channel<E> {
             log_dirs: registration.directories.clone(),
             previous_broker_epoch: registration.previous_epoch.0,
             in_doubt: in_doubt.collect(),
+            founder: self.quorum.founder(),
             features: vec![Feature {
                 name: Str::from(METADATA_KINDS),
                 min_supported_version: 1,

@@ -55,7 +55,8 @@ impl<E: Env> Broker<E> {
             response.error_code = ErrorCode::NotController.code();
             return response;
         }
-        if !request.cluster_id.is_empty() && ours.as_deref() != Some(&*request.cluster_id) {
+        let has_other_id = !request.cluster_id.is_empty() && ours.as_deref() != Some(&*request.cluster_id);
+        if has_other_id || self.quorum.is_other_founder(request.founder) {
             response.error_code = ErrorCode::InconsistentClusterId.code();
             return response;
         }

@@ -156,9 +156,9 @@ impl<E: Env> Broker<E> {
         let is_metadata = request.topics.len() == 1 && request.topics[0].topic_id == METADATA_TOPIC_ID;
         let asked = request.topics.first().filter(|_| is_metadata).and_then(|topic| topic.partitions.first());
         let asked = match self.of_this_cluster(asked, request.cluster_id.as_ref()) {
-            Ok(asked) => asked,
-            Err(code) => {
-                response.error_code = code.code();
+            Ok(asked) if !self.quorum.is_other_founder(request.founder) => asked,
+            refused => {
+                response.error_code = refused.err().unwrap_or(ErrorCode::InconsistentClusterId).code();
                 return response;
             }
         };

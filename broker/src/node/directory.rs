@@ -32,6 +32,8 @@ pub(crate) struct Directory {
     pub(crate) cluster: Option<ClusterId>,
     /// Whether the cluster's id is written down in the directory.
     pub(crate) is_kept: bool,
+    /// The log directory of the cluster's first controller, if that is written down.
+    pub(crate) founder: Option<Uuid>,
     /// The directory's id.
     pub(crate) id: Uuid,
 }
@@ -39,9 +41,22 @@ pub(crate) struct Directory {
 /// The files that `kafka-storage format` leaves in a directory.
 const FORMATTED_BY_KAFKA: [&str; 2] = ["bootstrap.checkpoint", META_FILE];
 
-pub(crate) fn meta_properties(cluster: Option<&ClusterId>, node: NodeId, directory: Uuid) -> String {
+/// The name under which `meta.properties` has the cluster's founder.
+const FOUNDER: &str = "ottla.founder";
+
+fn founder_of(values: &BTreeMap<String, String>) -> Option<Uuid> {
+    values.get(FOUNDER)?.parse().ok()
+}
+
+pub(crate) fn meta_properties(
+    cluster: Option<&ClusterId>,
+    founder: Option<Uuid>,
+    node: NodeId,
+    directory: Uuid,
+) -> String {
+    let founder = founder.map_or(String::new(), |id| format!("{FOUNDER}={id}\n"));
     let cluster = cluster.map_or(String::new(), |id| print_property("cluster.id", &id.to_string()));
-    format!("version=1\n{cluster}node.id={node}\ndirectory.id={directory}\n")
+    format!("version=1\n{cluster}node.id={node}\ndirectory.id={directory}\n{founder}")
 }
 
 /// The cluster that this node is to belong to, if its settings say so.
@@ -192,7 +207,12 @@ pub(crate) fn find_directory<D: Disk>(
             "log.dirs: {dir} has partitions ({partition}), but not the metadata log {metadata}: {way_out}"
         )));
     }
-    Ok(Some(Directory { is_kept: cluster.is_some(), cluster: cluster.or(given), id }))
+    Ok(Some(Directory {
+        is_kept: cluster.is_some(),
+        cluster: cluster.or(given),
+        founder: founder_of(&values),
+        id,
+    }))
 }
 
 /// Settings that only a cluster of several nodes has above 1.
@@ -255,7 +275,7 @@ fn sign_of_kafka<D: Disk>(
         let cluster = values.get("cluster.id").map(|id| ClusterId::from(id.as_str()));
         let id = values.get("directory.id")?.parse().ok()?;
         let node = values.get("node.id")?.parse().ok()?;
-        Some(meta_properties(cluster.as_ref(), NodeId(node), id))
+        Some(meta_properties(cluster.as_ref(), founder_of(values), NodeId(node), id))
     };
     let is_ottlas = has_voted || printed().as_deref() == Some(text);
     Ok((!is_ottlas).then_some("its meta.properties is Kafka's, and it has no metadata of Ottla's"))
@@ -270,8 +290,13 @@ pub(crate) async fn format_directory<E: Env>(
 ) -> Result<Directory, StartError> {
     let draw = || Uuid::from_random(|| env.random_u64());
     let cluster = topology.is_standalone.then(|| given.clone().unwrap_or_else(|| draw().into()));
-    let directory = Directory { cluster: cluster.clone().or(given), is_kept: cluster.is_some(), id: draw() };
-    let text = meta_properties(cluster.as_ref(), topology.node, directory.id);
+    let directory = Directory {
+        cluster: cluster.clone().or(given),
+        is_kept: cluster.is_some(),
+        founder: None,
+        id: draw(),
+    };
+    let text = meta_properties(cluster.as_ref(), None, topology.node, directory.id);
     let written = async {
         replace_file(disk, META_FILE, text.into()).await?;
         // The file is there from the beginning, so that a start knows whether somebody has removed it.

@@ -90,7 +90,8 @@ impl<E: Env> Broker<E> {
                 Err(ErrorCode::InconsistentClusterId) => {
                     return Err(StartError::Refused(format!(
                         "controller.quorum.voters: the cluster there is not {}, to which log.dirs belongs: give the \
-                         voters of that cluster, or an empty directory if nobody needs this one's records",
+                         voters of that cluster, or an empty directory if nobody needs this one's records. If the nodes there \
+                         began anew without their disks, stop all of them first",
                         self.cluster_id()
                     )));
                 }

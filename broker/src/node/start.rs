@@ -13,7 +13,7 @@ use ottla_core::{
     env::{Disk, Env, OpenMode, disk::replace_file, until},
     group::consumer::Migration,
     log::unsynced::{UNSYNCED_FILE, cache_id},
-    types::{BrokerEpoch, Offset, ProducerId, Uuid},
+    types::{BrokerEpoch, ProducerId, Uuid},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -289,6 +289,7 @@ impl<E: Env> Broker<E> {
             topology: &topology,
             directory: directory.id,
             cluster_id: directory.cluster.clone(),
+            founder: directory.founder,
             partition: metadata.clone(),
             flusher: flusher.clone(),
             found,
@@ -388,7 +389,8 @@ impl<E: Env> Broker<E> {
             _ => {}
         }
         directory.id = Uuid::from_random(|| env.random_u64());
-        let text = meta_properties(directory.cluster.as_ref(), topology.node, directory.id);
+        let text =
+            meta_properties(directory.cluster.as_ref(), directory.founder, topology.node, directory.id);
         let written = replace_file(disk, META_FILE, text.into()).await;
         written.map_err(|e| StartError::disk("writing meta.properties", e))?;
         Arc::get_mut(quorum).expect("no task has it yet").give_back_vote(directory.id);
@@ -556,14 +558,17 @@ impl<E: Env> Broker<E> {
 
     /// Writes down to which cluster the directory belongs, once that is known.
     async fn keep_cluster_id(&self, topology: &Topology, directory: &Directory) -> Result<(), StartError> {
-        if directory.is_kept {
-            return Ok(());
-        }
-        self.quorum.reached(Offset(1)).await;
-        while self.quorum.cluster_id().is_none() && !self.stopping.is_cancelled() {
+        while !directory.is_kept
+            && self.quorum.image().cluster_id().is_none()
+            && !self.stopping.is_cancelled()
+        {
             self.env.sleep(Duration::from_millis(10)).await;
         }
-        let text = meta_properties(self.quorum.cluster_id().as_ref(), topology.node, directory.id);
+        let founder = directory.founder.or(self.quorum.image().founder());
+        if directory.is_kept && founder == directory.founder {
+            return Ok(());
+        }
+        let text = meta_properties(self.quorum.cluster_id().as_ref(), founder, topology.node, directory.id);
         let write = || replace_file(&self.disk, META_FILE, text.clone().into());
         with_room(&self.env, "writing meta.properties", write).await
     }

@@ -271,7 +271,7 @@ impl<E: Env> Quorum<E> {
         if active.image.cluster_id().is_none() {
             let draw = || Uuid::from_random(|| self.env.random_u64()).into();
             let id = self.cluster_id().unwrap_or_else(draw).to_bytes();
-            records.push(Record::Cluster(Cluster { id }));
+            records.push(Record::Cluster(Cluster { id, founder: self.directory.0.to_vec() }));
         }
         // A controller whose settings are silent lowers no protection that another one has given.
         let min_in_sync = self.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));
@@ -431,7 +431,8 @@ impl<E: Env> Quorum<E> {
         if let (Some(address), Some(cluster)) = (stranger, self.cluster_id()) {
             return format!(
                 "{address} belongs to another cluster than this node, whose log directory or setting cluster.id is of \
-                 cluster {cluster}: give the address of a node of that cluster. If that one began with empty directories, after a restore say, stop its nodes, \
+                 cluster {cluster}: give the address of a node of that cluster. The other one may have the same id: if it began with empty \
+                 directories, after a restore or a boot without the disks, stop all its nodes, \
                  empty their directories, and name this node in their controller.quorum.bootstrap.servers. If nobody needs this \
                  directory's records, give an empty one"
             );

@@ -72,7 +72,8 @@ impl<E: Env> Quorum<E> {
         wait: Duration,
     ) -> Result<PartitionData, ClientError> {
         let high_watermark = self.ends().1;
-        let request = requests::fetch(self.cluster_id(), self.replica(), epoch, at, high_watermark, wait);
+        let mut request = requests::fetch(self.cluster_id(), self.replica(), epoch, at, high_watermark, wait);
+        request.founder = self.founder();
         let within = self.timing.fetch_timeout / 2 + wait;
         let mut answer: FetchResponse =
             self.peers.ask(address, Lane::Metadata, ApiKey::Fetch, &request, within).await?;

@@ -39,6 +39,17 @@ impl<E: Env> Quorum<E> {
         self.incarnation
     }
 
+    /// The log directory of the cluster's first controller; zero until that is known.
+    pub(crate) fn founder(&self) -> Uuid {
+        self.founder.or_else(|| self.image().founder()).unwrap_or(Uuid::ZERO)
+    }
+
+    /// Whether a node that names this founder belongs to another cluster, whatever its id is.
+    pub(crate) fn is_other_founder(&self, named: Uuid) -> bool {
+        let own = self.founder();
+        own != Uuid::ZERO && named != Uuid::ZERO && own != named
+    }
+
     /// Looks for another process with this voter's identity.
     ///
     /// # Errors

@@ -178,6 +178,8 @@ pub(crate) struct Quorum<E: Env> {
     /// A task asks the leader to let this node be a voter, or be one elsewhere.
     is_asking: AtomicBool,
     cluster_id: Mutex<Option<ClusterId>>,
+    /// The cluster's founder, as the log directory has it.
+    founder: Option<Uuid>,
     timing: Timing,
     session_timeout: Duration,
     /// How often preferred leaders are let lead again; `None` for never.
@@ -212,6 +214,7 @@ pub(crate) struct Parts<'a, E: Env> {
     pub(crate) topology: &'a Topology,
     pub(crate) directory: Uuid,
     pub(crate) cluster_id: Option<ClusterId>,
+    pub(crate) founder: Option<Uuid>,
     pub(crate) partition: Arc<Partition<E>>,
     pub(crate) flusher: Arc<Flusher<E>>,
     pub(crate) found: Found,
@@ -288,6 +291,7 @@ impl<E: Env> Quorum<E> {
             is_named: topology.voters.get(topology.node).is_some() && !topology.is_standalone,
             joins: topology.is_controller && joins,
             cluster_id: Mutex::new(parts.cluster_id),
+            founder: parts.founder,
             timing,
             session_timeout: settings.intervals.session,
             rebalance_every,

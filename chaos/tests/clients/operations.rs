@@ -151,6 +151,61 @@ fn a_start_without_any_room_waits_for_some() {
     });
 }
 
+/// All nodes booted without their disks, and began a cluster with the id of their settings. Nodes whose disks came back appended
+/// its metadata to their own, and never started again.
+#[test]
+fn a_node_takes_no_metadata_from_another_cluster_with_its_id() {
+    run(9, 0, |world| async move {
+        let settings = |node| config(node, 2, 9093, &[("cluster.id", "pinned")]);
+        // A start that is refused ends the process, and not the test.
+        let start = |node: usize| {
+            let (env, settings) = (world.boot(NODES[node - 1]), settings(node));
+            world.spawn(NODES[node - 1], async move {
+                let _running = Broker::start(env, settings).await;
+                std::future::pending::<()>().await;
+            });
+        };
+        let (env, topics) = (world.boot("client"), ["t", "a", "b", "c", "d"]);
+        let mut disks = Vec::new();
+        for topics in [&topics[..1], &topics[1..]] {
+            (1..=3).for_each(start);
+            let client = Client::new(env.clone(), ClientConfig::new(ALL));
+            all_are_in(&client).await;
+            for topic in topics {
+                client
+                    .retry_for(15 * SESSION, || client.create_topic(topic, 1, 3, &[]))
+                    .await
+                    .expect("it is made");
+                write(&world, &Producer::new(client.clone(), ProducerConfig::default()), topic, 0, "a").await;
+            }
+            if disks.is_empty() {
+                for name in NODES {
+                    world.crash(name, Crash::Power).await;
+                    disks.push(world.copy_disks(name));
+                    world.lose_disks(name);
+                }
+            }
+        }
+        let first = controller(&Client::new(env.clone(), ClientConfig::new(ALL))).await as usize;
+        let mut disks: Vec<_> = (1..=3).zip(disks).collect();
+        disks.rotate_left(first - 1);
+        for (node, disks) in disks {
+            world.crash(NODES[node - 1], Crash::Process).await;
+            world.put_disks(NODES[node - 1], disks);
+            start(node);
+            env.sleep(5 * SESSION).await;
+        }
+        for node in 1..=3 {
+            world.crash(NODES[node - 1], Crash::Process).await;
+            start(node);
+        }
+        let client = Client::new(env, ClientConfig::new(ALL));
+        all_are_in(&client).await;
+        all_are_in_sync(&client).await;
+        assert_eq!(read(&client, "t", 0).await, ["a"]);
+    });
+}
+
 /// A volume behind a network can hang without an error: its broker stayed active, and every write waited for it.
 #[test]
 fn others_lead_while_a_disk_hangs() {

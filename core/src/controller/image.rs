@@ -117,6 +117,7 @@ pub struct Image {
     partition_count: usize,
     min_in_sync: i32,
     cluster_id: Option<ClusterId>,
+    founder: Option<Uuid>,
     /// The levels of features that were changed, each with the number of its change.
     features: BTreeMap<String, (i16, i64)>,
     /// The settings of all else than topics, by Kafka's number for what it is and by its name.
@@ -168,6 +169,11 @@ impl Image {
     /// How often features were changed.
     pub fn features_epoch(&self) -> i64 {
         self.features.values().map(|(_, epoch)| *epoch).max().unwrap_or_default()
+    }
+
+    /// The log directory of the cluster's first controller, if that is known: it tells two clusters with one id apart.
+    pub fn founder(&self) -> Option<Uuid> {
+        self.founder
     }
 
     /// The cluster's id, once a controller has said it.
@@ -339,7 +345,10 @@ impl Image {
                 self.next_producer_id = r.next;
             }
             Record::Defaults(r) => self.min_in_sync = r.min_in_sync,
-            Record::Cluster(r) => self.cluster_id = Some(ClusterId::from_bytes(&r.id)),
+            Record::Cluster(r) => {
+                self.cluster_id = Some(ClusterId::from_bytes(&r.id));
+                self.founder = r.founder[..].try_into().ok().map(Uuid);
+            }
             Record::Counters(r) => self.topics_version = r.topics_version,
             Record::Feature(r) => {
                 self.features.insert(r.name.clone(), (r.level as i16, r.epoch));
@@ -421,8 +430,9 @@ impl Image {
     /// The records that make this image of an empty one.
     pub fn snapshot(&self) -> Vec<Record> {
         let mut records = vec![Record::Defaults(records::Defaults { min_in_sync: self.min_in_sync })];
-        let cluster = self.cluster_id.as_ref();
-        records.extend(cluster.map(|id| Record::Cluster(records::Cluster { id: id.to_bytes() })));
+        let (cluster, founder) =
+            (self.cluster_id.as_ref(), self.founder.map_or(Vec::new(), |id| id.0.to_vec()));
+        records.extend(cluster.map(|id| Record::Cluster(records::Cluster { id: id.to_bytes(), founder })));
         records.push(Record::ProducerIds(records::ProducerIds { next: self.next_producer_id }));
         records.extend(self.features.iter().map(|(name, (level, epoch))| {
             Record::Feature(records::Feature { name: name.clone(), level: (*level).into(), epoch: *epoch })

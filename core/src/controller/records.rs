@@ -286,6 +286,10 @@ pub struct Cluster {
     /// The id.
     #[prost(bytes = "vec", tag = "1")]
     pub id: Vec<u8>,
+    /// The log directory of its first controller; empty in earlier releases. Nodes that all start without their data begin
+    /// another cluster, and settings may give it the same id.
+    #[prost(bytes = "vec", tag = "2")]
+    pub founder: Vec<u8>,
 }
 
 /// Counters of an image that its snapshot must carry, as the other records do not imply them.

@@ -48,7 +48,7 @@ pub fn restore(
     copies: &Copies,
 ) -> (Image, Vec<(String, i32)>) {
     let (mut restored, mut missing) = (Image::default(), Vec::new());
-    restored.replay(&Record::Cluster(Cluster { id: cluster.to_bytes() }));
+    restored.replay(&Record::Cluster(Cluster { id: cluster.to_bytes(), founder: Vec::new() }));
     for record in image.snapshot() {
         let record = match record {
             Record::RegisterBroker(_) | Record::Cluster(_) => continue,
@@ -145,7 +145,7 @@ mod tests {
         let name = "retention.ms".to_owned();
         let records = [
             Record::Defaults(Defaults { min_in_sync: 2 }),
-            Record::Cluster(Cluster { id: vec![1; 16] }),
+            Record::Cluster(Cluster { id: vec![1; 16], founder: vec![3; 16] }),
             Record::RegisterBroker(RegisterBroker {
                 node: 1,
                 incarnation: vec![1; 16],

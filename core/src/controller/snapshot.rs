@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn a_snapshot_is_the_image_and_half_of_one_is_none() {
         let mut image = Image::default();
-        image.replay(&Record::Cluster(Cluster { id: vec![7; 16] }));
+        image.replay(&Record::Cluster(Cluster { id: vec![7; 16], founder: vec![3; 16] }));
         for topic in 0..40u8 {
             image.replay(&Record::Topic(Topic { id: vec![topic; 16], name: format!("t{topic}") }));
             for index in 0..200 {

@@ -209,7 +209,7 @@ pub async fn restore_all<E: Env>(
         step("writing the metadata", &source.path, source.give_metadata(id, &bytes).await)?;
         original::mark(&source.disk).await?;
         let directory = Uuid::from_random(|| env.random_u64());
-        let text = meta_properties(Some(&cluster), source.node, directory);
+        let text = meta_properties(Some(&cluster), None, source.node, directory);
         step(
             "writing meta.properties",
             &source.path,

@@ -29,6 +29,8 @@ pub mod request {
         pub previous_broker_epoch: i64,
         /// Every version, tag 1000.
         pub in_doubt: Vec<InDoubt>,
+        /// Every version, tag 1001.
+        pub founder: Uuid,
     }
 
     impl Default for BrokerRegistrationRequest {
@@ -44,6 +46,7 @@ pub mod request {
                 log_dirs: Vec::new(),
                 previous_broker_epoch: -1,
                 in_doubt: Vec::new(),
+                founder: Uuid::ZERO,
             }
         }
     }
@@ -55,6 +58,7 @@ pub mod request {
             self.log_dirs.clear();
             self.previous_broker_epoch = -1;
             self.in_doubt.clear();
+            self.founder = Uuid::ZERO;
             self.broker_id = r.i32()?;
             self.cluster_id = r.string()?;
             self.incarnation_id = r.uuid()?;
@@ -68,6 +72,7 @@ pub mod request {
                 let _ = &r;
                 match tag {
                     1000 => r.array_into(&mut self.in_doubt, |r, x| x.read(r, v))?,
+                    1001 => self.founder = r.uuid()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -76,7 +81,7 @@ pub mod request {
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { broker_id, cluster_id, incarnation_id, listeners, features, rack, is_migrating_zk_broker, log_dirs, previous_broker_epoch, in_doubt } = self;
+            let Self { broker_id, cluster_id, incarnation_id, listeners, features, rack, is_migrating_zk_broker, log_dirs, previous_broker_epoch, in_doubt, founder } = self;
             w.i32(*broker_id);
             w.string(cluster_id);
             w.uuid(*incarnation_id);
@@ -87,9 +92,11 @@ pub mod request {
             if 2 <= v { w.array(log_dirs, |w, x| w.uuid(*x)); }
             if 3 <= v { w.i64(*previous_broker_epoch); }
             let _ = in_doubt;
+            let _ = founder;
             w.tagged(|tags| {
                 let _ = &tags;
                 if *in_doubt != Vec::new() { tags.put(1000, |w| w.array(in_doubt, |w, x| x.encode(w, v))); }
+                if *founder != Uuid::ZERO { tags.put(1001, |w| w.uuid(*founder)); }
             });
         }
 
@@ -107,6 +114,7 @@ pub mod request {
             if 2 <= v { m.log_dirs = (0..s.length("log_dirs")).map(|_| s.uuid("log_dirs")).collect(); }
             if 3 <= v { m.previous_broker_epoch = s.i64("previous_broker_epoch"); }
             m.in_doubt = (0..s.length("in_doubt")).map(|_| Message::sample(s, v)).collect();
+            m.founder = s.uuid("founder");
             m
         }
     }

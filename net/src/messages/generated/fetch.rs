@@ -33,6 +33,8 @@ pub mod request {
         pub forgotten_topics_data: Vec<ForgottenTopic>,
         /// Version 11 and later.
         pub rack_id: Str,
+        /// Version 12 and later, tag 1000.
+        pub founder: Uuid,
     }
 
     impl Default for FetchRequest {
@@ -50,6 +52,7 @@ pub mod request {
                 topics: Vec::new(),
                 forgotten_topics_data: Vec::new(),
                 rack_id: Str::new(),
+                founder: Uuid::ZERO,
             }
         }
     }
@@ -64,6 +67,7 @@ pub mod request {
             self.session_epoch = -1;
             self.forgotten_topics_data.clear();
             self.rack_id = Str::new();
+            self.founder = Uuid::ZERO;
             if v <= 14 { self.replica_id = r.i32()?; }
             self.max_wait_ms = r.i32()?;
             self.min_bytes = r.i32()?;
@@ -79,6 +83,7 @@ pub mod request {
                 match tag {
                     0 if 12 <= v => self.cluster_id = r.nullable_string()?,
                     1 if 15 <= v => self.replica_state.read(r, v)?,
+                    1000 if 12 <= v => self.founder = r.uuid()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -87,7 +92,7 @@ pub mod request {
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { cluster_id, replica_id, replica_state, max_wait_ms, min_bytes, max_bytes, isolation_level, session_id, session_epoch, topics, forgotten_topics_data, rack_id } = self;
+            let Self { cluster_id, replica_id, replica_state, max_wait_ms, min_bytes, max_bytes, isolation_level, session_id, session_epoch, topics, forgotten_topics_data, rack_id, founder } = self;
             let _ = cluster_id;
             if v <= 14 { w.i32(*replica_id); }
             let _ = replica_state;
@@ -100,10 +105,12 @@ pub mod request {
             w.array(topics, |w, x| x.encode(w, v));
             if 7 <= v { w.array(forgotten_topics_data, |w, x| x.encode(w, v)); }
             if 11 <= v { w.string(rack_id); }
+            let _ = founder;
             w.tagged(|tags| {
                 let _ = &tags;
                 if 12 <= v && *cluster_id != None { tags.put(0, |w| w.nullable_string(cluster_id.as_deref())); }
                 if 15 <= v && *replica_state != ReplicaState::default() { tags.put(1, |w| replica_state.encode(w, v)); }
+                if 12 <= v && *founder != Uuid::ZERO { tags.put(1000, |w| w.uuid(*founder)); }
             });
         }
 
@@ -123,6 +130,7 @@ pub mod request {
             m.topics = (0..s.length("topics")).map(|_| Message::sample(s, v)).collect();
             if 7 <= v { m.forgotten_topics_data = (0..s.length("forgotten_topics_data")).map(|_| Message::sample(s, v)).collect(); }
             if 11 <= v { m.rack_id = s.string("rack_id"); }
+            if 12 <= v { m.founder = s.uuid("founder"); }
             m
         }
     }
