@@ -307,7 +307,8 @@ pub fn create_partitions(
     }
     let added = (count - have) as usize;
     check_count(image, added)?;
-    let factor = topic.partitions.first().map_or(1, |p| p.replicas.len());
+    // A partition that moves has its old replicas and its new ones.
+    let factor = topic.partitions.first().map_or(1, |p| p.replicas.len().saturating_sub(p.removing.len()));
     let replicas: Vec<Vec<i32>> = match assignments {
         None => place(image, start_of(topic.id).wrapping_add(have as u64), added, factor)?,
         Some(given) => {

@@ -156,6 +156,9 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
                 ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
                     format!("there is no partition {name}-{partition}: see `ottla topic list`")
                 }
+                ClientError::Broker(ErrorCode::OffsetOutOfRange, _) => {
+                    format!("--before {before}: {name}-{partition} ends earlier: see `ottla topic describe {name}`")
+                }
                 ClientError::Broker(ErrorCode::InvalidTopicException, _) if name.starts_with("__") => {
                     format!("{name} belongs to the cluster, and keeps its records")
                 }
