@@ -91,6 +91,51 @@ fn a_wrong_answer_is_an_error_and_a_second_one_is_ignored() {
     }
 }
 
+/// Behaves as a listener of Kafka's that demands a login: it tells its versions and its mechanism, and closes at anything else.
+async fn doorman(env: SimEnv) {
+    let mut listener = env.network().listen("odd:9092").await.expect("the port is free");
+    loop {
+        let client = listener.accept().await.and_then(Incoming::open).expect("a client comes");
+        env.spawn("door", async move {
+            let mut received = BytesMut::new();
+            while let Some(request) = frame(&client, &mut received).await {
+                let body: &[u8] = match request[5] {
+                    // ApiVersions: Metadata 0 to 12, FindCoordinator 0 to 3, SaslHandshake 0 to 1.
+                    18 => b"\0\0\x04\0\x03\0\0\0\x0c\0\0\x0a\0\0\0\x03\0\0\x11\0\0\0\x01\0\0\0\0\0\0",
+                    17 => b"\0\x21\0\0\0\x01\0\x05PLAIN",
+                    _ => return,
+                };
+                let length = (4 + body.len() as u32).to_be_bytes();
+                drop(send(&client, [&length, &request[8..12], body].concat()).await);
+            }
+        });
+    }
+}
+
+#[test]
+fn a_refused_login_is_told_at_once() {
+    program(50, |world, client| async move {
+        let env = client.env().clone();
+        world.spawn("odd", doorman(world.boot("odd")));
+        env.sleep(SECOND).await;
+        let (client, began) = (Client::new(env.clone(), ClientConfig::new("odd:9092")), env.now());
+        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let mut member = GroupConsumer::join(client.clone(), "g", &["t"]);
+        let polled = loop {
+            if let Err(why) = member.poll().await {
+                break why;
+            }
+            assert!(env.now().since(began) < 2 * SECOND, "the member hears of nothing");
+        };
+        let asked = client.partitions("t").await.expect_err("nobody is let in");
+        let delivered = producer.deliver(to_first("a")).await.expect_err("nobody is let in");
+        for why in [polled, asked, delivered] {
+            assert!(why.to_string().starts_with("odd:9092 demands a login (SASL: PLAIN)"), "{why}");
+        }
+        assert!(env.now().since(began) < 2 * SECOND);
+    });
+}
+
 #[test]
 fn clients_go_on_while_addresses_change_and_their_clock_jumps() {
     program(51, |world, client| async move {

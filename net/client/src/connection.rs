@@ -51,6 +51,7 @@ pub struct Connection<E: Env = TokioEnv>(Arc<Line<E>>);
 struct Line<E: Env> {
     env: E,
     config: ClientConfig,
+    address: String,
     versions: Mutex<BTreeMap<i16, (i16, i16)>>,
     /// The cluster's features and their levels (KIP-584).
     features: Mutex<BTreeMap<String, i16>>,
@@ -148,6 +149,7 @@ impl<E: Env> Connection<E> {
         let line = Arc::new(Line {
             env: env.clone(),
             config: config.clone(),
+            address: address.to_owned(),
             versions: Mutex::default(),
             features: Mutex::default(),
             state: Mutex::new(state),
@@ -170,6 +172,11 @@ impl<E: Env> Connection<E> {
         soon(env, "client-connect", async move {
             Connection::open(&own, &address, &config).await.map(Untaken::new)
         })
+    }
+
+    /// The broker's address.
+    pub(crate) fn address(&self) -> &str {
+        &self.0.address
     }
 
     /// When bytes arrived last.

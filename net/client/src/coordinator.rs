@@ -59,8 +59,8 @@ impl<E: Env> Client<E> {
             FindCoordinatorRequest { key: Str::from(key), key_type: kind as i8, ..Default::default() };
         let connection = self.any().await?;
         let version = connection.version(ApiKey::FindCoordinator)?.min(ONE_KEY);
-        let found: FindCoordinatorResponse =
-            connection.call_version(ApiKey::FindCoordinator, version, &request).await?;
+        let found = connection.call_version(ApiKey::FindCoordinator, version, &request).await;
+        let found: FindCoordinatorResponse = self.explained(&connection, found).await?;
         check(found.error_code, found.error_message.as_ref())?;
         Ok(format!("{}:{}", found.host, found.port))
     }

@@ -26,6 +26,7 @@ pub mod consumer;
 mod coordinator;
 pub mod group;
 pub mod group_admin;
+mod login;
 mod metadata;
 pub mod partitioner;
 pub mod producer;
@@ -534,7 +535,20 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// None can be reached, or the call fails.
     pub async fn call<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
-        self.any().await?.call(key, request).await
+        let connection = self.any().await?;
+        self.explained(&connection, connection.call(key, request).await).await
+    }
+
+    /// Names a refused login where that has ended a call.
+    async fn explained<A>(
+        &self,
+        connection: &Connection<E>,
+        called: Result<A, ClientError>,
+    ) -> Result<A, ClientError> {
+        match called {
+            Err(e) => Err(Box::pin(login::explain(self.env(), self.config(), connection, e)).await),
+            answer => answer,
+        }
     }
 
     /// The level of a feature of the cluster.

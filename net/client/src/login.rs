@@ -1,0 +1,41 @@
+//! Listeners that demand a login.
+//!
+//! Such a listener tells its versions, and closes the connection at any request but a handshake (KIP-43). That looks like a broker
+//! that has ended. This client has no login, so it asks for the handshake only to tell the two apart.
+
+use ottla_core::{env::Env, errors::ErrorCode};
+use ottla_net::messages::{
+    ApiKey,
+    generated::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
+};
+
+use crate::{ClientConfig, ClientError, connection::Connection};
+
+/// Returns the error of a call on a connection, or the refused login that is its cause.
+pub(crate) async fn explain<E: Env>(
+    env: &E,
+    config: &ClientConfig,
+    connection: &Connection<E>,
+    error: ClientError,
+) -> ClientError {
+    if error != ClientError::Disconnected || connection.version(ApiKey::SaslHandshake).is_err() {
+        return error;
+    }
+    let address = connection.address();
+    let asked = async {
+        // No listener has a mechanism without a name: one that demands a login lists its own.
+        let again = Connection::open(env, address, config).await?;
+        again.call::<_, SaslHandshakeResponse>(ApiKey::SaslHandshake, &SaslHandshakeRequest::default()).await
+    };
+    match asked.await {
+        Ok(answer) if answer.error_code == ErrorCode::UnsupportedSaslMechanism.code() => {
+            let mechanisms: Vec<&str> = answer.mechanisms.iter().map(|name| &**name).collect();
+            let why = format!(
+                "{address} demands a login (SASL: {}), and this client has none: give the address of a PLAINTEXT listener",
+                mechanisms.join(", ")
+            );
+            ClientError::Broker(ErrorCode::SaslAuthenticationFailed, why)
+        }
+        _ => error,
+    }
+}
