@@ -162,7 +162,8 @@ pub(crate) async fn wait_for_topic<E: Env>(client: &Client<E>) {
 
 /// Produces until it is told to stop. `elapsed` is the run's time.
 pub(crate) async fn produce<E: Env>(
-    (env, elapsed): (E, impl Fn() -> Duration + Clone + Send + 'static),
+    env: E,
+    elapsed: impl Fn() -> Duration + Clone + Send + 'static,
     plan: ClientPlan,
     at: usize,
     to: Target,

@@ -25,7 +25,7 @@ use ottla_core::{
     },
     log::retention_clock::Expiry,
     shard::{Decision, Now, Shard, Ticket},
-    types::{Mono, Timestamp, Uuid},
+    types::{Mono, PartitionId, Timestamp, Uuid},
 };
 use proptest::prelude::*;
 
@@ -411,7 +411,7 @@ proptest! {
         }
         let names: BTreeSet<String> = world.clients.values().flat_map(|client| stored.topics_of(&stored.members[&client.id])).map(str::to_owned).collect();
         let wanted = names.iter().filter_map(|name| world.image.topic(name));
-        let wanted: Places = wanted.flat_map(|t| (0..t.partitions.len()).map(|p| (t.id, p as i32))).collect();
+        let wanted: Places = wanted.flat_map(|t| (0..t.partitions.len()).map(|p| PartitionId { topic: t.id, index: p as i32 })).collect();
         prop_assert_eq!(read, wanted, "every partition is read");
     }
 
@@ -429,7 +429,7 @@ proptest! {
             numbers.into_iter().for_each(|number| world.turn(number, false));
             world.pass(1_000);
         }
-        let mut held: Vec<(Uuid, i32)> = world.clients.values().flat_map(|c| c.owned.clone()).collect();
+        let mut held: Vec<PartitionId> = world.clients.values().flat_map(|c| c.owned.clone()).collect();
         held.extend(world.classics.values().flat_map(|c| c.places(&world.image)));
         held.sort_unstable();
         let mut names: BTreeSet<String> = world.classics.values().flat_map(|c| c.topics.clone()).collect();
@@ -438,8 +438,8 @@ proptest! {
             names.extend(stored.topics_of(&stored.members[&client.id]).map(str::to_owned));
         }
         let wanted = names.iter().filter_map(|name| world.image.topic(name));
-        let mut wanted: Vec<(Uuid, i32)> =
-            wanted.flat_map(|t| (0..t.partitions.len()).map(|p| (t.id, p as i32))).collect();
+        let mut wanted: Vec<PartitionId> =
+            wanted.flat_map(|t| (0..t.partitions.len()).map(|p| PartitionId { topic: t.id, index: p as i32 })).collect();
         wanted.sort_unstable();
         prop_assert_eq!(held, wanted, "every partition is read, by one");
         prop_assert!(world.classics.values().all(Classic::is_in), "{:?}", world.classics);

@@ -27,7 +27,7 @@ use ottla_core::{
     limits::GROUP_ANSWER_MAX_BYTES,
     log::retention_clock::Expiry,
     shard::{Decision, Now, Shard, Ticket, Within},
-    types::{Mono, ProducerId, Timestamp, Uuid},
+    types::{Mono, PartitionId, ProducerId, Timestamp, Uuid},
 };
 
 fn config() -> GroupConfig {
@@ -80,8 +80,8 @@ fn place(text: &str) -> Option<(&str, i32)> {
     text.rsplit_once('-').map(|(topic, index)| (topic, index.parse().unwrap()))
 }
 
-fn show_place((id, index): &(Uuid, i32)) -> String {
-    format!("{}-{index}", String::from_utf8_lossy(&id.0).trim_end_matches('\0'))
+fn show_place(place: &PartitionId) -> String {
+    format!("{}-{}", String::from_utf8_lossy(&place.topic.0).trim_end_matches('\0'), place.index)
 }
 
 fn show_places(places: &Places) -> String {
@@ -354,7 +354,10 @@ impl Stage {
                 let words =
                     |list: &&str| list.split(',').filter(|w| !w.is_empty()).map(str::to_owned).collect();
                 let owned = |list: &&str| -> Places {
-                    list.split(',').filter_map(place).map(|(t, index)| (topic_id(t), index)).collect()
+                    list.split(',')
+                        .filter_map(place)
+                        .map(|(t, index)| PartitionId { topic: topic_id(t), index })
+                        .collect()
                 };
                 let beat = Heartbeat {
                     member: text("id", who),

@@ -14,7 +14,7 @@ use ottla_core::{
         stored::{AWAY, Places},
     },
     limits::{GROUP_ANSWER_MAX_BYTES, TOPIC_NAME_MAX_BYTES},
-    types::Uuid,
+    types::{PartitionId, Uuid},
 };
 use ottla_net::{
     messages::{
@@ -93,7 +93,7 @@ impl<E: Env> Broker<E> {
         let owned = |topic_partitions: &Vec<_>| -> Places {
             let of = |topic: &ottla_net::messages::generated::consumer_group_heartbeat::request::TopicPartitions| {
                 let id = topic.topic_id;
-                topic.partitions.iter().map(move |index| (id, *index)).collect::<Vec<_>>()
+                topic.partitions.iter().map(move |&index| PartitionId { topic: id, index }).collect::<Vec<_>>()
             };
             topic_partitions.iter().flat_map(of).collect()
         };
@@ -238,7 +238,7 @@ impl<E: Env> Broker<E> {
 /// Partitions by their topics.
 fn grouped(places: &Places) -> BTreeMap<Uuid, Vec<i32>> {
     let mut topics: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
-    places.iter().for_each(|(id, partition)| topics.entry(*id).or_default().push(*partition));
+    places.iter().for_each(|place| topics.entry(place.topic).or_default().push(place.index));
     topics
 }
 

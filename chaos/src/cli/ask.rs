@@ -202,7 +202,8 @@ impl Ask {
                 plan,
                 &format!("ask-{}", plan.seed),
                 Path::new("target/chaos"),
-                (self.jobs, SHRINKS_FOR),
+                self.jobs,
+                SHRINKS_FOR,
             )?;
         }
         Ok(exit_code(seen.violated.iter().all(|(count, _)| *count == 0) && seen.other.is_none()))

@@ -45,7 +45,7 @@ impl Explain {
                 (self.draw.change(read(&file)?)?, name)
             }
         };
-        explain_plan(&plan, &name, &self.output, (self.jobs, self.time))
+        explain_plan(&plan, &name, &self.output, self.jobs, self.time)
     }
 }
 
@@ -54,7 +54,8 @@ pub(super) fn explain_plan(
     plan: &Plan,
     name: &str,
     output: &Path,
-    (jobs, time): (usize, Duration),
+    jobs: usize,
+    time: Duration,
 ) -> Result<ExitCode, String> {
     let bar = ProgressBar::new_spinner();
     bar.set_style(ProgressStyle::with_template("{spinner} {elapsed} {msg}").expect("a legal template"));

@@ -157,7 +157,7 @@ impl Hunt {
         };
         in_parallel(self.jobs, seeds, work, |done: Result<(Plan, Verdict), String>| match done {
             Ok((plan, verdict)) => {
-                self.take(&mut total, (from, &plan), &verdict, &bar);
+                self.take(&mut total, from, &plan, &verdict, &bar);
                 let speed = total.simulated / began.elapsed().as_secs_f64();
                 bar.set_message(format!("{speed:.0} simulated s/s, {} failed", total.failed.len()));
                 bar.inc(1);
@@ -198,7 +198,7 @@ impl Hunt {
     }
 
     /// Adds the verdict of a seed.
-    fn take(&self, total: &mut Total, (from, plan): (u64, &Plan), verdict: &Verdict, bar: &ProgressBar) {
+    fn take(&self, total: &mut Total, from: u64, plan: &Plan, verdict: &Verdict, bar: &ProgressBar) {
         let seed = plan.seed;
         total.runs += 1;
         total.counts += verdict.counts;

@@ -220,7 +220,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         }),
         Command::Shrink { file, output, schedules, jobs } => {
             let output = output.unwrap_or_else(|| file.with_extension("small.ron"));
-            read(&file).and_then(|plan| shrink(&plan, &output, (schedules, jobs)))
+            read(&file).and_then(|plan| shrink(&plan, &output, schedules, jobs))
         }
     }
 }
@@ -318,7 +318,7 @@ fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {
     })
 }
 
-fn shrink(plan: &Plan, output: &PathBuf, (schedules, jobs): (u64, usize)) -> Result<ExitCode, String> {
+fn shrink(plan: &Plan, output: &PathBuf, schedules: u64, jobs: usize) -> Result<ExitCode, String> {
     let mut shrinker =
         Shrinker::new(plan, schedules, jobs).ok_or("the plan holds: there is nothing to shrink")?;
     println!("{}", shrinker.violation());

@@ -51,7 +51,8 @@ const NO_PANIC: &str = "a run ends with its first panic";
 /// A member until its node goes down.
 pub async fn member<E: Env>(
     env: E,
-    (bootstrap, topic): (String, &'static str),
+    bootstrap: String,
+    topic: &'static str,
     at: usize,
     plan: MemberPlan,
     drops_commits: bool,

@@ -209,7 +209,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
             let (env, began) = (self.env.clone(), self.began);
             let elapsed = move || env.now().since(began);
             let (histories, stop) = (self.histories.clone(), stop.clone());
-            let client = produce((self.env.clone(), elapsed), *client, at, self.target(), histories, stop);
+            let client = produce(self.env.clone(), elapsed, *client, at, self.target(), histories, stop);
             self.spawn(&self.clients, client);
         }
         for at in 0..self.plan.readers {
@@ -221,10 +221,10 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
 
     fn start_member(&mut self, at: usize) {
         self.members[at] = CancellationToken::new();
-        let place = (self.nodes.bootstrap(), TOPIC);
         let member = group::member(
             self.env.clone(),
-            place,
+            self.nodes.bootstrap(),
+            TOPIC,
             at,
             self.plan.members[at],
             self.plan.drops_futures,

@@ -24,7 +24,7 @@ impl Plan {
         let mut draw = Draws::new(seed).stream("plan", 0);
         let seconds = 30 + draw.below(5);
         let mut clients: Vec<ClientPlan> =
-            (0..draw.range(3, 5)).map(|_| client(&mut draw, (3, 4), (4, 15))).collect();
+            (0..draw.range(3, 5)).map(|_| client(&mut draw, &OF_ONE_NODE)).collect();
         odd_clients(&mut Draws::new(seed).stream("odd", 0), &mut clients);
         let end_ms = seconds * 1_000;
         let mut events = single_events(&mut draw, end_ms);
@@ -34,7 +34,7 @@ impl Plan {
         let members = single_members(&mut group, &mut protocols);
         events.extend(member_events(&mut group, members.len(), end_ms));
         let topic = TopicDraws::of(seed, &members);
-        events.extend(topic.events(seed, (1, 1), clients.len() as u64, end_ms));
+        events.extend(topic.events(seed, Cluster { nodes: 1, min_in_sync: 1 }, clients.len() as u64, end_ms));
         events.sort_by_key(|e| e.at_ms);
         Plan {
             seed,
@@ -134,7 +134,7 @@ impl Plan {
         let nodes = if draw.below(3) == 0 { 5 } else { 3 };
         let seconds = 20 + draw.below(10);
         let mut clients: Vec<ClientPlan> =
-            (0..draw.range(2, 5)).map(|_| client(&mut draw, (4, 6), (5, 40))).collect();
+            (0..draw.range(2, 5)).map(|_| client(&mut draw, &OF_A_CLUSTER)).collect();
         odd_clients(&mut Draws::new(seed).stream("odd", 0), &mut clients);
         let members = members(&mut draw);
         let partitions = clients.len() as i32;
@@ -152,9 +152,9 @@ impl Plan {
         events.extend(damages(&mut Draws::new(seed).stream("damage", 0), nodes, end_ms));
         events.extend(split_votes(&mut Draws::new(seed).stream("vote", 0), end_ms));
         events.extend(member_events(&mut Draws::new(seed).stream("members", 0), members.len(), end_ms));
-        events.extend(aimed(&mut Draws::new(seed).stream("aim", 0), (partitions, members.len()), end_ms));
+        events.extend(aimed(&mut Draws::new(seed).stream("aim", 0), partitions, members.len(), end_ms));
         let topic = TopicDraws::of(seed, &members);
-        events.extend(topic.events(seed, (nodes, min_in_sync), clients.len() as u64, end_ms));
+        events.extend(topic.events(seed, Cluster { nodes, min_in_sync }, clients.len() as u64, end_ms));
         events.sort_by_key(|e| e.at_ms);
         let from_cache = 2 <= min_in_sync && Draws::new(seed).stream("flush", 0).below(4) == 0;
         let mut setting = Draws::new(seed).stream("setting", 0);
@@ -188,17 +188,37 @@ impl Plan {
     }
 }
 
-/// A producing client: one in so many is not idempotent, one in so many waits for the leader alone.
-fn client(draw: &mut Stream, (plain, leader): (u64, u64), (least_ms, most_ms): (u64, u64)) -> ClientPlan {
+/// The odds by which producing clients are drawn.
+struct ClientOdds {
+    /// One in so many is not idempotent.
+    plain_one_in: u64,
+    /// One in so many waits for the leader alone.
+    leader_one_in: u64,
+    /// The shortest and the longest pause between two records.
+    least_ms: u64,
+    most_ms: u64,
+}
+
+const OF_ONE_NODE: ClientOdds = ClientOdds { plain_one_in: 3, leader_one_in: 4, least_ms: 4, most_ms: 15 };
+const OF_A_CLUSTER: ClientOdds = ClientOdds { plain_one_in: 4, leader_one_in: 6, least_ms: 5, most_ms: 40 };
+
+/// A producing client.
+fn client(draw: &mut Stream, odds: &ClientOdds) -> ClientPlan {
     ClientPlan {
-        idempotent: draw.below(plain) != 0,
-        acks: if draw.below(leader) == 0 { 1 } else { -1 },
+        idempotent: draw.below(odds.plain_one_in) != 0,
+        acks: if draw.below(odds.leader_one_in) == 0 { 1 } else { -1 },
         codec: Codec::ALL[draw.below(5) as usize],
-        every_ms: draw.range(least_ms, most_ms),
+        every_ms: draw.range(odds.least_ms, odds.most_ms),
         value_bytes: [20, 200, 2_000][draw.below(3) as usize],
         oversized_one_in: 0,
         timestamps: Timestamps::Now,
     }
+}
+
+/// The size of a cluster, and how many of its replicas must have a record.
+struct Cluster {
+    nodes: usize,
+    min_in_sync: usize,
 }
 
 /// `max.message.bytes` by default.
@@ -247,13 +267,8 @@ impl TopicDraws {
     }
 
     /// Draws operators' actions on topics and machines, and nodes cut off in turn, for some of the seeds.
-    fn events(
-        &self,
-        seed: u64,
-        (nodes, min_in_sync): (usize, usize),
-        partitions: u64,
-        end_ms: u64,
-    ) -> Vec<Event> {
+    fn events(&self, seed: u64, cluster: Cluster, partitions: u64, end_ms: u64) -> Vec<Event> {
+        let Cluster { nodes, min_in_sync } = cluster;
         let mut draw = Draws::new(seed).stream("operator", 0);
         let mut events = Vec::new();
         let mut add = |draw: &mut Stream, one_in: u64, most: u64, fault: &dyn Fn(&mut Stream) -> Fault| {
@@ -438,7 +453,7 @@ fn split_votes(draw: &mut Stream, end_ms: u64) -> Vec<Event> {
 }
 
 /// In a quarter of the seeds faults hit who matters.
-fn aimed(draw: &mut Stream, (partitions, members): (i32, usize), end_ms: u64) -> Vec<Event> {
+fn aimed(draw: &mut Stream, partitions: i32, members: usize, end_ms: u64) -> Vec<Event> {
     let count = if draw.below(4) == 0 { draw.range(1, 5) } else { 0 };
     let one = |_| {
         let at_ms = 3_000 + draw.below(end_ms - 4_000);

@@ -652,7 +652,7 @@ impl<'a> Run<'a> {
             let (env, time) = (world.boot(&client_name(at)), world.clone());
             let (histories, stop) = (self.histories.clone(), stop.clone());
             let elapsed = move || time.elapsed();
-            let client = produce((env, elapsed), *client, at, target.clone(), histories, stop);
+            let client = produce(env, elapsed, *client, at, target.clone(), histories, stop);
             world.spawn(&client_name(at), client);
         }
         for at in 0..plan.readers {
@@ -675,9 +675,9 @@ impl<'a> Run<'a> {
 
     fn boot_member(&self, at: usize) {
         let env = self.world.boot(&member_name(at));
-        let place = (Target::of(self.plan).bootstrap, TOPIC);
+        let (bootstrap, plan) = (Target::of(self.plan).bootstrap, self.plan.members[at]);
         let member =
-            group::member(env, place, at, self.plan.members[at], self.plan.drops_futures, self.group.clone());
+            group::member(env, bootstrap, TOPIC, at, plan, self.plan.drops_futures, self.group.clone());
         self.world.spawn(&member_name(at), member);
     }
 

@@ -514,7 +514,7 @@ pub(super) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
             add(at + for_ms, Action::MemberRelease(member));
         }
         Fault::MemberReset { member } => add(at, Action::MemberReset(member)),
-        Fault::Cut { node, for_ms } => cut(&mut add, at, (node, plan.nodes), for_ms),
+        Fault::Cut { node, for_ms } => cut(&mut add, at, node, plan.nodes, for_ms),
         Fault::Roll { for_ms } => {
             // A node that does not stop in time is killed.
             let each = STOP_MS + 2 * for_ms;
@@ -534,10 +534,10 @@ pub(super) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
             add(at, Action::StaleDisks(node));
             add(at + 50, Action::Up(node));
         }
-        Fault::Swizzle { drawn, for_ms } => swizzle(&mut add, at, (plan.nodes, drawn), for_ms),
+        Fault::Swizzle { drawn, for_ms } => swizzle(&mut add, at, plan.nodes, drawn, for_ms),
         Fault::Trim { partition } => add(at, Action::Operate(Operation::Trim(partition))),
-        Fault::SideTopic { for_ms } => side_topics(&mut add, at, (1, plan.replicas()), for_ms),
-        Fault::SideTopics { count, for_ms } => side_topics(&mut add, at, (count, plan.replicas()), for_ms),
+        Fault::SideTopic { for_ms } => side_topics(&mut add, at, 1, plan.replicas(), for_ms),
+        Fault::SideTopics { count, for_ms } => side_topics(&mut add, at, count, plan.replicas(), for_ms),
         Fault::Copy { node, for_ms } => {
             add(at, Action::StartCopy(node));
             add(at + for_ms, Action::EndCopies);
@@ -593,7 +593,7 @@ pub(super) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
 }
 
 /// Topics with numbers of their own: the first has that of its moment.
-fn side_topics(add: &mut impl FnMut(u64, Action), at: u64, (count, replicas): (u64, usize), for_ms: u64) {
+fn side_topics(add: &mut impl FnMut(u64, Action), at: u64, count: u64, replicas: usize, for_ms: u64) {
     for n in 0..count {
         let (number, pause) = (at + (n << 32), Duration::from_millis(for_ms));
         add(at, Action::Operate(Operation::SideTopic(number, replicas as i16, pause)));
@@ -601,7 +601,7 @@ fn side_topics(add: &mut impl FnMut(u64, Action), at: u64, (count, replicas): (u
 }
 
 /// A node and the other nodes do not hear each other.
-fn cut(add: &mut impl FnMut(u64, Action), at: u64, (node, nodes): (usize, usize), for_ms: u64) {
+fn cut(add: &mut impl FnMut(u64, Action), at: u64, node: usize, nodes: usize, for_ms: u64) {
     for other in (1..=nodes).filter(|other| *other != node) {
         for (from, to) in [(node, other), (other, node)] {
             add(at, Action::Block(from, to));
@@ -611,14 +611,14 @@ fn cut(add: &mut impl FnMut(u64, Action), at: u64, (node, nodes): (usize, usize)
 }
 
 /// Nodes are cut off one by one in an order, and come back in another (FoundationDB's swizzle-clogging).
-fn swizzle(add: &mut impl FnMut(u64, Action), at: u64, (nodes, drawn): (usize, u64), for_ms: u64) {
+fn swizzle(add: &mut impl FnMut(u64, Action), at: u64, nodes: usize, drawn: u64, for_ms: u64) {
     let (going, coming) = (shuffled(nodes, drawn), shuffled(nodes, drawn.rotate_left(32)));
     let step = for_ms / nodes as u64;
     for (n, node) in going.into_iter().enumerate() {
         let back = coming.iter().position(|other| *other == node).unwrap_or(0);
         let from = at + step * n as u64;
         let until = at + for_ms + step * back as u64;
-        cut(add, from, (node, nodes), until - from);
+        cut(add, from, node, nodes, until - from);
     }
 }
 

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     raft::LogEnd,
-    types::{ClusterId, LeaderEpoch, ProducerId, Uuid},
+    types::{ClusterId, LeaderEpoch, PartitionId, ProducerId},
 };
 
 /// Producer ids that were handed out after the metadata was copied, at the most.
@@ -33,8 +33,8 @@ pub fn skip_producer_ids(image: &Image, random: u64) -> Record {
     Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 + (random % SKIPPED_MAX) as i64 })
 }
 
-/// The log end of each copy of a partition, by topic id, number and node.
-pub type Copies = BTreeMap<(Uuid, i32), BTreeMap<i32, LogEnd>>;
+/// The log end of each copy of a partition, by partition and node.
+pub type Copies = BTreeMap<PartitionId, BTreeMap<i32, LogEnd>>;
 
 /// Returns the metadata of a new cluster of some nodes, and the partitions that none of them holds a copy of: they begin
 /// empty.
@@ -56,10 +56,10 @@ pub fn restore(
                 Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 })
             }
             Record::Partition(partition) => {
-                let held = copies.get(&(uuid(&partition.topic_id), partition.index));
+                let id = PartitionId { topic: uuid(&partition.topic_id), index: partition.index };
+                let held = copies.get(&id);
                 if held.is_none_or(BTreeMap::is_empty) {
-                    let topic =
-                        image.topic_by_id(uuid(&partition.topic_id)).expect("a snapshot names it first");
+                    let topic = image.topic_by_id(id.topic).expect("a snapshot names it first");
                     missing.push((topic.name.to_string(), partition.index));
                 }
                 Record::Partition(begin(partition, nodes, held.unwrap_or(&BTreeMap::new())))
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
     use crate::{
         controller::records::{Defaults, RegisterBroker, Topic, TopicConfig},
-        types::Offset,
+        types::{Offset, Uuid},
     };
 
     const TOPIC: Uuid = Uuid([7; 16]);
@@ -164,8 +164,8 @@ mod tests {
         records.iter().for_each(|record| image.replay(record));
         // Node 1 was copied before node 2, and has a tail of an epoch that node 2 knows to be over.
         let copies = Copies::from([
-            ((TOPIC, 0), [(1, end(4, 900)), (2, end(5, 800))].into()),
-            ((TOPIC, 1), [(1, end(4, 70)), (2, end(4, 70))].into()),
+            (PartitionId { topic: TOPIC, index: 0 }, [(1, end(4, 900)), (2, end(5, 800))].into()),
+            (PartitionId { topic: TOPIC, index: 1 }, [(1, end(4, 70)), (2, end(4, 70))].into()),
         ]);
         let (restored, missing) = restore(&image, &Uuid([2; 16]).into(), &[1, 2].into(), &copies);
 

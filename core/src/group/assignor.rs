@@ -6,10 +6,10 @@ use std::{
     sync::Arc,
 };
 
-use crate::types::Uuid;
+use crate::types::{PartitionId, Uuid};
 
 /// Partitions, by the ids of their topics.
-pub type Places = BTreeSet<(Uuid, i32)>;
+pub type Places = BTreeSet<PartitionId>;
 
 /// An assignor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -125,7 +125,8 @@ fn range(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
             let count = topics[&topic];
             // If the topic has fewer partitions than readers, the last readers get none.
             for (place, number) in of.iter().enumerate().take(count as usize) {
-                given[*number].extend(share(count, of.len(), place).map(|p| (topic, p)));
+                given[*number]
+                    .extend(share(count, of.len(), place).map(|index| PartitionId { topic, index }));
             }
         }
     }
@@ -140,8 +141,8 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     let mut given = vec![Places::new(); readers.len()];
     let mut taken = Places::new();
     for (reader, given) in readers.iter().zip(&mut given) {
-        let is_there = |(topic, partition): &&(Uuid, i32)| {
-            reader.reads(topic) && topics.get(topic).is_some_and(|count| (0..*count).contains(partition))
+        let is_there = |PartitionId { topic, index }: &&PartitionId| {
+            reader.reads(topic) && topics.get(topic).is_some_and(|count| (0..*count).contains(index))
         };
         given.extend(reader.had.iter().filter(is_there).filter(|place| taken.insert(**place)));
     }
@@ -149,7 +150,10 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     pools.sort_by_key(|pool| pool.of.len());
     for pool in &pools {
         let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
-        let places = pool.topics.iter().flat_map(|topic| (0..topics[topic]).map(|p| (*topic, p)));
+        let places = pool
+            .topics
+            .iter()
+            .flat_map(|&topic| (0..topics[&topic]).map(move |index| PartitionId { topic, index }));
         for place in places.filter(|place| !taken.contains(place)) {
             let (load, number) = loads.pop_first().expect("a pool has readers");
             given[number].insert(place);
@@ -167,14 +171,14 @@ fn even_out(pool: &Pool, given: &mut [Places]) -> bool {
     let topics: BTreeSet<&Uuid> = pool.topics.iter().collect();
     let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
     // The pool's partitions of each reader that gives some. The last ones go first: the rest stay in order.
-    let mut stocks: BTreeMap<usize, Vec<(Uuid, i32)>> = BTreeMap::new();
+    let mut stocks: BTreeMap<usize, Vec<PartitionId>> = BTreeMap::new();
     let mut moved = false;
     while let Some((most, rich)) = loads.pop_last() {
         let Some((least, poor)) = loads.first().copied() else { break };
         if most < least + 2 {
             break;
         }
-        let of_pool = || given[rich].iter().filter(|(topic, _)| topics.contains(topic)).copied().collect();
+        let of_pool = || given[rich].iter().filter(|place| topics.contains(&place.topic)).copied().collect();
         // A reader without partitions of the pool has nothing to give here.
         let Some(place) = stocks.entry(rich).or_insert_with(of_pool).pop() else { continue };
         given[rich].remove(&place);
@@ -210,7 +214,7 @@ mod tests {
     }
 
     fn partitions(given: &Places, topic: u8) -> Vec<i32> {
-        given.iter().filter(|(t, _)| *t == id(topic)).map(|(_, p)| *p).collect()
+        given.iter().filter(|p| p.topic == id(topic)).map(|p| p.index).collect()
     }
 
     /// Checks the rules that hold for the assignments of every assignor.
@@ -223,7 +227,7 @@ mod tests {
         let once: BTreeSet<_> = all.iter().collect();
         prop_assert_eq!(all.len(), once.len(), "a partition is given to two");
         for (reader, given) in readers.iter().zip(given) {
-            prop_assert!(given.iter().all(|(topic, p)| reader.reads(topic) && *p < topics[topic]));
+            prop_assert!(given.iter().all(|p| reader.reads(&p.topic) && p.index < topics[&p.topic]));
         }
         let is_read = |topic: &Uuid| readers.iter().any(|reader| reader.reads(topic));
         let wanted: usize = topics.iter().filter(|(t, _)| is_read(t)).map(|(_, n)| *n as usize).sum();
@@ -257,7 +261,7 @@ mod tests {
             check(&readers, &topics, &given)?;
             for (rich, has) in given.iter().enumerate() {
                 for (poor, less) in given.iter().enumerate() {
-                    let could_move = has.iter().any(|(topic, _)| readers[poor].reads(topic));
+                    let could_move = has.iter().any(|p| readers[poor].reads(&p.topic));
                     prop_assert!(!could_move || has.len() <= less.len() + 1, "{rich} has more than {poor}");
                 }
             }
@@ -282,7 +286,7 @@ mod tests {
             let given = Assignor::Range.assign(&readers, &topics);
             check(&readers, &topics, &given)?;
             for (topic, given) in topics.keys().flat_map(|t| given.iter().map(move |g| (t, g))) {
-                let run: Vec<i32> = given.iter().filter(|(t, _)| t == topic).map(|(_, p)| *p).collect();
+                let run: Vec<i32> = given.iter().filter(|p| p.topic == *topic).map(|p| p.index).collect();
                 prop_assert!(run.windows(2).all(|pair| pair[0] + 1 == pair[1]));
             }
         }

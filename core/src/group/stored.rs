@@ -6,10 +6,10 @@ use bytes::Bytes;
 
 use super::assignor::Assignor;
 pub use super::assignor::Places;
-use crate::types::{Timestamp, Uuid};
+use crate::types::{PartitionId, Timestamp};
 
 /// Partitions, each with the member epoch at which it was given out.
-pub type Held = BTreeMap<(Uuid, i32), i32>;
+pub type Held = BTreeMap<PartitionId, i32>;
 
 /// The epoch of a member that left for a while and keeps its place (KIP-345).
 pub const AWAY: i32 = -2;
@@ -75,7 +75,7 @@ pub struct Current {
 
 impl Current {
     /// Whether a partition is in this member's hands.
-    pub fn holds(&self, place: &(Uuid, i32)) -> bool {
+    pub fn holds(&self, place: &PartitionId) -> bool {
         self.assigned.contains_key(place) || self.revoking.contains_key(place)
     }
 }
@@ -221,7 +221,7 @@ impl Stored {
     }
 
     fn leave_to_the_last(&mut self) {
-        let mut last: BTreeMap<(Uuid, i32), (i32, &str)> = BTreeMap::new();
+        let mut last: BTreeMap<PartitionId, (i32, &str)> = BTreeMap::new();
         let mut is_shared = false;
         for (id, current) in &self.currents {
             for (place, epoch) in current.assigned.iter().chain(&current.revoking) {
@@ -233,7 +233,7 @@ impl Stored {
         if !is_shared {
             return;
         }
-        let owners: BTreeMap<(Uuid, i32), String> =
+        let owners: BTreeMap<PartitionId, String> =
             last.into_iter().map(|(place, (_, id))| (place, id.to_owned())).collect();
         for (id, current) in &mut self.currents {
             current.assigned.retain(|place, _| owners[place] == *id);
@@ -314,10 +314,11 @@ pub(super) fn member_tombstones(id: &str) -> [Change; 3] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::Uuid;
 
     #[test]
     fn a_member_that_had_left_gives_way_to_the_next() {
-        let place = |index| (Uuid([7; 16]), index);
+        let place = |index| PartitionId { topic: Uuid([7; 16]), index };
         let held =
             |places: &[(i32, i32)]| places.iter().map(|(index, epoch)| (place(*index), *epoch)).collect();
         let mut stored = Stored::default();

@@ -12,23 +12,20 @@ use prost::Message as _;
 use crate::{
     env::{Disk, Env},
     framed::{frame, unframe},
-    types::Uuid,
+    types::{PartitionId, Uuid},
 };
 
 /// The file's name.
 pub const UNSYNCED_FILE: &str = ".ottla-unsynced";
-
-/// A partition: the topic's id, and its number.
-pub type Place = (Uuid, i32);
 
 /// Names the page cache of a disk: the boot, told apart by the mount. A volume that has failed is mounted again without a boot.
 pub fn cache_id(env: &impl Env, disk: &impl Disk) -> Uuid {
     Uuid((u128::from_be_bytes(env.boot_id().0) ^ u128::from(disk.mount_id())).to_be_bytes())
 }
 
-/// The contents of the file: the partitions, and the boot in which each was noted.
+/// The contents of the file: the partitions, and the [`cache_id`] under which each was noted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Unsynced(BTreeMap<Place, Uuid>);
+pub struct Unsynced(BTreeMap<PartitionId, Uuid>);
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct Stored {
@@ -48,23 +45,23 @@ struct StoredPlace {
 
 impl Unsynced {
     /// Notes a partition.
-    pub fn insert(&mut self, place: Place, boot: Uuid) {
-        self.0.insert(place, boot);
+    pub fn insert(&mut self, place: PartitionId, cache: Uuid) {
+        self.0.insert(place, cache);
     }
 
-    /// The partitions that may lack something under the kernel of this boot: all that were noted under another one, and
+    /// The partitions that may lack something in the page cache of this [`cache_id`]: all that were noted under another one, and
     /// the others where the page cache cannot be believed.
-    pub fn in_doubt(&self, boot: Uuid, cache_in_doubt: bool) -> BTreeSet<Place> {
+    pub fn in_doubt(&self, cache: Uuid, cache_in_doubt: bool) -> BTreeSet<PartitionId> {
         self.0
             .iter()
-            .filter(|(_, noted)| cache_in_doubt || **noted != boot)
+            .filter(|(_, noted)| cache_in_doubt || **noted != cache)
             .map(|(place, _)| *place)
             .collect()
     }
 
     /// The file's bytes, framed.
     pub fn to_file(&self) -> Vec<u8> {
-        let stored = |((topic, index), boot): (&Place, &Uuid)| StoredPlace {
+        let stored = |(PartitionId { topic, index }, boot): (&PartitionId, &Uuid)| StoredPlace {
             topic_id: topic.0.to_vec(),
             index: *index,
             boot: boot.0.to_vec(),
@@ -77,7 +74,7 @@ impl Unsynced {
         let stored = Stored::decode(unframe(bytes)?).ok()?;
         let read = |p: StoredPlace| {
             let (topic, boot) = (p.topic_id.try_into().ok()?, p.boot.try_into().ok()?);
-            Some(((Uuid(topic), p.index), Uuid(boot)))
+            Some((PartitionId { topic: Uuid(topic), index: p.index }, Uuid(boot)))
         };
         stored.partitions.into_iter().map(read).collect::<Option<_>>().map(Unsynced)
     }
@@ -90,7 +87,7 @@ mod tests {
     #[test]
     fn what_was_noted_under_another_kernel_is_in_doubt() {
         let (now, before) = (Uuid([1; 16]), Uuid([2; 16]));
-        let (kept, lost) = ((Uuid([7; 16]), 0), (Uuid([7; 16]), 3));
+        let [kept, lost] = [0, 3].map(|index| PartitionId { topic: Uuid([7; 16]), index });
         let mut noted = Unsynced::default();
         noted.insert(kept, now);
         noted.insert(lost, before);

@@ -12,7 +12,7 @@ use ottla_core::{
         subscription::{Named, read_assignment, read_subscription, write_assignment},
     },
     shard::Ticket,
-    types::Uuid,
+    types::PartitionId,
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -76,12 +76,12 @@ impl Classic {
     }
 
     /// Returns the member's partitions, of topics that exist.
-    pub(crate) fn places(&self, image: &Image) -> Vec<(Uuid, i32)> {
+    pub(crate) fn places(&self, image: &Image) -> Vec<PartitionId> {
         let there = self.has.iter().filter_map(|(topic, indexes)| Some((image.topic(topic)?, indexes)));
         there
             .flat_map(|(topic, indexes)| {
                 let exists = |index: &&i32| (**index as usize) < topic.partitions.len();
-                indexes.iter().filter(exists).map(|index| (topic.id, *index))
+                indexes.iter().filter(exists).map(|&index| PartitionId { topic: topic.id, index })
             })
             .collect()
     }

@@ -278,7 +278,7 @@ impl<E: Env> TransactionalProducer<E> {
             )));
         }
         let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
-        let producer = begin(&client, &mut coordinator, id, (timeout, config.delivery_timeout)).await?;
+        let producer = begin(&client, &mut coordinator, id, timeout, config.delivery_timeout).await?;
         let (state, is_used) = (Mutex::new(Identity { producer, failed: None }), AtomicBool::new(false));
         let identified = Arc::new(Identified { id: id.to_owned(), state, is_used });
         let producer = Producer::within(client.clone(), config, identified.clone());
@@ -557,7 +557,8 @@ async fn begin<E: Env>(
     client: &Client<E>,
     coordinator: &mut Coordinator<E>,
     id: &str,
-    (timeout, within): (Duration, Duration),
+    timeout: Duration,
+    within: Duration,
 ) -> Result<(ProducerId, i16), ClientError> {
     let request = InitProducerIdRequest {
         transactional_id: Some(Str::from(id)),
@@ -574,7 +575,7 @@ async fn begin<E: Env>(
 /// Aborts what is open under a transactional id, and ends its producer.
 pub(crate) async fn terminate<E: Env>(client: &Client<E>, id: &str) -> Result<(), ClientError> {
     let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
-    begin(client, &mut coordinator, id, (TIMEOUT, client.config().request_timeout)).await.map(drop)
+    begin(client, &mut coordinator, id, TIMEOUT, client.config().request_timeout).await.map(drop)
 }
 
 /// Asks a coordinator until it answers with what another try does not mend.

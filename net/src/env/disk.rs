@@ -187,9 +187,8 @@ impl TokioDisk {
         let root: Arc<Path> = std::path::absolute(dir)?.into();
         let home = Home::new(root.clone());
         let (flusher, requests) = mpsc::channel();
-        let kept = (reserve.clone(), home.clone());
-        let top = root.clone();
-        let work = move || flush(&requests, &top, &kept);
+        let (top, own_reserve, own_home) = (root.clone(), reserve.clone(), home.clone());
+        let work = move || flush(&requests, &top, &own_reserve, &own_home);
         let no_thread = |e: io::Error| {
             io::Error::new(e.kind(), format!("no thread can start (ulimit -u, TasksMax): {e}"))
         };
@@ -205,7 +204,7 @@ impl TokioDisk {
 }
 
 /// The flusher: takes all requests that wait, syncs their files once, answers them all.
-fn flush(requests: &mpsc::Receiver<SyncRequest>, root: &Path, (reserve, home): &(Reserve, Home)) {
+fn flush(requests: &mpsc::Receiver<SyncRequest>, root: &Path, reserve: &Reserve, home: &Home) {
     // The kernel reports a lost page once, and then calls it clean: after a failure no sync proves anything.
     let mut failed: Option<io::Error> = None;
     while let Ok(first) = requests.recv() {

@@ -31,7 +31,7 @@ use ottla_core::{
     },
     shard::LogRecord,
     transaction::{self, Transaction},
-    types::{Offset, ProducerId, TopicName, Uuid},
+    types::{Offset, PartitionId, ProducerId, TopicName, Uuid},
 };
 
 use super::{Source, end_of, refused, step};
@@ -114,7 +114,7 @@ pub(super) struct Logs {
     /// Where each ends.
     pub(super) copies: Copies,
     /// The damaged ones, by partition: the directory and what is wrong with it.
-    damaged: BTreeMap<(Uuid, i32), Vec<(String, OpenError)>>,
+    damaged: BTreeMap<PartitionId, Vec<(String, OpenError)>>,
     pub(super) notes: Vec<String>,
 }
 
@@ -166,7 +166,7 @@ impl Logs {
         let (mut log, report) = match opened {
             Ok(opened) => opened,
             Err(why @ (OpenError::Damaged { .. } | OpenError::Beheaded { .. })) if !accepts_damage => {
-                self.damaged.entry((topic.id, index)).or_default().push((path, why));
+                self.damaged.entry(PartitionId { topic: topic.id, index }).or_default().push((path, why));
                 return Ok(());
             }
             Err(why) => return refused(format!("{path}/{dir} cannot be read: {why}")),
@@ -184,7 +184,7 @@ impl Logs {
                 "{path}/{dir} ends at offset {offset}: {bytes} bytes behind it are no records"
             ));
         }
-        self.copies.entry((topic.id, index)).or_default().insert(source.node.0, end);
+        self.copies.entry(PartitionId { topic: topic.id, index }).or_default().insert(source.node.0, end);
         Ok(())
     }
 
@@ -218,7 +218,10 @@ impl Logs {
                 else {
                     continue;
                 };
-                let best = self.copies.get(&(topic.id, index)).and_then(|ends| ends.values().max());
+                let best = self
+                    .copies
+                    .get(&PartitionId { topic: topic.id, index })
+                    .and_then(|ends| ends.values().max());
                 if best.is_some_and(|best| end_of(&log) <= *best) {
                     continue;
                 }
@@ -244,7 +247,8 @@ impl Logs {
         let log_end = |name: &str, index: i32, offset: &CommittedOffset| {
             let known = image.topic(name).filter(|t| [Uuid::ZERO, t.id].contains(&offset.topic_id))?;
             known.partitions.get(index as usize)?;
-            let copies = ends.get(&(known.id, index)).and_then(|copies| copies.values().max());
+            let copies =
+                ends.get(&PartitionId { topic: known.id, index }).and_then(|copies| copies.values().max());
             Some(copies.map_or(0, |end| end.offset.0))
         };
         let beyond = |log: &Log<E::Disk>| Ok(offsets_of(log)?.beyond(log_end));
@@ -290,7 +294,7 @@ impl Logs {
     ) -> Result<usize, StartError> {
         let (name, mut count) = (topic.name.as_str(), 0);
         for index in 0..topic.partitions.len() as i32 {
-            let key = (topic.id, index);
+            let key = PartitionId { topic: topic.id, index };
             let copies = self.copies.get(&key);
             let Some(node) =
                 copies.and_then(|copies| copies.iter().max_by_key(|(_, end)| **end)).map(|(node, _)| *node)
@@ -332,9 +336,9 @@ impl Logs {
         image: &Image,
         accepts_loss: bool,
     ) -> Result<(), StartError> {
-        for ((id, index), found) in std::mem::take(&mut self.damaged) {
+        for (PartitionId { topic: id, index }, found) in std::mem::take(&mut self.damaged) {
             let topic = image.topic_by_id(id).expect("the metadata was asked for it");
-            let is_whole_elsewhere = self.copies.contains_key(&(id, index));
+            let is_whole_elsewhere = self.copies.contains_key(&PartitionId { topic: id, index });
             for (path, why) in &found {
                 if is_whole_elsewhere {
                     self.notes.push(format!("another copy is used than the one in {path}: {why}"));
@@ -353,7 +357,7 @@ impl Logs {
             {
                 self.take(env, config, source, topic, index, true).await?;
             }
-            let end = self.copies.get(&(id, index)).and_then(|ends| ends.values().max());
+            let end = self.copies.get(&PartitionId { topic: id, index }).and_then(|ends| ends.values().max());
             let end = end.map_or(Offset(0), |end| end.offset);
             self.notes.push(format!("{}-{index} ends at offset {end}, before its damage", topic.name));
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ottla_core::{
     controller::{Image, PartitionImage, records::AbsentDirectory, restore::Copies},
     raft::LogEnd,
-    types::{BrokerEpoch, NodeId, Timestamp, Uuid},
+    types::{BrokerEpoch, NodeId, PartitionId, Timestamp},
 };
 
 use super::NAMED_MAX;
@@ -24,8 +24,8 @@ pub(super) struct Seen {
 
 impl Seen {
     /// Whether a node had every acknowledged record of a partition at that moment.
-    fn trusts(&self, node: i32, place: (Uuid, i32)) -> bool {
-        self.image.partition(place.0, place.1).is_some_and(|p| has_everything(p, node))
+    fn trusts(&self, node: i32, place: PartitionId) -> bool {
+        self.image.partition(place.topic, place.index).is_some_and(|p| has_everything(p, node))
     }
 }
 
@@ -58,7 +58,7 @@ pub(super) fn check(
     };
     for topic in newest.topics() {
         for (index, partition) in topic.partitions.iter().enumerate() {
-            let place = (topic.id, index as i32);
+            let place = PartitionId { topic: topic.id, index: index as i32 };
             let Some(held) = copies.get(&place).filter(|held| !held.is_empty()) else { continue };
             let of = |node: i32| seen.iter().find(|seen| seen.node == node);
             let is_whole = |node: &i32| {

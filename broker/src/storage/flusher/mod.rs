@@ -139,7 +139,7 @@ impl<E: Env> Flusher<E> {
         let Some(all) = self.all() else { return };
         let (mut unsynced, mut others) = (noted.inherited.clone(), Vec::new());
         for partition in all.into_iter().filter(|p| p.is_unsynced()) {
-            unsynced.insert((partition.topic_id, partition.index), cache_id(&self.env, &self.disk));
+            unsynced.insert(partition.id(), cache_id(&self.env, &self.disk));
             others.push(partition);
         }
         if unsynced != noted.written {

@@ -8,9 +8,9 @@ use ottla_core::{
     log::{
         checkpoint::{self, Offsets},
         recovery::Known,
-        unsynced::{Place, UNSYNCED_FILE, Unsynced},
+        unsynced::{UNSYNCED_FILE, Unsynced},
     },
-    types::{Offset, Uuid},
+    types::{Offset, PartitionId, Uuid},
 };
 
 use super::leftovers::split;
@@ -38,7 +38,7 @@ pub(crate) struct Checkpoints {
     cache_in_doubt: bool,
     pub(super) unsynced: Unsynced,
     /// Partitions that may lack what they acknowledged.
-    pub(super) in_doubt: BTreeSet<Place>,
+    pub(super) in_doubt: BTreeSet<PartitionId>,
 }
 
 /// The file that a clean stop leaves.

@@ -17,7 +17,7 @@ use ottla_core::{
         disk::{Trouble, read_file},
     },
     record::{BatchView, batch::records},
-    types::{Offset, TopicName, Uuid},
+    types::{Offset, PartitionId, TopicName, Uuid},
 };
 
 use super::{PARTITION_FILE, ReplicaManager, directory};
@@ -46,7 +46,7 @@ struct Needless {
     /// Topics that were deleted.
     deleted: BTreeSet<Uuid>,
     /// Partitions that have moved to other brokers.
-    moved: BTreeSet<(Uuid, i32)>,
+    moved: BTreeSet<PartitionId>,
     /// The names of the directories that the metadata log has given to this broker.
     given: BTreeSet<String>,
 }
@@ -131,7 +131,8 @@ impl<E: Env> ReplicaManager<E> {
                 continue;
             }
             let needless = needless.get_or_insert_with(|| self.needless(served));
-            let is_needless = needless.deleted.contains(&id) || needless.moved.contains(&(id, index));
+            let is_needless =
+                needless.deleted.contains(&id) || needless.moved.contains(&PartitionId { topic: id, index });
             // An operator's copy of a partition has its topic's id, too, under another name.
             let is_named = || self.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), index));
             if is_needless && (needless.given.contains(&name) || is_named()) {
@@ -152,9 +153,9 @@ impl<E: Env> ReplicaManager<E> {
         let read = self.metadata.read_all(|batch| {
             let Some(view) = BatchView::new(batch).filter(|view| !view.is_control()) else { return };
             let was_served = view.last_offset() < served;
-            let mut place = |names: &BTreeMap<Uuid, String>, partition: (Uuid, i32), nodes: &[i32]| {
+            let mut place = |names: &BTreeMap<Uuid, String>, partition: PartitionId, nodes: &[i32]| {
                 if nodes.contains(&node) {
-                    given.extend(names.get(&partition.0).map(|topic| directory(topic, partition.1)));
+                    given.extend(names.get(&partition.topic).map(|topic| directory(topic, partition.index)));
                     moved.remove(&partition);
                     held.insert(partition);
                 } else if held.remove(&partition) && !was_served {
@@ -167,10 +168,16 @@ impl<E: Env> ReplicaManager<E> {
                         deleted.insert(uuid(&gone.id));
                     }
                     Ok(Record::Topic(topic)) => drop(names.insert(uuid(&topic.id), topic.name)),
-                    Ok(Record::Partition(p)) => place(&names, (uuid(&p.topic_id), p.index), &p.replicas),
+                    Ok(Record::Partition(p)) => {
+                        place(&names, PartitionId { topic: uuid(&p.topic_id), index: p.index }, &p.replicas)
+                    }
                     Ok(Record::PartitionChange(p)) => {
                         if let Some(replicas) = &p.replicas {
-                            place(&names, (uuid(&p.topic_id), p.index), &replicas.nodes);
+                            place(
+                                &names,
+                                PartitionId { topic: uuid(&p.topic_id), index: p.index },
+                                &replicas.nodes,
+                            );
                         }
                     }
                     _ => {}

@@ -24,7 +24,7 @@ use ottla_core::{
         recovery::{Known, OpenError, Report},
     },
     planted,
-    types::{NodeId, Offset, Uuid},
+    types::{NodeId, Offset, PartitionId, Uuid},
 };
 
 use self::leftovers::{Strays, is_of};
@@ -521,9 +521,10 @@ impl<E: Env> ReplicaManager<E> {
         let mut in_doubt: BTreeMap<Uuid, Doubted> = BTreeMap::new();
         planted!("broker/doubts-nothing", return in_doubt;);
         let image = self.published.latest();
-        let is_replicated = |(id, index)| image.partition(id, index).is_some_and(|p| 1 < p.replicas.len());
+        let is_replicated =
+            |id: PartitionId| image.partition(id.topic, id.index).is_some_and(|p| 1 < p.replicas.len());
         for partition in self.all() {
-            let (place, is_damaged) = ((partition.topic_id, partition.index), partition.is_damaged());
+            let (place, is_damaged) = (partition.id(), partition.is_damaged());
             // A copy of the directory may be older than what the original has acknowledged. And where a log ends before what was
             // durable and committed, something has cut it.
             let had = checkpoints.high_watermark(partition.topic.as_str(), partition.index);

@@ -16,7 +16,7 @@ use crate::{
         subscription::{Named, read_subscription, write_assignment},
     },
     limits::PROTOCOLS_MAX,
-    types::Mono,
+    types::{Mono, PartitionId},
 };
 
 /// The type of protocol of consumers.
@@ -28,23 +28,20 @@ pub(in crate::group) fn places_of(named: &Named, image: &Image) -> Places {
     for (topic, partitions) in named {
         let Some(topic) = image.topic(topic) else { continue };
         let there = 0..topic.partitions.len() as i32;
-        places
-            .extend(partitions.iter().filter(|index| there.contains(index)).map(|index| (topic.id, *index)));
+        let indexes = partitions.iter().filter(|index| there.contains(index));
+        places.extend(indexes.map(|&index| PartitionId { topic: topic.id, index }));
     }
     places
 }
 
 /// The names of partitions, as far as there are such topics.
-pub(in crate::group) fn names_of<'a>(
-    places: impl Iterator<Item = &'a (crate::types::Uuid, i32)>,
-    image: &Image,
-) -> Named {
+pub(in crate::group) fn names_of<'a>(places: impl Iterator<Item = &'a PartitionId>, image: &Image) -> Named {
     let mut named = Named::new();
-    for (id, partition) in places {
-        let Some(topic) = image.topic_by_id(*id) else { continue };
+    for place in places {
+        let Some(topic) = image.topic_by_id(place.topic) else { continue };
         match named.last_mut() {
-            Some((last, partitions)) if *last == *topic.name.as_str() => partitions.push(*partition),
-            _ => named.push((topic.name.to_string(), vec![*partition])),
+            Some((last, partitions)) if *last == *topic.name.as_str() => partitions.push(place.index),
+            _ => named.push((topic.name.to_string(), vec![place.index])),
         }
     }
     named
@@ -175,8 +172,7 @@ impl Group<'_> {
         let current = self.stored.current(id);
         let nothing = Places::new();
         let target = self.stored.targets.get(id).unwrap_or(&nothing);
-        let is_free =
-            |place: &(crate::types::Uuid, i32)| current.holds(place) || !self.live.held.contains(place);
+        let is_free = |place: &PartitionId| current.holds(place) || !self.live.held.contains(place);
         match current.state {
             _ if current.epoch < self.stored.target_epoch => true,
             MemberState::Unrevoked => true,

@@ -10,7 +10,7 @@ use crate::{
         stored::{Change, Current, Places, Stored, Subscription},
     },
     shard::Now,
-    types::Mono,
+    types::{Mono, PartitionId},
 };
 
 /// How often each text is there.
@@ -158,7 +158,7 @@ impl Live {
     }
 }
 
-fn places(current: &Current) -> impl Iterator<Item = &(crate::types::Uuid, i32)> {
+fn places(current: &Current) -> impl Iterator<Item = &PartitionId> {
     current.assigned.keys().chain(current.revoking.keys())
 }
 

@@ -10,6 +10,7 @@ use crate::{
     },
     limits::{GROUP_MAX_BYTES, REGEXES_MAX},
     pattern::Pattern,
+    types::PartitionId,
 };
 
 /// As whom a member is heard of.
@@ -278,7 +279,7 @@ impl Stored {
         }
         let current = self.current(member);
         let was_mine = |(_, partition, offset): &(String, i32, CommittedOffset)| {
-            let place = (offset.topic_id, *partition);
+            let place = PartitionId { topic: offset.topic_id, index: *partition };
             // A partition that the member has not given back yet is still its own.
             let since = current.assigned.get(&place).or_else(|| current.revoking.get(&place));
             !fits(offset) || since.is_some_and(|since| since <= epoch)

@@ -34,7 +34,7 @@ use crate::{
     pattern::Pattern,
     planted,
     shard::Now,
-    types::{Mono, Uuid},
+    types::{Mono, PartitionId, Uuid},
 };
 
 /// The settings of groups of this protocol.
@@ -271,7 +271,7 @@ impl Group<'_> {
             owned: beat.owned.as_ref(),
             has_other_topics,
         };
-        let is_taken = |place: &(Uuid, i32)| {
+        let is_taken = |place: &PartitionId| {
             planted!("group/waits-for-nobody", return false;);
             self.live.held.contains(place) && !current.holds(place)
         };

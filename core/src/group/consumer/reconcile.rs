@@ -15,7 +15,7 @@
 //! stopped, or is gone.
 
 use crate::group::stored::{Current, Held, MemberState, Places};
-use crate::types::Uuid;
+use crate::types::{PartitionId, Uuid};
 
 /// Where a member is to go.
 pub(super) struct Goal<'a> {
@@ -34,7 +34,7 @@ pub(super) struct Goal<'a> {
 pub(super) fn step(
     current: &Current,
     goal: &Goal<'_>,
-    is_taken: impl Fn(&(Uuid, i32)) -> bool,
+    is_taken: impl Fn(&PartitionId) -> bool,
     is_read: impl Fn(&Uuid) -> bool,
 ) -> Current {
     let has_given_back = |held: &Held| match goal.owned {
@@ -50,14 +50,14 @@ pub(super) fn step(
         }
         MemberState::Stable | MemberState::Unrevoked => return current.clone(),
     };
-    let aim = |place: &(Uuid, i32)| goal.target.contains(place) && is_read(&place.0);
+    let aim = |place: &PartitionId| goal.target.contains(place) && is_read(&place.topic);
     let (assigned, revoking): (Held, Held) =
         current.assigned.iter().map(|(place, epoch)| (*place, *epoch)).partition(|(place, _)| aim(place));
     // A member that has just joined reports no partitions, so it has nothing to give back.
     if !has_given_back(&revoking) {
         return moved(current, epoch, MemberState::Unrevoked, assigned, revoking);
     }
-    let new = goal.target.iter().filter(|place| !assigned.contains_key(*place) && is_read(&place.0));
+    let new = goal.target.iter().filter(|place| !assigned.contains_key(*place) && is_read(&place.topic));
     let (taken, free): (Vec<_>, Vec<_>) = new.copied().partition(|place| is_taken(place));
     let state = if taken.is_empty() { MemberState::Stable } else { MemberState::Unreleased };
     let given = free.into_iter().map(|place| (place, goal.epoch));
@@ -71,7 +71,7 @@ fn drop_unread(
     is_read: impl Fn(&Uuid) -> bool,
 ) -> Current {
     let held = current.assigned.iter().map(|(place, epoch)| (*place, *epoch));
-    let (assigned, unread): (Held, Held) = held.partition(|((topic, _), _)| is_read(topic));
+    let (assigned, unread): (Held, Held) = held.partition(|(place, _)| is_read(&place.topic));
     if unread.is_empty() {
         return current.clone();
     }

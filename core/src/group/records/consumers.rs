@@ -6,7 +6,7 @@ use crate::fields::{Fields, put_compact_count, put_compact_string, put_i16, put_
 use crate::{
     group::stored::{Change, Classic, Current, Held, MemberState, Places, Resolved, Subscription},
     record::varint,
-    types::{Timestamp, Uuid},
+    types::{PartitionId, Timestamp, Uuid},
 };
 
 const EPOCH: i16 = 3;
@@ -99,14 +99,14 @@ pub(super) fn encode(group: &str, change: &Change) -> (Vec<u8>, Option<Vec<u8>>)
 /// An array of topics: the id, the partitions, and what `behind` writes behind them.
 fn put_by_topic(
     out: &mut Vec<u8>,
-    places: impl Iterator<Item = (Uuid, i32)>,
+    places: impl Iterator<Item = PartitionId>,
     behind: impl Fn(&(Uuid, Vec<i32>), &mut Vec<u8>),
 ) {
     let mut topics: Vec<(Uuid, Vec<i32>)> = Vec::new();
-    for (id, partition) in places {
+    for PartitionId { topic: id, index } in places {
         match topics.last_mut() {
-            Some((last, partitions)) if *last == id => partitions.push(partition),
-            _ => topics.push((id, vec![partition])),
+            Some((last, partitions)) if *last == id => partitions.push(index),
+            _ => topics.push((id, vec![index])),
         }
     }
     put_compact_count(out, topics.len());
@@ -164,7 +164,10 @@ fn put_current(current: &Current, out: &mut Vec<u8>) {
         put_by_topic(out, held.keys().copied(), |(id, partitions), out| {
             // One tagged field: the epochs at which they were given out (KIP-1251).
             let mut epochs = Vec::new();
-            put_numbers(&mut epochs, partitions.iter().map(|partition| held[&(*id, *partition)]));
+            put_numbers(
+                &mut epochs,
+                partitions.iter().map(|&index| held[&PartitionId { topic: *id, index }]),
+            );
             out.extend([1, 0]);
             varint::write_unsigned(out, epochs.len() as u64);
             out.extend(epochs);
@@ -258,8 +261,8 @@ fn member(fields: &mut Fields<'_>) -> Option<Subscription> {
 fn target(fields: &mut Fields<'_>) -> Option<Places> {
     let mut places = Places::new();
     for _ in 0..fields.count()? {
-        let id = fields.uuid()?;
-        places.extend(numbers(fields)?.into_iter().map(|partition| (id, partition)));
+        let topic = fields.uuid()?;
+        places.extend(numbers(fields)?.into_iter().map(|index| PartitionId { topic, index }));
         fields.tags()?;
     }
     fields.tags()?;
@@ -269,7 +272,7 @@ fn target(fields: &mut Fields<'_>) -> Option<Places> {
 fn held(fields: &mut Fields<'_>) -> Option<Held> {
     let mut held = BTreeMap::new();
     for _ in 0..fields.count()? {
-        let (id, partitions) = (fields.uuid()?, numbers(fields)?);
+        let (topic, partitions) = (fields.uuid()?, numbers(fields)?);
         let mut epochs = Vec::new();
         for (tag, bytes) in fields.tags()? {
             if tag == 0 {
@@ -277,7 +280,7 @@ fn held(fields: &mut Fields<'_>) -> Option<Held> {
             }
         }
         let epochs = epochs.into_iter().chain(std::iter::repeat(UNKNOWN_EPOCH));
-        held.extend(partitions.into_iter().zip(epochs).map(|(partition, epoch)| ((id, partition), epoch)));
+        held.extend(partitions.into_iter().map(|index| PartitionId { topic, index }).zip(epochs));
     }
     Some(held)
 }
@@ -322,7 +325,8 @@ mod tests {
     }
 
     fn held(partitions: &[i32]) -> Held {
-        partitions.iter().map(|p| ((Uuid([3; 16]), *p), 7)).chain([((Uuid([9; 16]), 0), 2)]).collect()
+        let place = |topic: u8, index| PartitionId { topic: Uuid([topic; 16]), index };
+        partitions.iter().map(|index| (place(3, *index), 7)).chain([(place(9, 0), 2)]).collect()
     }
 
     #[test]
@@ -381,8 +385,11 @@ mod tests {
     /// As Kafka 4.3.1 wrote them.
     #[test]
     fn keys_and_values_have_kafkas_bytes() {
-        let current =
-            Current { epoch: 2, assigned: Held::from([((Uuid([7; 16]), 1), 2)]), ..Current::default() };
+        let current = Current {
+            epoch: 2,
+            assigned: Held::from([(PartitionId { topic: Uuid([7; 16]), index: 1 }, 2)]),
+            ..Current::default()
+        };
         let (key, value) = encode("g", &Change::Current("m".into(), Some(current)));
         assert_eq!(key, hex("0008 0001 67 0001 6d"));
         let id = "07".repeat(16);
