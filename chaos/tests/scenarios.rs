@@ -1,6 +1,6 @@
 //! Plans that once failed, each as small as it could be made. Each file begins with what it found. They hold now.
 
-use std::{fs, path::Path};
+use std::{fs, iter, path::Path, sync::Mutex, thread};
 
 use ottla_chaos::{
     Plan,
@@ -15,15 +15,23 @@ fn what_once_failed_holds() {
         fs::read_dir(&dir).expect("the directory").map(|entry| entry.expect("an entry").path()).collect();
     files.sort();
     assert!(!files.is_empty(), "{} is empty", dir.display());
-    for file in files {
-        let text = fs::read_to_string(&file).expect("a file");
-        let plan = Plan::parse(&text).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
-        // A mended broker has another schedule, so that some are tried.
-        for n in 0..4 {
-            let plan = Plan { seed: plan.seed.wrapping_add(n << 32), ..plan.clone() };
-            let verdict = run(&plan, 0);
-            assert_eq!(verdict.violation, None, "{} with seed {}", file.display(), plan.seed);
+    let left = Mutex::new(files.iter());
+    let next = || left.lock().expect("no thread panics with the lock").next();
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| iter::from_fn(next).for_each(|file| holds(file)));
         }
+    });
+}
+
+fn holds(file: &Path) {
+    let text = fs::read_to_string(file).expect("a file");
+    let plan = Plan::parse(&text).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
+    // A mended broker has another schedule, so that some are tried.
+    for n in 0..4 {
+        let plan = Plan { seed: plan.seed.wrapping_add(n << 32), ..plan.clone() };
+        let verdict = run(&plan, 0);
+        assert_eq!(verdict.violation, None, "{} with seed {}", file.display(), plan.seed);
     }
 }
 
