@@ -4,6 +4,7 @@
 //!
 //! Once a connection is warm, its requests allocate nothing: lists are taken from and returned to spare ones.
 
+pub(super) mod answer;
 mod gaps;
 mod walk;
 
@@ -15,7 +16,6 @@ use std::{
 
 use bytes::BytesMut;
 use ottla_core::{
-    controller::{BrokerImage, Image},
     env::Env,
     errors::ErrorCode,
     record::{
@@ -24,20 +24,15 @@ use ottla_core::{
         recompression::recompress,
     },
     transaction::{Partitions, Speaker},
-    types::{Mono, NodeId, PartitionId, Timestamp, Uuid, is_internal},
+    types::{Mono, PartitionId, Timestamp, Uuid, is_internal},
 };
-use ottla_net::{
-    header::{encode_response_header, is_flexible},
-    messages::ApiKey,
-    wire::{DecodeError, Writer},
-};
+use ottla_net::{header::is_flexible, messages::ApiKey, wire::DecodeError};
 use tokio::sync::Notify;
 
 use self::{
     gaps::{Gaps, Numbered},
     walk::Walk,
 };
-use super::request::THROTTLE_MS;
 use crate::{
     ground::metrics::Requests,
     storage::{
@@ -683,124 +678,5 @@ impl<E: Env> Pending<E> {
             }
             _ => None,
         })
-    }
-
-    fn encode(&self, known: &Known<'_, E>, out: &mut BytesMut) {
-        let mut leaders = BTreeMap::new();
-        let start = out.len();
-        out.extend_from_slice(&[0; 4]);
-        let v = self.version;
-        let mut w = Writer::new(out, false);
-        encode_response_header(&mut w, ApiKey::Produce, v, self.correlation_id);
-        // A topic of which no partition was named is not answered.
-        let topics = self.topics.iter().filter(|t| 0 < t.parts);
-        w.array_length(Some(topics.clone().count()));
-        let mut parts = self.parts.iter();
-        for topic in topics {
-            let mine = parts.as_slice();
-            if v < 13 {
-                let known = mine.iter().take(topic.parts).find_map(|p| p.partition.as_ref());
-                let own = str::from_utf8(&topic.name).unwrap_or_default();
-                w.string(known.map_or(own, |p| p.topic.as_str()));
-            } else {
-                w.uuid(topic.id);
-            }
-            w.array_length(Some(topic.parts));
-            for part in parts.by_ref().take(topic.parts) {
-                let leader = part.other_leader(topic, known).filter(|_| 10 <= v);
-                part.encode(&mut w, v, leader);
-                leaders.extend(leader);
-            }
-            w.no_tags();
-        }
-        w.i32(THROTTLE_MS);
-        encode_endpoints(&mut w, leaders.keys(), &known.replicas.image(), known.listener);
-        let length = (out.len() - start - 4) as i32;
-        out[start..start + 4].copy_from_slice(&length.to_be_bytes());
-    }
-}
-
-/// Ends an answer with where the leaders that it names are reached (KIP-951).
-pub(crate) fn encode_endpoints<'a>(
-    w: &mut Writer<'_>,
-    leaders: impl Iterator<Item = &'a i32>,
-    image: &Image,
-    listener: &str,
-) {
-    let known: Vec<&BrokerImage> = leaders.filter_map(|id| image.broker(NodeId(*id))).collect();
-    if known.is_empty() {
-        return w.no_tags();
-    }
-    w.tagged(|tags| {
-        tags.put(0, |w| {
-            w.array_length(Some(known.len()));
-            for broker in known {
-                let endpoint = broker.endpoint(listener);
-                w.i32(broker.node.0);
-                w.string(endpoint.map_or("", |e| &e.host));
-                w.i32(endpoint.map_or(-1, |e| e.port as i32));
-                w.nullable_string(broker.rack.as_deref());
-                w.no_tags();
-            }
-        });
-    });
-}
-
-impl<E: Env> Part<E> {
-    /// Returns the leader and its epoch if the batch was refused because another broker leads the partition.
-    fn other_leader(&self, topic: &Topic, known: &Known<'_, E>) -> Option<(i32, i32)> {
-        // One that is deposed would name itself.
-        if known.is_deposed || !matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..)) {
-            return None;
-        }
-        let image = known.replicas.image();
-        let found = match &self.partition {
-            Some(partition) => image.partition(partition.topic_id, self.index),
-            None if topic.id != Uuid::ZERO => image.partition(topic.id, self.index),
-            None => {
-                let name = str::from_utf8(&topic.name).ok()?;
-                image.topic(name)?.partitions.get(usize::try_from(self.index).ok()?)
-            }
-        };
-        found.and_then(|p| Some((p.leader?.0, p.leader_epoch.0)))
-    }
-
-    fn encode(&self, w: &mut Writer<'_>, v: i16, leader: Option<(i32, i32)>) {
-        w.i32(self.index);
-        let (code, base, append_time, log_start, blame) = match &self.state {
-            State::Kept(appended) => {
-                (ErrorCode::None, appended.base.0, appended.append_time, appended.log_start.0, None)
-            }
-            State::Refused(code, blame, log_start) => (*code, -1, -1, *log_start, blame.as_deref()),
-            State::Read(_) | State::Staged | State::Waiting(_) => {
-                unreachable!("only what is done is answered")
-            }
-        };
-        w.i16(code.code());
-        w.i64(base);
-        w.i64(append_time);
-        if 5 <= v {
-            w.i64(log_start);
-        }
-        if 8 <= v {
-            let bad = if let Some(BatchError::Records(bad)) = blame { &bad[..] } else { &[] };
-            w.array_length(Some(bad.len()));
-            for record in bad {
-                w.i32(record.index);
-                w.nullable_string(Some(record.fault.why()));
-                w.no_tags();
-            }
-            w.nullable_string(blame.map(BatchError::to_string).as_deref());
-        }
-        match leader {
-            None => w.no_tags(),
-            Some((id, epoch)) => w.tagged(|tags| {
-                tags.put(0, |w| {
-                    w.i32(id);
-                    w.i32(epoch);
-                    w.no_tags();
-                });
-            }),
-        }
     }
 }
