@@ -279,6 +279,38 @@ fn a_backup_of_a_running_cluster_is_restored_beside_it() {
     restored.into_iter().chain(nodes).for_each(Node::stop);
 }
 
+/// Directories that were copied to their nodes after the restore all counted as in doubt. A node that started without its own led,
+/// and the others cut their logs to nothing.
+#[test]
+fn restored_directories_are_copied_to_their_nodes_and_one_comes_late() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let original = Cluster::new(parent.path(), "node");
+    let nodes = original.start();
+    original.ottla(&["topic", "create", "flights", "-p", "3"], "");
+    original.ottla(&["produce", "flights"], &lines("before", 300));
+    nodes.into_iter().for_each(Node::stop);
+    run(Command::new(env!("CARGO_BIN_EXE_ottla")).args(["restore", "--dir"]).args(&original.dirs), "");
+
+    let restored = Cluster::new(parent.path(), "restored");
+    (1..3).for_each(|at| copy(&original.dirs[at], &restored.dirs[at]));
+    let mut nodes = restored.start();
+    nodes.remove(0).stop();
+    fs::remove_dir_all(&restored.dirs[0]).expect("the start has made it");
+    copy(&original.dirs[0], &restored.dirs[0]);
+    for name in ["flights-1", "recovery-point-offset-checkpoint"] {
+        let (place, aside) = (Path::new(&restored.dirs[0]).join(name), parent.path().join(name));
+        fs::rename(&place, &aside).expect("it is there");
+        let said = Node::start(&restored.settings(1)).refuses();
+        assert!(said.contains(&format!("lacks {name}")), "{said}");
+        fs::rename(&aside, &place).expect("it is there");
+    }
+    nodes.push(Node::start(&restored.settings(1)));
+    nodes[2].serves();
+    restored.ottla(&["produce", "flights"], &lines("after", 30));
+    assert_eq!(restored.ottla(&["consume", "flights"], "").lines().count(), 330);
+    nodes.into_iter().for_each(Node::stop);
+}
+
 #[test]
 fn damage_is_not_restored_unasked() {
     // The version of a batch's format is wrong in the last segment, and one before the last is cut short.

@@ -20,7 +20,10 @@ use crate::{
         topology::Topology,
     },
     quorum::{ELECTION_FILE, METADATA_TOPIC},
-    storage::replicas::{PARTITION_FILE, directory},
+    storage::{
+        original,
+        replicas::{PARTITION_FILE, directory},
+    },
 };
 
 /// The setting that lets a start format an empty directory.
@@ -34,6 +37,8 @@ pub(crate) struct Directory {
     pub(crate) is_kept: bool,
     /// The log directory of the cluster's first controller, if that is written down.
     pub(crate) founder: Option<Uuid>,
+    /// `ottla restore` has made it, and no node has started with it yet.
+    pub(crate) is_restored: bool,
     /// The directory's id.
     pub(crate) id: Uuid,
 }
@@ -44,7 +49,10 @@ const FORMATTED_BY_KAFKA: [&str; 2] = ["bootstrap.checkpoint", META_FILE];
 /// The name under which `meta.properties` has the cluster's founder.
 const FOUNDER: &str = "ottla.founder";
 
-fn founder_of(values: &BTreeMap<String, String>) -> Option<Uuid> {
+/// The name under which `meta.properties` says that a restored directory has never been started.
+pub(super) const RESTORED: &str = "ottla.restored";
+
+pub(super) fn founder_of(values: &BTreeMap<String, String>) -> Option<Uuid> {
     values.get(FOUNDER)?.parse().ok()
 }
 
@@ -211,6 +219,7 @@ pub(crate) fn find_directory<D: Disk>(
         is_kept: cluster.is_some(),
         cluster: cluster.or(given),
         founder: founder_of(&values),
+        is_restored: values.contains_key(RESTORED),
         id,
     }))
 }
@@ -294,6 +303,7 @@ pub(crate) async fn format_directory<E: Env>(
         cluster: cluster.clone().or(given),
         is_kept: cluster.is_some(),
         founder: None,
+        is_restored: false,
         id: draw(),
     };
     let text = meta_properties(cluster.as_ref(), None, topology.node, directory.id);
@@ -304,4 +314,41 @@ pub(crate) async fn format_directory<E: Env>(
     };
     written.await.map_err(|e| StartError::disk("formatting the log directory", e))?;
     Ok(directory)
+}
+
+/// Makes a restored directory an original, wherever it was moved or copied since. It gets a new id: a second copy of it must not
+/// have the vote of this one.
+pub(crate) async fn adopt_restored<E: Env>(
+    env: &E,
+    disk: &E::Disk,
+    node: NodeId,
+    restored: Directory,
+) -> Result<Directory, StartError> {
+    let missing =
+        missing_in_restored(disk).map_err(|e| StartError::disk("reading the restored directory", e))?;
+    if let Some(name) = missing {
+        return Err(StartError::Refused(format!(
+            "log.dirs: the restored directory lacks {name}: wait until it is copied whole, or copy it again"
+        )));
+    }
+    original::mark_durably(disk).await?;
+    let directory = Directory { id: Uuid::from_random(|| env.random_u64()), is_restored: false, ..restored };
+    let text = meta_properties(directory.cluster.as_ref(), directory.founder, node, directory.id);
+    let written = replace_file(disk, META_FILE, text.into()).await;
+    written.map_err(|e| StartError::disk("writing meta.properties", e))?;
+    Ok(directory)
+}
+
+/// Names something that the restore has written and the directory lacks. The checkpoints tell how long each log must be: without
+/// them, a log that has not arrived would pass for an empty one.
+fn missing_in_restored<D: Disk>(disk: &D) -> io::Result<Option<String>> {
+    let mut named = Offsets::new();
+    for file in [EPOCH_FILE, checkpoint::LOG_START_FILE, checkpoint::RECOVERY_POINT_FILE] {
+        let Some(bytes) = read_file(disk, file)?.filter(|bytes| !bytes.is_empty()) else {
+            return Ok(Some(file.to_owned()));
+        };
+        named.extend(str::from_utf8(&bytes).ok().and_then(checkpoint::parse).unwrap_or_default());
+    }
+    let mut logs = named.keys().map(|(topic, index)| directory(topic, *index));
+    Ok(logs.find(|log| disk.list(log).unwrap_or_default().is_empty()))
 }

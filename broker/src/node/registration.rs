@@ -303,7 +303,14 @@ impl<E: Env> Broker<E> {
             }
         }
         for ((node, directory), partitions) in &absent {
-            let id = <[u8; 16]>::try_from(&directory[..]).map_or(String::new(), |id| Uuid(id).to_string());
+            // A restored directory gets its id at its first start.
+            let Ok(id) = directory[..].try_into().map(Uuid) else {
+                tracing::info!(
+                    "{} partitions wait for broker {node} with its restored directory",
+                    partitions.len()
+                );
+                continue;
+            };
             tracing::warn!(
                 "{} partitions have no leader, {} among them: broker {node} runs without the log directory that has their \
                  acknowledged records. Start broker {node} with that directory: its meta.properties says directory.id={id}, \

@@ -31,7 +31,8 @@ use crate::{
     node::{
         compaction::Cleaner,
         directory::{
-            Directory, check_alone, find_directory, format_directory, given_cluster, meta_properties,
+            Directory, adopt_restored, check_alone, find_directory, format_directory, given_cluster,
+            meta_properties,
         },
         registration::Identity,
         retention::KeptClock,
@@ -189,6 +190,7 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     }
     // Another process may have used it until it was locked.
     let (directory, formatted) = match find_directory(&disk, &topology, &config, dir)? {
+        Some(found) if found.is_restored => (adopt_restored(env, &disk, topology.node, found).await?, None),
         Some(directory) => (directory, None),
         None => {
             let what = if topology.is_standalone { "a new cluster" } else { "a new node" };

@@ -60,3 +60,13 @@ pub(crate) async fn mark<D: Disk>(disk: &D) -> Result<(), StartError> {
     };
     written.await.map_err(|e| StartError::disk(&format!("writing {FILE}"), e))
 }
+
+/// Notes the same, and syncs it: a loss of power must not bring back the note of the directory that this one was copied from.
+///
+/// # Errors
+/// The disk refuses.
+pub(crate) async fn mark_durably<D: Disk>(disk: &D) -> Result<(), StartError> {
+    mark(disk).await?;
+    let Ok(file) = disk.open(FILE, OpenMode::Existing) else { return Ok(()) };
+    disk.sync(&[file], &[]).await.map_err(|e| StartError::disk(&format!("syncing {FILE}"), e))
+}

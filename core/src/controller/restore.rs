@@ -1,18 +1,19 @@
 //! The metadata of a cluster that begins with copies of another cluster's log directories.
 //!
 //! Copies that were taken one after the other from running nodes differ: each has its own moment. So nobody counts as in
-//! sync. The replica with the longest log of the latest leader epoch is eligible, and leads first; it has everything that
-//! any copy holds and that was committed, by the rule by which Raft elects (§5.4.1). The others follow it.
+//! sync. The replica with the longest log of the latest leader epoch leads first; it has everything that any copy holds and
+//! that was committed, by the rule by which Raft elects (§5.4.1). The others follow it. Its directory counts as absent until
+//! its node registers with it: a node that starts without it has nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Image,
-    records::{Cluster, Partition, ProducerIds, Record, uuid},
+    records::{AbsentDirectory, Cluster, Partition, ProducerIds, Record, uuid},
 };
 use crate::{
     raft::LogEnd,
-    types::{ClusterId, LeaderEpoch, PartitionId, ProducerId},
+    types::{BrokerEpoch, ClusterId, LeaderEpoch, PartitionId, ProducerId, Uuid},
 };
 
 /// Producer ids that were handed out after the metadata was copied, at the most.
@@ -36,6 +37,16 @@ pub fn skip_producer_ids(image: &Image, random: u64) -> Record {
 /// The log end of each copy of a partition, by partition and node.
 pub type Copies = BTreeMap<PartitionId, BTreeMap<i32, LogEnd>>;
 
+/// The identity of a restored cluster.
+pub struct NewCluster {
+    /// The cluster's id.
+    pub id: ClusterId,
+    /// Tells it from other clusters with that id.
+    pub founder: Uuid,
+    /// The broker epoch that marks the restored directories. Every registration in the new cluster has a later one.
+    pub epoch: BrokerEpoch,
+}
+
 /// Returns the metadata of a new cluster of some nodes, and the partitions that none of them holds a copy of: they begin
 /// empty.
 ///
@@ -43,12 +54,13 @@ pub type Copies = BTreeMap<PartitionId, BTreeMap<i32, LogEnd>>;
 /// an address of the old one.
 pub fn restore(
     image: &Image,
-    cluster: &ClusterId,
+    cluster: &NewCluster,
     nodes: &BTreeSet<i32>,
     copies: &Copies,
 ) -> (Image, Vec<(String, i32)>) {
     let (mut restored, mut missing) = (Image::default(), Vec::new());
-    restored.replay(&Record::Cluster(Cluster { id: cluster.to_bytes(), founder: Vec::new() }));
+    restored
+        .replay(&Record::Cluster(Cluster { id: cluster.id.to_bytes(), founder: cluster.founder.0.to_vec() }));
     for record in image.snapshot() {
         let record = match record {
             Record::RegisterBroker(_) | Record::Cluster(_) => continue,
@@ -62,7 +74,7 @@ pub fn restore(
                     let topic = image.topic_by_id(id.topic).expect("a snapshot names it first");
                     missing.push((topic.name.to_string(), partition.index));
                 }
-                Record::Partition(begin(partition, nodes, held.unwrap_or(&BTreeMap::new())))
+                Record::Partition(begin(partition, nodes, held.unwrap_or(&BTreeMap::new()), cluster.epoch))
             }
             Record::Topic(_)
             | Record::TopicConfig(_)
@@ -81,28 +93,38 @@ pub fn restore(
 }
 
 /// A partition as it stands before any broker of the new cluster has registered.
-fn begin(partition: Partition, nodes: &BTreeSet<i32>, held: &BTreeMap<i32, LogEnd>) -> Partition {
+fn begin(
+    partition: Partition,
+    nodes: &BTreeSet<i32>,
+    held: &BTreeMap<i32, LogEnd>,
+    epoch: BrokerEpoch,
+) -> Partition {
     let best = held.values().max().copied();
-    let eligible: Vec<i32> =
+    let holders: Vec<i32> =
         held.iter().filter(|(_, end)| Some(**end) == best).map(|(node, _)| *node).collect();
     let is_whole = partition.replicas.iter().all(|node| nodes.contains(node));
     let mut replicas: Vec<i32> = partition.replicas.into_iter().filter(|node| nodes.contains(node)).collect();
     // The copy of a node that was about to get the partition, or to lose it, may be the best one.
-    replicas.extend(eligible.iter().filter(|node| !replicas.contains(node)).copied().collect::<Vec<_>>());
+    replicas.extend(holders.iter().filter(|node| !replicas.contains(node)).copied().collect::<Vec<_>>());
     if replicas.is_empty() {
         replicas.extend(nodes.first());
     }
     let latest = best.map_or(LeaderEpoch(0), |end| end.epoch);
+    let awaited = |&node: &i32| AbsentDirectory {
+        node,
+        active_epoch: epoch.0,
+        last_epoch: epoch.0,
+        ..Default::default()
+    };
     Partition {
         in_sync: Vec::new(),
         // An empty log has everything that a partition without copies has.
-        eligible: if eligible.is_empty() { vec![replicas[0]] } else { eligible },
+        eligible: if holders.is_empty() { vec![replicas[0]] } else { Vec::new() },
         // A move goes on if all of its nodes are there.
         adding: if is_whole { partition.adding } else { Vec::new() },
         removing: if is_whole { partition.removing } else { Vec::new() },
         damaged: Vec::new(),
-        // Directories are known by epochs of the old cluster's brokers, which say nothing here.
-        absent: Vec::new(),
+        absent: holders.iter().map(awaited).collect(),
         leader: -1,
         // The first leader begins the next epoch: no copy has records of it.
         leader_epoch: partition.leader_epoch.max(latest.0),
@@ -118,7 +140,7 @@ mod tests {
     use super::*;
     use crate::{
         controller::records::{Defaults, RegisterBroker, Topic, TopicConfig},
-        types::{Offset, Uuid},
+        types::Offset,
     };
 
     const TOPIC: Uuid = Uuid([7; 16]);
@@ -167,7 +189,8 @@ mod tests {
             (PartitionId { topic: TOPIC, index: 0 }, [(1, end(4, 900)), (2, end(5, 800))].into()),
             (PartitionId { topic: TOPIC, index: 1 }, [(1, end(4, 70)), (2, end(4, 70))].into()),
         ]);
-        let (restored, missing) = restore(&image, &Uuid([2; 16]).into(), &[1, 2].into(), &copies);
+        let cluster = NewCluster { id: Uuid([2; 16]).into(), founder: Uuid([4; 16]), epoch: BrokerEpoch(90) };
+        let (restored, missing) = restore(&image, &cluster, &[1, 2].into(), &copies);
 
         assert_eq!(restored.cluster_id(), Some(Uuid([2; 16]).into()));
         assert_eq!((restored.brokers().count(), restored.default_min_in_sync()), (0, 2));
@@ -180,9 +203,14 @@ mod tests {
             .map(|p| (&p.replicas[..], &p.in_sync[..], &p.eligible[..], p.leader, p.leader_epoch.0))
             .collect();
         let none: &[i32] = &[];
-        assert_eq!(told[0], (&[1, 2][..], none, &[2][..], None, 5));
-        assert_eq!(told[1], (&[2, 1][..], none, &[1, 2][..], None, 4));
+        assert_eq!(told[0], (&[1, 2][..], none, none, None, 5));
+        assert_eq!(told[1], (&[2, 1][..], none, none, None, 4));
         assert_eq!(told[2], (&[1][..], none, &[1][..], None, 4));
+        let awaited = |index: usize| -> Vec<i32> {
+            let absent = topic.partitions[index].absent.iter();
+            absent.filter(|absent| absent.was_served_in(cluster.epoch)).map(|absent| absent.node).collect()
+        };
+        assert_eq!([awaited(0), awaited(1), awaited(2)], [vec![2], vec![1, 2], vec![]]);
         assert_eq!(missing, [("t".to_owned(), 2)]);
     }
 }

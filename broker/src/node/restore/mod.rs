@@ -22,7 +22,7 @@ use ottla_core::{
     controller::{
         Image,
         records::QuorumState,
-        restore::{restore, skip_producer_ids},
+        restore::{NewCluster, restore, skip_producer_ids},
         snapshot,
     },
     env::{
@@ -46,7 +46,7 @@ use crate::{
         StartError,
         files::{EPOCH_FILE, META_FILE},
     },
-    node::directory::{meta_properties, sign_of_vote},
+    node::directory::{RESTORED, founder_of, meta_properties, sign_of_vote},
     quorum::{self, METADATA_TOPIC, image::records_of, snapshots},
     storage::{
         original,
@@ -84,6 +84,8 @@ struct Source<D: Disk> {
     node: NodeId,
     /// The cluster that it belongs to.
     cluster: Option<ClusterId>,
+    /// The first controller of that cluster, if it is written down.
+    founder: Option<Uuid>,
     /// The cluster that an interrupted run was to give it.
     unfinished: Option<ClusterId>,
     log_starts: Offsets,
@@ -180,7 +182,13 @@ pub async fn restore_all<E: Env>(
     let unfinished = sources.iter().find_map(|source| source.unfinished.clone());
     let draw = || Uuid::from_random(|| env.random_u64()).into();
     let cluster = cluster.or(unfinished).unwrap_or_else(draw);
-    let (restored, missing) = restore(&image, &cluster, &nodes, &copies);
+    // Behind all that any directory has: a run that is repeated takes it for the newest.
+    let epoch = sources.iter().map(|source| source.quorum_epoch).max().unwrap_or_default().max(end.epoch);
+    let furthest = sources.iter().map(|source| source.metadata_end).max().unwrap_or_default();
+    let id = LogEnd { epoch, offset: furthest + 1 };
+    let founder = Uuid::from_random(|| env.random_u64());
+    let new = NewCluster { id: cluster.clone(), founder, epoch: BrokerEpoch(furthest.0) };
+    let (restored, missing) = restore(&image, &new, &nodes, &copies);
     notes.extend(check_missing(&image, &nodes, &missing, accepts_loss)?);
     if image.topic("__transaction_state").is_some() {
         notes.push(
@@ -189,10 +197,6 @@ pub async fn restore_all<E: Env>(
                 .to_owned(),
         );
     }
-    // Behind all that any directory has: a run that is repeated takes it for the newest.
-    let epoch = sources.iter().map(|source| source.quorum_epoch).max().unwrap_or_default().max(end.epoch);
-    let furthest = sources.iter().map(|source| source.metadata_end).max().unwrap_or_default();
-    let id = LogEnd { epoch, offset: furthest + 1 };
     let bytes = snapshot::write(&restored, &Membership::default(), id, last);
     for source in &sources {
         let old = source.cluster.as_ref().map(|id| print_property("cluster.id", &id.to_string()));
@@ -206,10 +210,11 @@ pub async fn restore_all<E: Env>(
         )?;
     }
     for source in &sources {
-        step("writing the metadata", &source.path, source.give_metadata(id, &bytes).await)?;
+        step("writing the metadata", &source.path, source.give_metadata(id, &bytes, new.epoch).await)?;
         original::mark(&source.disk).await?;
         let directory = Uuid::from_random(|| env.random_u64());
-        let text = meta_properties(Some(&cluster), None, source.node, directory);
+        let text = meta_properties(Some(&cluster), Some(founder), source.node, directory)
+            + &print_property(RESTORED, "true");
         step(
             "writing meta.properties",
             &source.path,
@@ -270,6 +275,7 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
         path: path.to_owned(),
         node,
         cluster: id("cluster.id"),
+        founder: founder_of(&values),
         unfinished: id(UNFINISHED_CLUSTER).filter(|_| is_unfinished),
         log_starts,
         recovery_points: offsets(checkpoint::RECOVERY_POINT_FILE)?.unwrap_or_default(),
@@ -297,7 +303,9 @@ fn check<D: Disk>(sources: &[Source<D>]) -> Result<(), StartError> {
                 same.path, source.path, source.node
             ));
         }
-        if let Some(other) = first.filter(|_| !is_known(&source.cluster)) {
+        let is_stranger = |other: &&Source<D>| other.founder.zip(source.founder).is_some_and(|(a, b)| a != b);
+        if let Some(other) = first.filter(|_| !is_known(&source.cluster)).or(before.iter().find(is_stranger))
+        {
             return refused(format!(
                 "{} and {} belong to different clusters: give the directories of one",
                 other.path, source.path
@@ -398,7 +406,12 @@ impl<D: Disk> Source<D> {
     }
 
     /// Replaces the old metadata and everything that speaks of the old cluster.
-    async fn give_metadata(&self, id: LogEnd, bytes: &bytes::Bytes) -> std::io::Result<()> {
+    async fn give_metadata(
+        &self,
+        id: LogEnd,
+        bytes: &bytes::Bytes,
+        mark: BrokerEpoch,
+    ) -> std::io::Result<()> {
         let (disk, dir) = (&self.disk, directory(METADATA_TOPIC, 0));
         disk.create_dir(&dir)?;
         let name = snapshot::file_name(id);
@@ -416,12 +429,12 @@ impl<D: Disk> Source<D> {
         recovery_points.insert((METADATA_TOPIC.to_owned(), 0), id.offset);
         let points = checkpoint::print(&recovery_points);
         replace_file(disk, checkpoint::RECOVERY_POINT_FILE, points.into()).await?;
+        replace_file(disk, EPOCH_FILE, format!("{}\n", mark.0).into()).await?;
         let stale = [
             checkpoint::HIGH_WATERMARK_FILE,
             checkpoint::COMPACTED_FILE,
             UNSYNCED_FILE,
             CLEAN_FILE,
-            EPOCH_FILE,
             sync_state::FILE,
         ];
         for file in stale {
