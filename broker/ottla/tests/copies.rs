@@ -311,6 +311,31 @@ fn restored_directories_are_copied_to_their_nodes_and_one_comes_late() {
     nodes.into_iter().for_each(Node::stop);
 }
 
+/// A controller with a new disk was ready before it voted again. An operator went on to the next disk, and the quorum was lost.
+#[test]
+fn disks_of_controllers_are_replaced_in_turn() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let cluster = Cluster::new(parent.path(), "node");
+    let start = |node: usize| {
+        let mut settings = cluster.settings(node);
+        let listener = format!("listeners=CONTROLLER://127.0.0.1:{}", cluster.ports[node - 1].1);
+        settings.extend(
+            ["process.roles=controller", "controller.quorum.auto.join.enable=true", &listener]
+                .map(str::to_owned),
+        );
+        Node::start(&settings)
+    };
+    let mut nodes: Vec<Node> = (1..=3).map(start).collect();
+    nodes.iter_mut().for_each(Node::serves);
+    for node in [1, 2, 3, 1] {
+        nodes.remove(0).stop();
+        fs::remove_dir_all(&cluster.dirs[node - 1]).expect("it is there");
+        nodes.push(start(node));
+        nodes[2].serves();
+    }
+    nodes.into_iter().for_each(Node::stop);
+}
+
 #[test]
 fn damage_is_not_restored_unasked() {
     // The version of a batch's format is wrong in the last segment, and one before the last is cut short.

@@ -439,7 +439,11 @@ impl<E: Env> Broker<E> {
             if topology.is_broker {
                 self.join(topology, directory.id, ports, checkpoints, flusher).await?;
             }
-            self.keep_cluster_id(topology, directory).await
+            self.keep_cluster_id(topology, directory).await?;
+            if !topology.is_broker {
+                self.quorum.wait_for_vote().await;
+            }
+            Ok(())
         };
         // A supervisor starts a node again after a failure, but not after a refusal.
         let ended = || match self.quorum.has_lost_log() {

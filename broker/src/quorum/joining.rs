@@ -55,7 +55,11 @@ impl<E: Env> Quorum<E> {
             let told = match members.voters.get(quorum.node) {
                 Some(_) if is_voter => quorum.ask_to_update(&address, epoch).await,
                 // The voter is this node with an earlier disk: the records on that disk are gone.
-                Some(lost) => quorum.ask_to_remove(&address, lost.directory).await,
+                Some(lost) => match quorum.ask_to_remove(&address, lost.directory).await {
+                    // At once: until then the quorum looks whole with one voter less.
+                    Ok(ErrorCode::None) => quorum.ask_to_add(&address).await,
+                    refused => refused,
+                },
                 None => quorum.ask_to_add(&address).await,
             };
             tracing::debug!(%leader, "asked for a place among the voters: {told:?}");
@@ -65,7 +69,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Waits for a while until this node has the vote that its settings ask for. Before that the cluster tolerates one failure
-    /// less, so the broker must not look ready.
+    /// less, so the node must not look ready.
     pub(crate) async fn wait_for_vote(&self) {
         let settled = async {
             while self.joins && self.members().is_formed && !self.members().voters.has(self.replica()) {

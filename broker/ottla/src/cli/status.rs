@@ -69,7 +69,7 @@ pub(super) async fn main(env: &TokioEnv, arguments: &StatusArguments, output: Ou
     };
     let deadline = arguments.wait.map(|seconds| env.now() + Duration::from_secs(seconds));
     let is_time_left = |deadline: Mono| env.now() + EVERY < deadline;
-    let mut began_ms = None;
+    let (mut began_ms, mut voters) = (None, 0);
     loop {
         let asked = Status::ask(&client).await;
         let mut is_well = matches!(&asked, Ok((status, None)) if status.is_well());
@@ -79,6 +79,9 @@ pub(super) async fn main(env: &TokioEnv, arguments: &StatusArguments, output: Ou
             let is_only_look = began_ms.is_none() && !deadline.is_some_and(is_time_left);
             let began_ms = *began_ms.get_or_insert(status.heard_ms.1);
             is_well &= status.voters < 2 || began_ms < status.heard_ms.0 || is_only_look;
+            // A node with a new disk gives its old vote up before it takes a new one.
+            voters = status.voters.max(voters);
+            is_well &= voters == status.voters;
         }
         if !is_well && deadline.is_some_and(is_time_left) {
             env.sleep(EVERY).await;
