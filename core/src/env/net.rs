@@ -195,8 +195,8 @@ pub fn join_address(host: &str, port: impl std::fmt::Display) -> String {
 pub fn is_loopback(address: &str) -> bool {
     let is_own = |host: &str| {
         let host = host.trim_matches(['[', ']']);
-        let first_label = host.split('.').next().unwrap_or_default();
-        first_label == "localhost" || host.parse::<core::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
+        matches!(host, "localhost" | "localhost.localdomain")
+            || host.parse::<core::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
     };
     let has_port = address.starts_with('[') || address.matches(':').count() == 1;
     is_own(address) || has_port && address.rsplit_once(':').is_some_and(|(host, _)| is_own(host))
@@ -218,9 +218,17 @@ mod tests {
         ] {
             assert!(is_loopback(own), "{own}");
         }
-        for other in
-            ["", ":9092", "0.0.0.0:9092", "::", "::1:2", "host-1", "127.example.com", "localhost-2:9092"]
-        {
+        for other in [
+            "",
+            ":9092",
+            "0.0.0.0:9092",
+            "::",
+            "::1:2",
+            "host-1",
+            "127.example.com",
+            "localhost-2:9092",
+            "localhost.example.com",
+        ] {
             assert!(!is_loopback(other), "{other}");
         }
     }
