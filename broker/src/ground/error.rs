@@ -27,8 +27,8 @@ impl StartError {
     }
 }
 
-/// The pause before a step of a start is taken again.
-const ROOM_PAUSE: Duration = Duration::from_secs(1);
+/// The pause before something is written again for which there was no room.
+pub(crate) const ROOM_PAUSE: Duration = Duration::from_secs(1);
 
 /// Takes a step of a start again and again while it lacks room on the disk, or a descriptor.
 pub(crate) async fn with_room<F>(env: &impl Env, doing: &str, step: impl Fn() -> F) -> Result<(), StartError>

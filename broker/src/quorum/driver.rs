@@ -27,10 +27,7 @@ use ottla_core::{
 use ottla_net::messages::{ApiKey, generated as m};
 
 use super::{Active, ELECTION_FILE, METADATA_OFFLINE, Quorum, image::records_of, requests};
-use crate::{
-    ground::{NO_PANIC, peers::Lane},
-    storage::partition::ROOM_PAUSE,
-};
+use crate::ground::{NO_PANIC, error::ROOM_PAUSE, peers::Lane};
 
 /// How long a node that starts looks for a leader before it says so, and how often it says it again.
 const MISSED_AFTER: Duration = Duration::from_secs(3);

@@ -21,7 +21,6 @@ use std::{
     io,
     sync::{Arc, Mutex, MutexGuard, atomic::AtomicU32},
     task::{Context, Poll, Waker},
-    time::Duration,
 };
 
 use bytes::{Bytes, BytesMut};
@@ -52,10 +51,7 @@ use self::{
     trouble::Troubles,
     waiters::{Reached, Waiters},
 };
-use crate::storage::backlog::Mark;
-
-/// The pause before something of the quorum is written again for which there was no room.
-pub(crate) const ROOM_PAUSE: Duration = Duration::from_secs(1);
+use crate::{ground::error::ROOM_PAUSE, storage::backlog::Mark};
 
 /// A partition of a topic, as this broker serves it.
 pub(crate) struct Partition<E: Env> {
