@@ -15,8 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::channel::Channel;
 use crate::ground::{peers::Lane, topology::address};
 
-/// How often a broker that the controller does not answer asks the others about itself. Until it knows, a coordinator that was
-/// replaced tells the offsets of before.
+/// How often a broker that the controller does not answer asks the others about itself. Until it knows, its clients stay.
 const ASK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long each of them has for its answer.
 const ASK_MAX: Duration = Duration::from_millis(500);

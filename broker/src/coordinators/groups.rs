@@ -13,12 +13,13 @@ use ottla_core::{
     env::Env,
     errors::ErrorCode,
     group::{GroupCoordinator, messages::Request},
-    types::Uuid,
+    types::{Mono, Uuid},
 };
 
 use super::{
     Coordinators,
     shard::{ShardDriver, Unanswered},
+    witnesses,
 };
 use crate::{
     controller::Common,
@@ -127,6 +128,20 @@ impl<E: Env> Groups<E> {
             true => Err(Unanswered::Loading),
             false => self.coordinators.of(group),
         }
+    }
+
+    /// The coordinator of a group, once it is certain that it has everything that was committed before `since`.
+    ///
+    /// # Errors
+    /// As [`Groups::coordinator`], or the other replicas do not confirm it.
+    pub(crate) async fn confirmed(
+        &self,
+        group: &str,
+        since: Mono,
+    ) -> Result<Arc<GroupDriver<E>>, Unanswered> {
+        let driver = self.coordinator(group)?;
+        witnesses::confirm(&self.common, &driver, since).await?;
+        Ok(driver)
     }
 
     /// Ends a producer's transaction in a partition of offsets.

@@ -6,6 +6,7 @@ pub(crate) mod producer_ids;
 pub(crate) mod shard;
 mod topic;
 pub(crate) mod transactions;
+mod witnesses;
 
 use std::{
     collections::BTreeMap,

@@ -72,6 +72,8 @@ pub(crate) struct ShardDriver<E: Env, S: Shard> {
     commit_timeout: Duration,
     /// How often a log with records was replayed.
     loads: AtomicU64,
+    /// No other coordinator has committed anything before this time, in nanoseconds of [`Mono`].
+    confirmed_at: AtomicU64,
 }
 
 enum State<S: Shard> {
@@ -157,6 +159,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             stopping: common.stopping.clone(),
             commit_timeout,
             loads: AtomicU64::new(0),
+            confirmed_at: AtomicU64::new(0),
         })
     }
 
@@ -181,6 +184,21 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     /// The leader epoch that it was started in.
     pub(crate) fn epoch(&self) -> LeaderEpoch {
         self.epoch
+    }
+
+    /// How long a reply waits for other replicas.
+    pub(super) fn commit_timeout(&self) -> Duration {
+        self.commit_timeout
+    }
+
+    /// Whether it is known that no other coordinator has committed anything before `since`.
+    pub(super) fn is_confirmed(&self, since: Mono) -> bool {
+        since.0 <= self.confirmed_at.load(Ordering::Relaxed)
+    }
+
+    /// Notes that no other coordinator has committed anything before `at`.
+    pub(super) fn note_confirmed(&self, at: Mono) {
+        self.confirmed_at.fetch_max(at.0, Ordering::Relaxed);
     }
 
     /// Ends it: another broker leads the partition, or this one in another epoch. Whoever waits is told.

@@ -32,6 +32,8 @@ pub(crate) enum Lane {
     Transactions,
     /// Markers, whose answers wait until they are committed.
     Markers,
+    /// Questions of coordinators whether they still lead.
+    Witness,
 }
 
 /// The connection to one address for one purpose.

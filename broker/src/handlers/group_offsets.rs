@@ -12,7 +12,7 @@ use ottla_core::{
     limits::GROUP_ANSWER_MAX_BYTES,
     shard::Within,
     transaction::Speaker,
-    types::{ProducerId, Timestamp, Uuid},
+    types::{Mono, ProducerId, Timestamp, Uuid},
 };
 use ottla_net::{
     messages::{
@@ -63,14 +63,14 @@ struct Asker<'a> {
     group: &'a Str,
     member: Option<String>,
     epoch: i32,
-    /// Offsets that an open transaction may change are refused.
-    is_stable: bool,
+    /// When a request for stable offsets came: it gets none that an open transaction may change, or that were out of date then.
+    stable_at: Option<Mono>,
 }
 
 impl Asker<'_> {
     /// Returns an asker that does not claim to be a member.
-    fn of(group: &Str, is_stable: bool) -> Asker<'_> {
-        Asker { group, member: None, epoch: -1, is_stable }
+    fn of(group: &Str, stable_at: Option<Mono>) -> Asker<'_> {
+        Asker { group, member: None, epoch: -1, stable_at }
     }
 }
 
@@ -306,12 +306,13 @@ impl<E: Env> Broker<E> {
         version: i16,
     ) -> OffsetFetchResponse {
         let mut response = OffsetFetchResponse::default();
+        let stable_at = request.require_stable.then(|| self.env.now());
         if version < 8 {
             let wanted: Option<Vec<(Str, Vec<i32>)>> = request
                 .topics
                 .as_ref()
                 .map(|topics| topics.iter().map(|t| (t.name.clone(), t.partition_indexes.clone())).collect());
-            let asker = Asker::of(&request.group_id, request.require_stable);
+            let asker = Asker::of(&request.group_id, stable_at);
             let found = match self.committed_offsets(asker, wanted.clone()).await {
                 Ok(found) => found,
                 // The first version has no other place for an error.
@@ -335,7 +336,7 @@ impl<E: Env> Broker<E> {
                 response.groups.push(OffsetFetchResponseGroup { group_id, error_code, ..Default::default() });
                 continue;
             }
-            let answered = self.offset_fetch_group(group, request.require_stable, version).await;
+            let answered = self.offset_fetch_group(group, stable_at, version).await;
             let partitions = answered.topics.iter().flat_map(|t| &t.partitions);
             bytes += partitions
                 .map(|p| size_of_val(p) + p.metadata.as_ref().map_or(0, |m| m.len()))
@@ -348,7 +349,7 @@ impl<E: Env> Broker<E> {
     async fn offset_fetch_group(
         &self,
         group: &OffsetFetchRequestGroup,
-        is_stable: bool,
+        stable_at: Option<Mono>,
         version: i16,
     ) -> OffsetFetchResponseGroup {
         let mut response =
@@ -372,7 +373,7 @@ impl<E: Env> Broker<E> {
             wanted
         });
         let (member, epoch) = (kept(&group.member_id), group.member_epoch);
-        let asker = Asker { group: &group.group_id, member, epoch, is_stable };
+        let asker = Asker { group: &group.group_id, member, epoch, stable_at };
         let found = match self.committed_offsets(asker, wanted).await {
             Ok(found) => found,
             Err(code) => {
@@ -408,9 +409,14 @@ impl<E: Env> Broker<E> {
             };
             wanted.iter().flat_map(each).collect()
         });
-        let Asker { group, member, epoch, is_stable } = asker;
-        let fetch = Fetch { group: group.to_string(), member, epoch, places, is_stable };
-        let found = match self.ask_group(group, Request::Fetch(fetch)).await {
+        let Asker { group, member, epoch, stable_at } = asker;
+        let coordinator = match stable_at {
+            Some(since) => self.groups.confirmed(group, since).await,
+            None => self.groups.coordinator(group),
+        };
+        let coordinator = coordinator.map_err(|why| unanswered(ApiKey::OffsetFetch, Err(why)))?;
+        let fetch = Fetch { group: group.to_string(), member, epoch, places, is_stable: stable_at.is_some() };
+        let found = match coordinator.ask(Request::Fetch(fetch)).await {
             Ok(Answer::Offsets(found)) => found?,
             other => return Err(unanswered(ApiKey::OffsetFetch, other)),
         };

@@ -146,7 +146,7 @@ async fn copy_some<E: Env>(
 ) -> Result<bool, TransactionError> {
     // First of all: it ends what the copier before it has left open, and only then its offsets are certain.
     let mut producer = TransactionalProducer::create(client.clone(), COPIER, config()).await?;
-    let committed = client.committed(COPIER).await?;
+    let committed = client.stable_offsets(COPIER).await?;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
     consumer.read_committed();
     for partition in 0..PARTITIONS {

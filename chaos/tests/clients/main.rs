@@ -112,6 +112,41 @@ fn offsets_are_read_while_too_few_replicas_are_in_sync_to_commit() {
     });
 }
 
+/// A coordinator that did not know of its successor told old offsets, and a program that copies in transactions copied records
+/// twice.
+#[test]
+fn a_coordinator_that_was_replaced_tells_no_stable_offsets() {
+    run(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let (env, patience) = (client.env().clone(), Duration::from_secs(30));
+        let at = |offset| [(("t".to_owned(), 0), offset)].into();
+        let (first, second) = (at(7), at(8));
+        client.retry_for(patience, || client.commit_for("g", &first)).await.expect("it is committed");
+        let old: i32 = client.find_coordinator("g").await.expect("there is one")[1..2].parse().expect("b1");
+        let connection = connect(&client, old).await;
+        let fetch = async |require_stable| {
+            let request = OffsetFetchRequest {
+                group_id: Str::from("g"),
+                topics: None,
+                require_stable,
+                ..Default::default()
+            };
+            let told: OffsetFetchResponse =
+                connection.call_version(ApiKey::OffsetFetch, 7, &request).await.expect("it answers");
+            let offset = told.topics.first().map(|topic| topic.partitions[0].committed_offset);
+            (ErrorCode::from_code(told.error_code), offset)
+        };
+        assert_eq!(fetch(true).await, (ErrorCode::None, Some(7)));
+        (1..=3).filter(|node| *node != old).for_each(|node| cut(&world, [old, node], true));
+        env.sleep(3 * SESSION).await;
+        let other = Client::new(env.clone(), ClientConfig::new(&format!("b{}:9092", old % 3 + 1)));
+        other.retry_for(patience, || other.commit_for("g", &second)).await.expect("another one leads");
+        assert_eq!(fetch(false).await, (ErrorCode::None, Some(7)), "it knows of no successor");
+        assert_eq!(fetch(true).await, (ErrorCode::NotCoordinator, None));
+        assert_eq!(other.stable_offsets("g").await.expect("it is confirmed"), second);
+    });
+}
+
 /// Returns a broker's metadata of `t`: the leader of each partition, and the brokers.
 async fn told(connection: &Connection<SimEnv>) -> (Vec<i32>, Vec<i32>) {
     let all = MetadataRequest { topics: None, ..Default::default() };

@@ -120,6 +120,15 @@ impl Leader {
         self.min_in_sync <= self.in_sync.len()
     }
 
+    /// Returns followers of which at least one hears of a later leader before that leader commits anything.
+    ///
+    /// `None` if there are no such followers: with too few in sync the others are eligible, and they are enough to commit.
+    pub fn witnesses(&self) -> Option<Vec<NodeId>> {
+        let witnesses: Vec<NodeId> = self.maximal_in_sync().filter(|node| *node != self.me).collect();
+        let others = self.followers.len().saturating_sub(witnesses.len());
+        (self.has_enough() || others < self.min_in_sync).then_some(witnesses)
+    }
+
     /// The controller has decided so in the same leader epoch. What is older than what is known counts for nothing.
     pub fn update(&mut self, partition: &PartitionImage, min_in_sync: usize) {
         self.min_in_sync = min_in_sync;
@@ -336,6 +345,17 @@ mod tests {
         assert_eq!(leader.committed(Offset(12)), Some(Offset(12)));
         leader.update(&image(&[1], 1), 2);
         assert_eq!(leader.committed(Offset(20)), None);
+    }
+
+    #[test]
+    fn witnesses_are_those_without_whom_no_successor_commits() {
+        let witnesses = |in_sync: &[i32], min_in_sync| {
+            Leader::new(NodeId(1), &image(in_sync, 0), min_in_sync, Offset(0), at(0)).witnesses()
+        };
+        assert_eq!(witnesses(&[1, 2, 3], 2), Some(vec![NodeId(2), NodeId(3)]));
+        assert_eq!(witnesses(&[1], 1), Some(vec![]));
+        assert_eq!(witnesses(&[1, 2], 3), Some(vec![NodeId(2)]));
+        assert_eq!(witnesses(&[1], 2), None);
     }
 
     #[test]

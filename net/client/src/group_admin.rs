@@ -202,7 +202,8 @@ impl<E: Env> Client<E> {
         check(result.error_code, None)
     }
 
-    /// Returns the offsets that a group has committed.
+    /// Returns the offsets that a group has committed, to look at. A program that goes on from there uses
+    /// [`Client::stable_offsets`].
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
@@ -218,12 +219,40 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The group's coordinator cannot be reached.
     pub async fn committed(&self, group: &str) -> Result<Offsets, ClientError> {
-        let request = OffsetFetchRequest { group_id: Str::from(group), topics: None, ..Default::default() };
+        self.fetch_offsets(group, false).await
+    }
+
+    /// Returns the offsets at which a group goes on: no open transaction changes them, and no coordinator has later ones.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::{Client, ClientError, consumer::{Consumer, ConsumerConfig, Position}};
+    /// # async fn resume(client: &Client) -> Result<(), ClientError> {
+    /// // The only cashier needs no membership: it assigns itself the payments behind its last receipt.
+    /// let offsets = client.retry_for(Duration::from_secs(60), || client.stable_offsets("cashier")).await?;
+    /// let mut payments = Consumer::new(client.clone(), ConsumerConfig::default());
+    /// for ((topic, partition), offset) in offsets {
+    ///     payments.assign(&topic, partition, Position::Offset(offset)).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The group's coordinator cannot be reached, or a transaction with offsets of the group is open. Both pass.
+    pub async fn stable_offsets(&self, group: &str) -> Result<Offsets, ClientError> {
+        self.fetch_offsets(group, true).await
+    }
+
+    async fn fetch_offsets(&self, group: &str, require_stable: bool) -> Result<Offsets, ClientError> {
+        let group_id = Str::from(group);
+        let request = OffsetFetchRequest { group_id, topics: None, require_stable, ..Default::default() };
         let response: OffsetFetchResponse =
             self.ask_coordinator(group, UpTo(ApiKey::OffsetFetch, 7), &request).await?;
         check(response.error_code, None)?;
         let topics = response.topics.iter();
         let partitions = topics.flat_map(|t| t.partitions.iter().map(|p| (t.name.to_string(), p)));
+        partitions.clone().try_for_each(|(_, p)| check(p.error_code, None))?;
         let known = partitions.filter(|(_, p)| 0 <= p.committed_offset);
         Ok(known.map(|(topic, p)| ((topic, p.partition_index), p.committed_offset)).collect())
     }

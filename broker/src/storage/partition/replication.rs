@@ -395,6 +395,14 @@ impl<E: Env> Partition<E> {
         }
     }
 
+    /// Returns the [witnesses](Leader::witnesses) that this broker still leads in `epoch`, if there are any to be had.
+    pub(crate) fn witnesses(&self, epoch: LeaderEpoch) -> Option<Vec<NodeId>> {
+        match &self.lock().role {
+            Role::Leader(leader) if leader.epoch() == epoch => leader.witnesses(),
+            Role::Leader(_) | Role::Follower(_) | Role::Quorum { .. } => None,
+        }
+    }
+
     /// Returns the proposal that the controller has not answered yet.
     pub(crate) fn proposal(&self) -> Option<Proposal> {
         match &self.lock().role {

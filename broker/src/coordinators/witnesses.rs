@@ -1,0 +1,50 @@
+//! The proof that a coordinator has not been replaced, for a response that appends nothing.
+//!
+//! The commit of an append is such a proof. A read has none: a broker that is cut off from the others may not know that
+//! another one has committed newer offsets. So the coordinator asks the replicas in sync for the partition's leader epoch. A
+//! successor comes from among them, and knows its epoch before it commits anything.
+
+use ottla_core::{env::Env, types::Mono};
+use ottla_net::{
+    messages::{
+        ApiKey,
+        generated::metadata::{MetadataRequest, MetadataResponse, request::MetadataRequestTopic},
+    },
+    wire::Str,
+};
+
+use super::shard::{Drivable, ShardDriver, Unanswered};
+use crate::{controller::Common, ground::peers::Lane};
+
+/// Confirms that no other coordinator has committed anything before `since`.
+///
+/// # Errors
+/// A replica in sync knows a later leader or does not answer, or the replicas that are not in sync could commit alone.
+pub(super) async fn confirm<E: Env, S: Drivable>(
+    common: &Common<E>,
+    driver: &ShardDriver<E, S>,
+    since: Mono,
+) -> Result<(), Unanswered> {
+    // A request for many groups asks once.
+    if driver.is_confirmed(since) {
+        return Ok(());
+    }
+    let (began, partition) = (common.env.now(), driver.partition());
+    let witnesses = partition.witnesses(driver.epoch()).ok_or(Unanswered::TooFewInSync)?;
+    let topic =
+        MetadataRequestTopic { name: Some(Str::from(partition.topic.as_str())), ..Default::default() };
+    let request =
+        MetadataRequest { topics: Some(vec![topic]), allow_auto_topic_creation: false, ..Default::default() };
+    let within = driver.commit_timeout();
+    for witness in witnesses {
+        let asked = common.channel.ask_broker(witness, Lane::Witness, ApiKey::Metadata, &request, within);
+        let answer: MetadataResponse = asked.await.map_err(|_| Unanswered::Late)?;
+        let mut told = answer.topics.iter().flat_map(|topic| &topic.partitions);
+        if !told.any(|told| told.partition_index == partition.index && told.leader_epoch <= driver.epoch().0)
+        {
+            return Err(Unanswered::Moved);
+        }
+    }
+    driver.note_confirmed(began);
+    Ok(())
+}
