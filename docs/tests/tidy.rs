@@ -174,6 +174,44 @@ fn every_invariant_in_the_code_is_written_down() {
     }
 }
 
+/// Whether a page exists, and has a heading with this anchor if one is given.
+fn has_section(page: &Path, anchor: &str) -> bool {
+    let Ok(text) = fs::read(page) else { return false };
+    let text = String::from_utf8_lossy(&text);
+    let mut headings = text.lines().filter_map(|line| line.strip_prefix("## "));
+    anchor.is_empty() || headings.any(|heading| anchor_of(heading) == anchor)
+}
+
+fn anchor_of(heading: &str) -> String {
+    heading.to_lowercase().replace(' ', "-")
+}
+
+#[test]
+fn links_and_messages_lead_to_pages_that_exist() {
+    let docs = fs::read_dir(root().join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let pages = docs.filter(|path| path.extension().is_some_and(|e| e == "md"));
+    for page in pages.chain([root().join("README.md")]) {
+        let text = fs::read_to_string(&page).unwrap();
+        let links = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+        for link in links.filter(|link| !link.starts_with("https://")) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            assert!(target.is_dir() || has_section(&target, anchor), "{}: {link}", page.display());
+        }
+    }
+    for (name, text) in sources().into_iter().filter(|(name, _)| name.starts_with("broker/")) {
+        let text = text.split_whitespace().filter(|word| *word != "\\").collect::<Vec<_>>().join(" ");
+        for (before, rest) in text.match_indices("docs/").map(|(at, _)| text.split_at(at)) {
+            let Some((page, _)) = rest.split_once(".md").filter(|(page, _)| !page.contains(' ')) else {
+                continue;
+            };
+            let heading = before.strip_suffix("» in ").and_then(|before| before.rsplit('«').next());
+            let anchor = anchor_of(heading.unwrap_or_default());
+            assert!(has_section(&root().join(format!("{page}.md")), &anchor), "{name}: {page}.md#{anchor}");
+        }
+    }
+}
+
 #[test]
 fn the_core_knows_no_runtime() {
     for (name, text) in sources().iter().filter(|(name, _)| name.starts_with("core/src")) {

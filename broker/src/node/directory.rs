@@ -123,7 +123,7 @@ pub(crate) fn find_directory<D: Disk>(
             } else if is_ottlas {
                 format!(
                     "log.dirs: {dir} has lost its {META_FILE}. Take the file from a backup, or begin with an empty directory: see \
-                     «Replace a disk» in docs/operations.md"
+                     «Replace a disk» in docs/cluster.md"
                 )
             } else {
                 format!(
@@ -247,8 +247,8 @@ pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str)
     }
     Err(StartError::Refused(format!(
         "{ZOOKEEPER}: there is no ZooKeeper, and without it this node would begin a cluster of its own in {dir}. Let the nodes \
-         of one cluster find each other by controller.quorum.bootstrap.servers and a CONTROLLER listener (docs/operations.md, \
-         «Start a cluster»); for a node alone, remove {ZOOKEEPER}"
+         of one cluster find each other by controller.quorum.bootstrap.servers and a CONTROLLER listener («Start a cluster» \
+         in docs/cluster.md); for a node alone, remove {ZOOKEEPER}"
     )))
 }
 

@@ -1,4 +1,4 @@
-//! Differences that are meant: what Kafka does, what Ottla does, and why. `docs/differences.md` is made from
+//! Differences that are meant: what Kafka does, what Ottla does, and why. `docs/twin.md` is made from
 //! this list, and an entry that no longer occurs fails the run, so that the list cannot rot.
 
 use ottla_core::config;
@@ -321,10 +321,7 @@ pub fn page() -> String {
 mod tests {
     #[test]
     fn the_page_of_differences_is_this_list() {
-        let page = include_str!("../../../docs/differences.md");
-        assert!(
-            page.contains(&super::page()),
-            "put the output of `cargo twin --page` into docs/differences.md"
-        );
+        let page = include_str!("../../../docs/twin.md");
+        assert!(page.contains(&super::page()), "put the output of `cargo twin --page` into docs/twin.md");
     }
 }

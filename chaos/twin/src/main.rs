@@ -48,7 +48,7 @@ struct Arguments {
     /// Prints the answers of both too.
     #[arg(long)]
     show: bool,
-    /// Prints the differences that are meant, as docs/differences.md has them, and ends.
+    /// Prints the differences that are meant, as docs/twin.md has them, and ends.
     #[arg(long)]
     page: bool,
 }

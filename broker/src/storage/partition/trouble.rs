@@ -305,7 +305,7 @@ impl<E: Env> Partition<E> {
             let what = format!("{}: offset {} or a later one cannot be read: {e}", inner.dir(), scrub.next());
             inner.troubles.log(&format!(
                 "{what}; this node serves on, but may not start again: while the other controllers run, give it a new disk as \
-                 docs/operations.md tells"
+                 docs/cluster.md tells"
             ));
         } else {
             inner.cannot_read(scrub.next(), e);
@@ -479,9 +479,10 @@ impl<E: Env> Inner<E> {
                 self.troubles.damaged.notify_one();
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
-                let mut way_out = "no other broker has a copy in sync: what can be read is served. docs/operations.md tells \
+                let mut way_out =
+                    "no other broker has a copy in sync: what can be read is served. docs/repair.md tells \
                                    what to do with a damaged copy"
-                    .to_owned();
+                        .to_owned();
                 if let Some(next) = next {
                     way_out += &format!(
                         ". If no broker that is down has the records, `ottla topic trim` with --before {next} goes on behind them"
