@@ -262,6 +262,18 @@ fn records_are_taken_while_brokers_are_away() {
     });
 }
 
+/// A producer that was dropped without `close` took its last records with it.
+#[test]
+fn a_producer_that_is_dropped_still_sends_what_it_has_taken() {
+    program(26, |_, client| async move {
+        let config = ProducerConfig { linger: Duration::from_secs(1), ..ProducerConfig::default() };
+        let producer = Producer::create(client, config).expect("the settings fit");
+        let receipt = producer.post(ProducerRecord::new("t", "last")).await;
+        drop(producer);
+        assert_eq!(receipt.await.expect("it is stored").offset, 0);
+    });
+}
+
 /// With the eager protocol a member that comes takes all partitions from everybody for a moment.
 #[test]
 fn cooperative_members_give_up_only_what_goes_to_others() {
