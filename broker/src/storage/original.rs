@@ -2,7 +2,8 @@
 //!
 //! A copy of a running broker's directory is of no single moment: its checkpoints may be newer than the logs that they
 //! speak of, and its metadata older than both. The directory's note has the time at which the note's own file was made,
-//! which no copy takes along.
+//! which no copy takes along. The note is made anew while the logs grow, so that a backup differs from its original even
+//! where it is copied over it.
 
 use ottla_core::{
     env::{Disk, File, OpenMode, disk::read_file},
@@ -12,6 +13,8 @@ use ottla_core::{
 use crate::ground::{StartError, files::META_FILE};
 
 const FILE: &str = ".ottla-original";
+/// The note that is about to take its place.
+const NEXT_FILE: &str = ".ottla-original.tmp";
 
 /// Returns the time in the note, and the time at which its file was made: both are equal in an original.
 fn read<D: Disk>(disk: &D) -> std::io::Result<(Option<u64>, Option<u64>)> {
@@ -69,4 +72,20 @@ pub(crate) async fn mark_durably<D: Disk>(disk: &D) -> Result<(), StartError> {
     mark(disk).await?;
     let Ok(file) = disk.open(FILE, OpenMode::Existing) else { return Ok(()) };
     disk.sync(&[file], &[]).await.map_err(|e| StartError::disk(&format!("syncing {FILE}"), e))
+}
+
+/// Gives an original another note than all its backups have. A copy stays a copy.
+///
+/// # Errors
+/// The disk refuses: the note of before stays.
+pub(crate) async fn renew<D: Disk>(disk: &D) -> std::io::Result<()> {
+    let (noted, made_at) = read(disk)?;
+    if noted.is_none() || noted != made_at {
+        return Ok(());
+    }
+    let next = disk.open(NEXT_FILE, OpenMode::Truncate)?;
+    let Some(made_at) = next.made_at() else { return Ok(()) };
+    disk.submit(&next, 0, &mut vec![format!("{made_at}\n").into()]).await?;
+    disk.sync(&[next], &[]).await?;
+    disk.rename(NEXT_FILE, FILE)
 }

@@ -137,6 +137,13 @@ fn disks_of_controllers_are_replaced_in_turn() {
     nodes.into_iter().for_each(Node::stop);
 }
 
+/// The description of the only partition of the topic `alone`.
+fn only_partition(cluster: &Cluster) -> serde_json::Value {
+    let said = cluster.ottla(&["topic", "describe", "alone", "--output", "json"], "");
+    let said: serde_json::Value = serde_json::from_str(&said).expect("it is JSON");
+    said["partitions"][0].clone()
+}
+
 /// A copy was served at once, without what its original had acknowledged since.
 #[test]
 fn a_copy_leads_no_partition_that_its_original_alone_held() {
@@ -144,12 +151,7 @@ fn a_copy_leads_no_partition_that_its_original_alone_held() {
     let cluster = Cluster::new(parent.path(), "node");
     let mut nodes = cluster.start();
     cluster.ottla(&["topic", "create", "alone", "-p", "1", "-r", "1"], "");
-    let partition = || {
-        let said = cluster.ottla(&["topic", "describe", "alone", "--output", "json"], "");
-        let said: serde_json::Value = serde_json::from_str(&said).expect("it is JSON");
-        said["partitions"][0].clone()
-    };
-    let holder = partition()["replicas"][0].as_u64().expect("an id") as usize;
+    let holder = only_partition(&cluster)["replicas"][0].as_u64().expect("an id") as usize;
     cluster.ottla(&["produce", "alone"], &lines("earlier", 10));
     let copied = format!("{}-copy", cluster.dirs[holder - 1]);
     copy(&cluster.dirs[holder - 1], &copied);
@@ -160,11 +162,40 @@ fn a_copy_leads_no_partition_that_its_original_alone_held() {
     settings.push(format!("log.dirs={copied}"));
     let mut node = Node::start(&settings);
     node.serves();
-    assert_eq!(partition()["leader"], -1);
+    assert_eq!(only_partition(&cluster)["leader"], -1);
     node.stop();
     let mut node = Node::start(&cluster.settings(holder));
     node.serves();
     assert_eq!(cluster.ottla(&["consume", "alone"], ""), lines("earlier", 10) + &lines("later", 10));
+    nodes.push(node);
+    nodes.into_iter().for_each(Node::stop);
+}
+
+/// A backup that was copied over its original passed for it. It led, and the other replicas cut what it lacked.
+#[test]
+fn a_backup_that_is_copied_over_its_original_is_a_copy() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let cluster = Cluster::new(parent.path(), "node");
+    let mut nodes = cluster.start();
+    cluster.ottla(&["topic", "create", "alone", "-p", "1", "-r", "1"], "");
+    let holder = only_partition(&cluster)["replicas"][0].as_u64().expect("an id") as usize;
+    let (dir, backup) = (&cluster.dirs[holder - 1], format!("{}-backup", cluster.dirs[holder - 1]));
+    cluster.ottla(&["produce", "alone"], &lines("earlier", 10));
+    copy(dir, &backup);
+    cluster.ottla(&["produce", "alone"], &lines("later", 10));
+    nodes.remove(holder - 1).stop();
+
+    // As `rsync --delete --inplace` does: the note's file stays, and nothing else of the original.
+    for entry in fs::read_dir(dir).expect("it is there") {
+        let path = entry.expect("it can be listed").path();
+        if !path.ends_with(".ottla-original") {
+            fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).expect("it can be removed");
+        }
+    }
+    copy(&backup, dir);
+    let mut node = Node::start(&cluster.settings(holder));
+    node.serves();
+    assert_eq!(only_partition(&cluster)["leader"], -1);
     nodes.push(node);
     nodes.into_iter().for_each(Node::stop);
 }

@@ -15,7 +15,10 @@ use ottla_core::{
 };
 
 use super::Flusher;
-use crate::{ground::NO_PANIC, storage::partition::Partition};
+use crate::{
+    ground::NO_PANIC,
+    storage::{original, partition::Partition},
+};
 
 /// How long a log with its first records waits for a checkpoint.
 const YOUNG_PAUSE: Duration = Duration::from_secs(1);
@@ -102,6 +105,7 @@ impl<E: Env> Flusher<E> {
     pub(crate) async fn checkpoint_high_watermarks(&self) {
         let _turn = self.turn.lock().await;
         let _ = self.write_high_watermarks().await;
+        let _ = original::renew(&self.disk).await;
     }
 
     /// Makes all that was written durable with its indexes, and writes down that recovery may begin there.
@@ -120,6 +124,7 @@ impl<E: Env> Flusher<E> {
         // The next checkpoint has it if this one fails.
         let _ = self.write_high_watermarks().await;
         self.note_unsynced().await;
+        let _ = original::renew(&self.disk).await;
         kept.is_ok()
     }
 
