@@ -632,3 +632,35 @@ fn damage_is_reported_though_the_disk_reads_nothing_else() {
         until(world.sleep(Duration::from_secs(60)), reads).await.expect("another replica leads");
     });
 }
+
+/// A crash before a new partition's first sync left its directory without the topic's id, for good. Much later, the next topic
+/// of that name took the log for its own, and served the deleted records in place of acknowledged ones.
+#[test]
+fn a_log_that_has_lost_its_id_passes_for_no_later_topic() {
+    run(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let write_all = async |values: &[&str]| {
+            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            for value in values {
+                write(&world, &producer, "t", 0, value).await;
+            }
+        };
+        let patience = Duration::from_secs(30);
+        write_all(&["old"]).await;
+        world.crash("b3", Crash::Process).await;
+        assert!(world.empty_file("b3", "t-0/partition.metadata"));
+        start(&world, 3, 2);
+        all_are_in_sync(&client).await;
+        world.crash("b3", Crash::Power).await;
+        let id = world.read_file("b3", "t-0/partition.metadata");
+        assert_eq!(id, world.read_file("b1", "t-0/partition.metadata"));
+
+        client.retry_for(patience, || client.delete_topic("t")).await.expect("it is there");
+        client.retry_for(patience, || client.create_topic("t", 1, 3, &[])).await.expect("the name is free");
+        write_all(&["new"]).await;
+        start(&world, 3, 2);
+        all_are_in_sync(&client).await;
+        let log = |node| world.read_file(node, "t-0/00000000000000000000.log").expect("it has a copy");
+        assert_eq!(log("b3"), log("b1"));
+    });
+}

@@ -41,7 +41,7 @@ use crate::{
         settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC},
     },
     quorum::METADATA_TOPIC,
-    storage::replicas::{PARTITION_FILE, directory, is_deleted, is_replaced, metadata_file, read_id, split},
+    storage::replicas::{PARTITION_FILE, directory, is_deleted, is_replaced, read_id, split},
 };
 
 /// Records of a coordinator that are written in one batch.
@@ -136,10 +136,10 @@ impl Logs {
                 continue;
             }
             let id = read_file(&source.disk, &format!("{dir}/{PARTITION_FILE}"));
-            let id = step("reading a topic's id", &path, id)?;
+            let id = step("reading a topic's id", &path, id)?.and_then(|file| read_id(&file));
             let is_it = |known: &&TopicImage| {
                 usize::try_from(index).is_ok_and(|index| index < known.partitions.len())
-                    && id.as_ref().is_none_or(|id| *id == metadata_file(known.id).as_bytes())
+                    && id.is_none_or(|id| id == known.id)
             };
             let Some(known) = image.topic(topic).filter(is_it) else {
                 self.notes.push(format!("{path}/{dir} is not used: the metadata has no such partition"));

@@ -100,7 +100,7 @@ pub(crate) fn directory(topic: &str, index: i32) -> String {
 /// Kafka's name for the file in it that has the topic's id.
 pub(crate) const PARTITION_FILE: &str = "partition.metadata";
 
-pub(crate) fn metadata_file(id: Uuid) -> String {
+fn metadata_file(id: Uuid) -> String {
     format!("version: 0\ntopic_id: {id}\n")
 }
 
@@ -429,6 +429,7 @@ impl<E: Env> ReplicaManager<E> {
                 if self.is_copy && !may_lack_end {
                     log.distrust_epochs()?;
                 }
+                self.mend_id(topic, &mut log);
                 Ok((log, report))
             });
             opened.map_err(|e| {
@@ -444,6 +445,19 @@ impl<E: Env> ReplicaManager<E> {
         } else {
             let why = format!("{dir} is missing, and held records up to offset {recovery_point}");
             Err(Offline { way_out: WAY_OUT, ..offline(why, Trouble::Damaged) })
+        }
+    }
+
+    /// Writes the topic's id again where a crash came before its first sync. Without it, a later topic of the same name would
+    /// take the log for its own.
+    fn mend_id(&self, topic: &TopicImage, log: &mut Log<E::Disk>) {
+        let path = format!("{}/{PARTITION_FILE}", log.dir());
+        let is_lost =
+            read_file(&self.disk, &path).is_ok_and(|file| file.and_then(|file| read_id(&file)).is_none());
+        if is_lost && let Err(e) = log.write_beside(PARTITION_FILE, metadata_file(topic.id).into()) {
+            tracing::warn!(
+                "{path} has no topic's id, and cannot be written: {e}; the next start tries again"
+            );
         }
     }
 
