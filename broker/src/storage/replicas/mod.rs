@@ -371,8 +371,8 @@ impl<E: Env> ReplicaManager<E> {
                 }
                 if 0 < report.strays {
                     tracing::warn!(
-                        "{dir}: {} segments are now *.stray: they lie behind the end of the log at its clean stop, so that \
-                         something else than its broker has put them there",
+                        "{dir}: {} segments are now *.stray: they lie behind the end of the log at its clean stop, or behind \
+                         a missing first segment of which no checkpoint knows",
                         report.strays
                     );
                 }

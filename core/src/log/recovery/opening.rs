@@ -59,6 +59,7 @@ impl<D: Disk> Opening<'_, D> {
             for base in bases {
                 let path = segment::path(self.dir, *base, "log");
                 step("moving a segment aside", self.disk.rename(&path, &format!("{path}.stray")))?;
+                self.report.strays += 1;
             }
             self.remove_from(bases)?;
             return Ok(Vec::new());
