@@ -546,6 +546,30 @@ fn a_full_disk_reads_deletes_and_starts() {
     end(&mut child);
 }
 
+/// The files of many partitions took the room that was kept for votes and checkpoints. After the next start the node could not
+/// vote, so that nobody could delete a topic.
+#[test]
+fn a_large_topic_on_a_full_disk_leaves_room_for_a_start() {
+    if !is_root() {
+        return;
+    }
+    let space = Space::new("size=24m");
+    let (mut child, mut client) = space.with_topic();
+    let (large, _) = batch(100_000, 100_000);
+    let is_refused = |_| ask(&mut client, &produce(0, &large))[23..25] == KAFKA_STORAGE_ERROR;
+    assert!((0..1_000).any(is_refused), "the disk is never full");
+    let topic = |address: &str, arguments: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+        let told = command.args(["topic", "-b", address]).args(arguments).output().expect("the command runs");
+        assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
+    };
+    topic(&client.peer_addr().expect("it is connected").to_string(), &["create", "many", "-p", "1500"]);
+    end(&mut child);
+    let (mut child, address) = space.serving();
+    topic(&address, &["delete", "many"]);
+    end(&mut child);
+}
+
 /// Reads the batch at an offset: the length of the answer.
 fn read_all(client: &mut TcpStream, offset: i64) -> usize {
     client.write_all(&fetch(0, offset, 1)).expect("it reads");

@@ -39,7 +39,7 @@ use super::{
     descriptors::{Reserve, is_exhausted},
     home::Home,
     removal::Remover,
-    room::Room,
+    room::{Claim, Room},
 };
 
 /// Slices in one system call.
@@ -55,7 +55,7 @@ const EXHAUSTED_PAUSES_MAX: u64 = 4;
 
 /// An open file.
 #[derive(Clone, Debug)]
-pub struct TokioFile(Arc<fs::File>);
+pub struct TokioFile(Arc<fs::File>, Claim);
 
 /// A range of a file, which stays open with it.
 #[derive(Clone, Debug)]
@@ -331,6 +331,11 @@ fn is_partition(dir: &str) -> bool {
     !dir.is_empty() && dir.strip_suffix("-0") != Some(METADATA_TOPIC)
 }
 
+/// The claim of a directory's files to the reserve.
+fn claim_of(dir: &str) -> Claim {
+    if is_partition(dir) { Claim::Partition } else { Claim::Node }
+}
+
 impl Disk for TokioDisk {
     type Region = TokioRegion;
     type File = TokioFile;
@@ -359,9 +364,9 @@ impl Disk for TokioDisk {
             .truncate(mode == OpenMode::Truncate);
         // A link in a log directory is none of ours.
         options.custom_flags(OFlags::NOFOLLOW.bits() as i32);
-        let path = self.path(path);
+        let (claim, path) = (claim_of(parent(path)), self.path(path));
         let open = || self.reserve.open(|| options.open(&path));
-        self.room.give(open).map(|file| TokioFile(Arc::new(file)))
+        self.room.give(claim, open).map(|file| TokioFile(Arc::new(file), claim))
     }
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
@@ -369,7 +374,7 @@ impl Disk for TokioDisk {
         if is_partition(path) {
             self.room.spare_inode(&self.path(path))?;
         }
-        match self.room.give(|| fs::create_dir(self.path(path))) {
+        match self.room.give(claim_of(path), || fs::create_dir(self.path(path))) {
             Err(e) if e.kind() != io::ErrorKind::AlreadyExists => Err(e),
             _ => Ok(()),
         }
@@ -393,8 +398,8 @@ impl Disk for TokioDisk {
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         self.home.check()?;
-        let (from, to) = (self.path(from), self.path(to));
-        match self.room.give(|| fs::rename(&from, &to)) {
+        let (claim, from, to) = (claim_of(parent(to)), self.path(from), self.path(to));
+        match self.room.give(claim, || fs::rename(&from, &to)) {
             // An overlay, as containers have it, leaves the directories of its image where they are.
             Err(e) if e.kind() == io::ErrorKind::CrossesDevices && from.is_dir() => move_files(&from, &to),
             renamed => renamed,
@@ -414,7 +419,7 @@ impl Disk for TokioDisk {
 
     fn submit(&self, file: &TokioFile, at: u64, slices: &mut Vec<Bytes>) -> TokioTicket {
         // Bytes that were written before the disk was full are written again.
-        let result = self.room.give(|| write_all(&file.0, at, slices));
+        let result = self.room.give(file.1, || write_all(&file.0, at, slices));
         slices.clear();
         TokioTicket::Done(Some(result))
     }

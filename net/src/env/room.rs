@@ -20,6 +20,8 @@ use rustix::{
 const FILE: &str = ".ottla-reserve";
 /// Part of a file system that is kept back at most.
 const PART_MAX: u64 = 16;
+/// The reserve shrinks and grows again by so many bytes, at least.
+const STEP_BYTES: u64 = 32 * 1024;
 /// Part of the free room that is written before the file system is asked again: others write there too.
 const UNASKED_PART: u64 = 8;
 /// Bytes written before it is asked again, at most.
@@ -37,6 +39,20 @@ const LAST_FILES: u64 = 16;
 /// them (btrfs).
 fn has_files(system: &StatVfs) -> bool {
     system.f_files == 0 || SLACK_FILES.min(system.f_files / PART_MAX) < system.f_favail
+}
+
+/// For whom the reserve is given up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Claim {
+    /// The files of partitions get half of it. Thousands of them would take all, and the node could neither vote nor free any.
+    Partition,
+    /// Votes, checkpoints and the metadata log get all of it.
+    Node,
+}
+
+/// The size of a whole reserve.
+fn whole_bytes(system: &StatVfs) -> u64 {
+    DISK_RESERVED_BYTES.min(system.f_blocks * system.f_frsize / PART_MAX)
 }
 
 /// The free room of a disk, as far as it is known.
@@ -98,8 +114,7 @@ impl Room {
             return true;
         }
         if !self.is_whole.load(Ordering::Relaxed) {
-            let wanted = DISK_RESERVED_BYTES.min(system.f_blocks * system.f_frsize / PART_MAX);
-            match self.make(wanted) {
+            match self.make(whole_bytes(&system)) {
                 Err(e) if is_full(&e) => return false,
                 // A file system that cannot promise room has none to keep back.
                 _ => self.is_whole.store(true, Ordering::Relaxed),
@@ -121,7 +136,13 @@ impl Room {
         if file.metadata()?.len() == bytes {
             return Ok(());
         }
-        retry_on_intr(|| fallocate(&file, FallocateFlags::empty(), 0, bytes))?;
+        let grow = |from, by| retry_on_intr(|| fallocate(&file, FallocateFlags::empty(), from, by));
+        if grow(0, bytes).is_err() {
+            // The room that there is goes back to the reserve, before partitions take it.
+            for from in (file.metadata()?.len()..bytes).step_by(STEP_BYTES as usize) {
+                grow(from, STEP_BYTES.min(bytes - from))?;
+            }
+        }
         file.set_len(bytes)
     }
 
@@ -140,18 +161,34 @@ impl Room {
         if is_short && !path.exists() { Err(Errno::NOSPC.into()) } else { Ok(()) }
     }
 
-    /// Does what must be done though the disk may be full: the reserve is given up for it then.
-    pub(super) fn give<T>(&self, work: impl Fn() -> io::Result<T>) -> io::Result<T> {
-        match work() {
-            Err(e) if is_full(&e) && self.give_up() => work(),
-            result => result,
+    /// Does what must be done though the disk may be full: as much of the reserve is given up as it needs and may claim.
+    pub(super) fn give<T>(&self, claim: Claim, work: impl Fn() -> io::Result<T>) -> io::Result<T> {
+        let mut bytes = STEP_BYTES;
+        loop {
+            match work() {
+                Err(e) if is_full(&e) && bytes <= 2 * DISK_RESERVED_BYTES && self.give_up(claim, bytes) => {
+                    bytes *= 2
+                }
+                result => return result,
+            }
         }
     }
 
-    /// Gives the reserve up, and with it an inode for a file that takes the place of another; says whether there was any.
-    fn give_up(&self) -> bool {
+    /// Gives up some bytes of the reserve; says whether there were any. With the last of them goes an inode, for a file that takes
+    /// the place of another.
+    fn give_up(&self, claim: Claim, bytes: u64) -> bool {
         let _turn = self.turn.lock().expect("no thread panics with the lock");
         self.is_whole.store(false, Ordering::Relaxed);
-        fs::remove_file(&self.path).is_ok()
+        let Ok(size) = fs::metadata(&self.path).map(|file| file.len()) else { return false };
+        let shrink = |to| fs::OpenOptions::new().write(true).open(&self.path)?.set_len(to);
+        match claim {
+            Claim::Node => {
+                bytes < size && shrink(size - bytes).is_ok() || fs::remove_file(&self.path).is_ok()
+            }
+            Claim::Partition => {
+                let kept = statvfs(&self.path).map_or(size, |system| whole_bytes(&system) / 2);
+                kept < size && shrink(size.saturating_sub(bytes).max(kept)).is_ok()
+            }
+        }
     }
 }

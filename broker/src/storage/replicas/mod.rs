@@ -100,6 +100,9 @@ pub(crate) fn directory(topic: &str, index: i32) -> String {
 /// Kafka's name for the file in it that has the topic's id.
 pub(crate) const PARTITION_FILE: &str = "partition.metadata";
 
+/// The room that the directory and the files of an empty log take.
+const EMPTY_LOG_BYTES: u64 = 16 * 1024;
+
 fn metadata_file(id: Uuid) -> String {
     format!("version: 0\ntopic_id: {id}\n")
 }
@@ -491,6 +494,9 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     fn create_log(&self, topic: &TopicImage, index: i32, start: Offset) -> io::Result<Log<E::Disk>> {
+        if !self.disk.has_room(EMPTY_LOG_BYTES) {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk of log.dirs is full"));
+        }
         let dir = directory(topic.name.as_str(), index);
         if is_dir(&self.disk, &dir)? && !self.disk.list(&dir)?.is_empty() {
             self.is_own(topic, &dir)?;
