@@ -274,6 +274,26 @@ fn a_producer_that_is_dropped_still_sends_what_it_has_taken() {
     });
 }
 
+/// A record was stored, its answer was lost, and then no broker could be reached. Its error said that nothing had been sent.
+#[test]
+fn a_record_that_may_be_stored_fails_with_an_error_that_says_so() {
+    program(27, |world, client| async move {
+        let config = ProducerConfig { delivery_timeout: Duration::from_secs(5), ..ProducerConfig::default() };
+        let producer = Producer::create(client.clone(), config).expect("the settings fit");
+        let record = |value| ProducerRecord { partition: Some(0), ..ProducerRecord::new("t", value) };
+        producer.deliver(record("before")).await.expect("it is stored");
+        NODES.iter().for_each(|node| world.block(node, "client", true));
+        let receipt = producer.post(record("in doubt")).await;
+        client.env().sleep(Duration::from_secs(1)).await;
+        for node in NODES {
+            world.crash(node, Crash::Process).await;
+            world.block(node, "client", false);
+        }
+        let failed = receipt.await;
+        assert!(matches!(failed, Err(ClientError::Disconnected | ClientError::Timeout)), "{failed:?}");
+    });
+}
+
 /// With the eager protocol a member that comes takes all partitions from everybody for a moment.
 #[test]
 fn cooperative_members_give_up_only_what_goes_to_others() {

@@ -87,7 +87,7 @@ pub struct ProducerConfig {
     /// Each record is stored once, in order.
     pub idempotent: bool,
     /// A record that is not stored after so long is given up, unless others of its partition are stored meanwhile: over a slow
-    /// link each waits for those before it.
+    /// link each waits for those before it. Each call of a transactional producer tries for as long.
     pub delivery_timeout: Duration,
     /// Most bytes that wait to be stored, or sent where acks is 0. A record that is larger is refused.
     pub buffer_bytes: usize,
@@ -622,7 +622,8 @@ impl<E: Env> Inner<E> {
         deadline: Mono,
     ) -> Result<i64, ClientError> {
         let env = self.client.env();
-        let mut sent = false;
+        // The last failure after which the batch may be in a log.
+        let mut doubt = None;
         let mut last = ClientError::Timeout;
         let mut backoff = Backoff::new(self.client.config());
         while env.now() < deadline {
@@ -659,7 +660,9 @@ impl<E: Env> Inner<E> {
                 }
                 Err(e) if e.is_retriable() => {
                     self.client.note_retry(&e);
-                    sent |= !is_in_no_log(&e);
+                    if !is_in_no_log(&e) {
+                        doubt = Some(e.clone());
+                    }
                     self.state().queue(topic, partition).hindrance = Some(e.clone());
                     last = e;
                     if !self.client.has_new_leader(topic, partition, leadership).await {
@@ -668,17 +671,18 @@ impl<E: Env> Inner<E> {
                 }
                 Err(e) => {
                     // Where no try before was stored, the sequence goes on: nothing of this batch is in a log.
-                    if sent || !is_too_large(&e) {
+                    if doubt.is_some() || !is_too_large(&e) {
                         identity.id = None;
                     }
                     return Err(e);
                 }
             }
         }
-        if sent {
+        if doubt.is_some() {
             identity.id = None;
         }
-        Err(last)
+        // A later failure must not say that nothing was stored.
+        Err(doubt.filter(|_| is_in_no_log(&last)).unwrap_or(last))
     }
 
     async fn new_identity(&self) -> Result<(ProducerId, i16), ClientError> {
