@@ -11,7 +11,7 @@ use ottla_client::{
     Client, ClientConfig, ClientError, ErrorCode,
     assignor::Assignor,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
-    group::{Change, Commits, GroupConfig, GroupConsumer, Protocol},
+    group::{Change, Commits, GroupConfig, GroupConsumer, Membership, Protocol},
     producer::{Producer, ProducerConfig, ProducerRecord},
     transaction::TransactionalProducer,
 };
@@ -291,6 +291,36 @@ fn a_record_that_may_be_stored_fails_with_an_error_that_says_so() {
         }
         let failed = receipt.await;
         assert!(matches!(failed, Err(ClientError::Disconnected | ClientError::Timeout)), "{failed:?}");
+    });
+}
+
+/// A worker had died within a transaction. The member that got its partition read none of its others either, until the
+/// transaction's time was over.
+#[test]
+fn an_open_transaction_holds_up_only_the_partitions_of_its_offsets() {
+    program(28, |_, client| async move {
+        store(&client, 0..60).await;
+        let config = ProducerConfig::default();
+        let mut dead =
+            TransactionalProducer::create(client.clone(), "dead", config).await.expect("it begins");
+        dead.begin().expect("none is open");
+        let offsets = Commits::from([(("t".to_owned(), 0), 1)]);
+        dead.send_offsets(&Membership::alone("g"), &offsets).await.expect("they wait for the commit");
+        let mut member = GroupConsumer::with(client.clone(), GroupConfig::new("g", &["t"]));
+        let (mut first_offsets, deadline) = (BTreeMap::new(), client.env().now() + WITHIN);
+        for partitions in [5, 6] {
+            while first_offsets.len() < partitions {
+                assert!(client.env().now() < deadline, "{first_offsets:?}: {:?}", member.trouble());
+                for record in member.poll().await.expect("nothing fails for good") {
+                    first_offsets.entry(record.partition).or_insert(record.offset);
+                }
+            }
+            if partitions == 5 {
+                assert!(!first_offsets.contains_key(&0), "it was read before its offset was certain");
+                dead.commit().await.expect("it is in time");
+            }
+        }
+        assert_eq!(first_offsets[&0], 1);
     });
 }
 

@@ -257,8 +257,8 @@ impl<E: Env> Client<E> {
         Ok(known.map(|(topic, p)| ((topic, p.partition_index), p.committed_offset)).collect())
     }
 
-    /// Returns how many records of each partition follow what a group has committed there. [`GroupConsumer::lag`] tells a member
-    /// the same of what it reads, without asking a broker.
+    /// Returns how many records of each partition follow what a group has committed there. Partitions without a commit are left
+    /// out. [`GroupConsumer::lag`] tells a member the same of what it reads, without asking a broker.
     ///
     /// [`GroupConsumer::lag`]: crate::group::GroupConsumer::lag
     ///

@@ -33,6 +33,10 @@
 //! - A transaction uses the [`Membership`] of its first poll. A later one says nothing of partitions that went to others meanwhile.
 //! - After an abort, and with a new producer, the member calls [`rewind`](crate::group::GroupConsumer::rewind).
 //! - A `commit` or `abort` that was dropped is called again. After a dropped `send_offsets` the transaction can only be aborted.
+//!
+//! If a program dies within a transaction, the partitions whose offsets it has sent wait until that transaction ends: when a
+//! producer of the same id is made, or after its [time-out](TransactionalProducer::create_with_timeout). While no broker answers,
+//! each call tries for [`ProducerConfig::delivery_timeout`].
 
 use std::{
     fmt,
@@ -397,7 +401,7 @@ impl<E: Env> TransactionalProducer<E> {
     /// // Each order gets one bill, also after a crash: the next run begins with the first order that has none.
     /// for order in orders.poll().await? {
     ///     bills.begin()?;
-    ///     bills.post(ProducerRecord::new("bills", order.value.unwrap_or_default())).await.await?;
+    ///     bills.send(ProducerRecord::new("bills", order.value.unwrap_or_default())).await?;
     ///     let read = Commits::from([((order.topic.to_string(), order.partition), order.offset + 1)]);
     ///     bills.send_offsets(&orders.membership(), &read).await?;
     ///     bills.commit().await?;

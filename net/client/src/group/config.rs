@@ -183,9 +183,9 @@ impl Membership {
     /// # use ottla_client::{group::{Commits, Membership}, producer::ProducerRecord};
     /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
     /// # async fn report(reports: &mut TransactionalProducer, sum: String, next: i64) -> Result<(), TransactionError> {
-    /// // A nightly report reads one partition, which no group shares out. The next run begins where `Client::committed` says.
+    /// // A nightly report reads one partition, which no group shares out. The next run begins at `Client::stable_offsets`.
     /// reports.begin()?;
-    /// reports.post(ProducerRecord::new("reports", sum)).await.await?;
+    /// reports.send(ProducerRecord::new("reports", sum)).await?;
     /// let read = Commits::from([(("payments".to_owned(), 0), next)]);
     /// reports.send_offsets(&Membership::alone("nightly-report"), &read).await?;
     /// reports.commit().await?;

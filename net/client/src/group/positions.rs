@@ -1,6 +1,6 @@
 //! A member's positions in its partitions: where it begins, and how the program moves or holds them.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use ottla_core::{env::Env, errors::ErrorCode, types::Uuid};
 use ottla_net::{
@@ -22,6 +22,9 @@ use crate::{
 
 /// The last version that names topics by their names.
 const FETCH: UpTo = UpTo(ApiKey::OffsetFetch, 7);
+
+/// The pause before an offset is asked for again that an open transaction has. Most transactions end within it.
+const TRANSACTION_PAUSE: Duration = Duration::from_millis(100);
 
 impl<E: Env> GroupConsumer<E> {
     /// The offset of the next record that one of its partitions will give.
@@ -155,11 +158,19 @@ impl<E: Env> GroupConsumer<E> {
         let code = |answer: &OffsetFetchResponse| answer.error_code;
         let fetched = self.coordinator.ask_once(FETCH, &request, within, code).await?;
         check(fetched.error_code, None)?;
-        let mut unset = None;
+        let (mut unset, mut pause) = (None, LOOK_AGAIN);
         for topic in &fetched.topics {
             for partition in &topic.partitions {
-                check(partition.error_code, None)?;
                 let index = partition.partition_index;
+                // The other partitions are read meanwhile.
+                if partition.error_code == ErrorCode::UnstableOffsetCommit.code() {
+                    let why =
+                        format!("{}-{index} waits for an open transaction that has its offset", topic.name);
+                    unset = Some(ClientError::Broker(ErrorCode::UnstableOffsetCommit, why));
+                    pause = TRANSACTION_PAUSE;
+                    continue;
+                }
+                check(partition.error_code, None)?;
                 // The answer may be to a poll that was dropped, and another has set the position.
                 if self.consumer.position(&topic.name, index).is_some() {
                     continue;
@@ -178,7 +189,7 @@ impl<E: Env> GroupConsumer<E> {
                 }
             }
         }
-        let again = self.client.env().now() + LOOK_AGAIN;
+        let again = self.client.env().now() + pause;
         (self.has_begun, self.unset) = (true, unset.map(|e| (e, again)));
         Ok(())
     }
