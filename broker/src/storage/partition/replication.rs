@@ -643,7 +643,7 @@ impl<E: Env> Partition<E> {
         reached(if anew || to < start { Situation::BegunAnew } else { Situation::Cut });
         let cut = if anew || to < start { log.restart_at(to, now) } else { log.truncate(to, now) };
         inner.begins_at = None;
-        let set = inner.whole_result("cutting the log", cut)?;
+        let set = inner.cut_result(cut)?;
         let end = inner.end()?;
         inner.high_watermark = inner.high_watermark.min(end);
         if anew {

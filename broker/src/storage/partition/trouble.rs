@@ -81,7 +81,7 @@ pub(crate) struct Offline {
     pub(crate) trouble: Trouble,
     /// The partition was never made here: a directory of its name is another's.
     pub(crate) is_unmade: bool,
-    /// The disk failed when the log was made or opened, and not since: that is tried again.
+    /// The disk failed when the log was made, opened or cut, and not since: that is tried again.
     pub(crate) may_open: bool,
     /// How often it was.
     pub(crate) tries: u32,
@@ -518,6 +518,35 @@ impl<E: Env> Inner<E> {
             }
             ErrorCode::KafkaStorageError
         })
+    }
+
+    /// Judges a follower's cut. A cut reads, too, and a disk may fail that for a moment or in one place.
+    pub(super) fn cut_result<T>(&mut self, result: io::Result<T>) -> Result<T, ErrorCode> {
+        let doing = "cutting the log";
+        let e = match result {
+            Ok(done) => return Ok(done),
+            Err(e) => e,
+        };
+        let why = format!("{doing} failed: {e}");
+        match Trouble::of(&e) {
+            Trouble::Damaged if self.has_other_copy() => {
+                tracing::error!(
+                    "{}: {why}; this copy is given up, and fetched again from another broker",
+                    self.dir()
+                );
+                self.take_offline(&why, Trouble::Damaged);
+            }
+            Trouble::Failing if self.has_other_copy() && e.kind() != io::ErrorKind::NotFound => {
+                tracing::error!("{}: {why}; it is opened again", self.dir());
+                self.fail(&why);
+                if let Err(offline) = &mut self.log {
+                    offline.may_open = true;
+                }
+            }
+            _ => return self.whole_result(doing, Err(e)),
+        }
+        self.troubles.damaged.notify_one();
+        Err(ErrorCode::KafkaStorageError)
     }
 
     /// Judges a step that cannot be tried again, as it may be half done.
