@@ -324,6 +324,43 @@ fn an_open_transaction_holds_up_only_the_partitions_of_its_offsets() {
     });
 }
 
+/// A static member gave partitions up, and was restarted before it had joined again. Nobody ever got them.
+#[test]
+fn what_a_static_member_gave_up_before_its_restart_is_read_by_another() {
+    program(29, |_, client| async move {
+        let member = |name: &str| {
+            let (assignor, instance) = (Assignor::CooperativeSticky, Some(name.to_owned()));
+            let config = GroupConfig {
+                protocol: Protocol::Classic,
+                assignor,
+                instance,
+                ..GroupConfig::new("g", &["t"])
+            };
+            GroupConsumer::with(client.clone(), config)
+        };
+        let count = |member: &GroupConsumer<SimEnv>| member.assignment().get("t").map_or(0, Vec::len);
+        let deadline = client.env().now() + WITHIN;
+        let poll = async |member: &mut GroupConsumer<SimEnv>| {
+            assert!(client.env().now() < deadline, "partitions stay without an owner");
+            member.poll().await.expect("nothing fails for good");
+        };
+        let (mut first, mut second) = (member("first"), member("second"));
+        while count(&first) < 6 {
+            poll(&mut first).await;
+        }
+        while count(&first) == 6 {
+            poll(&mut second).await;
+            poll(&mut first).await;
+        }
+        drop(first);
+        let mut first = member("first");
+        while count(&first) + count(&second) < 6 {
+            poll(&mut first).await;
+            poll(&mut second).await;
+        }
+    });
+}
+
 /// With the eager protocol a member that comes takes all partitions from everybody for a moment.
 #[test]
 fn cooperative_members_give_up_only_what_goes_to_others() {

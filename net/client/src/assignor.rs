@@ -237,6 +237,22 @@ pub(crate) fn subscribed_with(metadata: &Bytes) -> Result<Subscription, ClientEr
     read().map_err(|_| ClientError::Decode)
 }
 
+pub(crate) fn pairs(partitions: &Partitions) -> impl Iterator<Item = (&str, i32)> {
+    partitions.iter().flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.as_str(), *index)))
+}
+
+/// The partitions of `all` that are not in `others`.
+pub(crate) fn less(all: &Partitions, others: &Partitions) -> Partitions {
+    let mut left = Partitions::new();
+    for (topic, index) in pairs(all) {
+        let is_other = others.get(topic).is_some_and(|indexes| indexes.contains(&index));
+        if !is_other {
+            left.entry(topic.to_owned()).or_default().push(index);
+        }
+    }
+    left
+}
+
 fn write_partitions(w: &mut Writer<'_>, partitions: &Partitions) {
     w.array_length(Some(partitions.len()));
     for (topic, indexes) in partitions {
@@ -266,12 +282,25 @@ fn read_partitions(r: &mut Reader) -> Result<Partitions, DecodeError> {
 /// assert_eq!(assigned(&bytes), Ok(share));
 /// ```
 pub fn assignment(partitions: &Partitions) -> Bytes {
+    assignment_with(partitions, false)
+}
+
+/// The user data of an assignment whose member is to join again, because others wait for what it gives up.
+const JOINS_AGAIN: &[u8] = b"ottla:join-again";
+
+/// The same, and whether the member is to join again.
+pub(crate) fn assignment_with(partitions: &Partitions, joins_again: bool) -> Bytes {
     let mut out = BytesMut::new();
     let mut w = Writer::new(&mut out, false);
     w.i16(1);
     write_partitions(&mut w, partitions);
-    w.nullable_bytes(None);
+    w.nullable_bytes(joins_again.then_some(JOINS_AGAIN));
     out.freeze()
+}
+
+/// Whether an assignment tells its member to join again.
+pub(crate) fn joins_again(assignment: &Bytes) -> bool {
+    assignment.ends_with(JOINS_AGAIN)
 }
 
 /// The partitions of an assignment; an empty one has none.

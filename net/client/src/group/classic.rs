@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     Client, ClientError,
-    assignor::{self, Assignor, Partitions},
+    assignor::{self, Assignor, Partitions, less},
     check,
     coordinator::{Coordinator, UpTo},
     metadata::about,
@@ -65,7 +65,7 @@ impl<E: Env> GroupConsumer<E> {
         {
             self.share = None;
             // The rest goes to its next owners once all have joined again.
-            self.is_told_to_rejoin = changed.has_less;
+            self.is_told_to_rejoin = changed.has_less || self.joins_again;
         }
         Ok(())
     }
@@ -208,7 +208,7 @@ impl<E: Env> GroupConsumer<E> {
         self.beats_in(self.config.heartbeat_interval);
         self.owned_since = self.generation;
         if self.is_cooperative() {
-            self.share = Some(share);
+            (self.share, self.joins_again) = (Some(share), assignor::joins_again(&synced.assignment));
         } else {
             self.assigned = share;
             (self.listener)(Change::Assigned(&self.assigned));
@@ -315,9 +315,17 @@ async fn share_out<E: Env>(
     let topics: BTreeSet<&String> = members.values().flat_map(|member| &member.topics).collect();
     let counts = partitions(client, topics.into_iter()).await?;
     let shares = by.share_out(&members, &counts);
-    let assignment = |(member, partitions): (&String, &Partitions)| SyncGroupRequestAssignment {
+    // A static member that restarts before it has joined again gets this assignment without a rebalance. It no longer knows
+    // that it gave something up, which nobody would ever read.
+    let joins_again = |member: &String, share: &Partitions| {
+        let mut statics = joined.members.iter().filter(|other| other.group_instance_id.is_some());
+        by == Assignor::CooperativeSticky
+            && !less(&members[member].owned, share).is_empty()
+            && statics.any(|other| *other.member_id == **member)
+    };
+    let assignment = |(member, share): (&String, &Partitions)| SyncGroupRequestAssignment {
         member_id: Str::from(member.as_str()),
-        assignment: assignor::assignment(partitions),
+        assignment: assignor::assignment_with(share, joins_again(member, share)),
     };
     Ok((shares.iter().map(assignment).collect(), counts))
 }

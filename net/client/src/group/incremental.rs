@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     Client, ClientError,
-    assignor::Partitions,
+    assignor::{Partitions, less, pairs},
     check,
     coordinator::{Coordinator, UpTo},
 };
@@ -248,20 +248,4 @@ pub(super) async fn leave<E: Env>(
     let own = request(config, member);
     let answer = ask(coordinator, &ConsumerGroupHeartbeatRequest { member_epoch: LEAVES, ..own }).await?;
     check(answer.error_code, answer.error_message.as_ref())
-}
-
-fn pairs(partitions: &Partitions) -> impl Iterator<Item = (&str, i32)> {
-    partitions.iter().flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.as_str(), *index)))
-}
-
-/// The partitions of `all` that are not in `others`.
-fn less(all: &Partitions, others: &Partitions) -> Partitions {
-    let mut left = Partitions::new();
-    for (topic, index) in pairs(all) {
-        let is_other = others.get(topic).is_some_and(|indexes| indexes.contains(&index));
-        if !is_other {
-            left.entry(topic.to_owned()).or_default().push(index);
-        }
-    }
-    left
 }

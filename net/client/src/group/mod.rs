@@ -76,6 +76,8 @@ pub struct GroupConsumer<E: Env = TokioEnv> {
     joined: Option<JoinGroupResponse>,
     /// With [`Assignor::CooperativeSticky`], the share that it is to have, until it has given up the rest.
     share: Option<Partitions>,
+    /// The leader asks it to join again once it has that share.
+    joins_again: bool,
     /// The generation in which it got its partitions.
     owned_since: i32,
     /// The partitions that the member has shared out, if it leads its generation.
@@ -148,6 +150,7 @@ impl<E: Env> GroupConsumer<E> {
             finish: None,
             joined: None,
             share: None,
+            joins_again: false,
             owned_since: -1,
             generation: -1,
             is_in: false,
