@@ -6,6 +6,7 @@ mod nodes;
 use std::{
     fs,
     io::{BufRead, BufReader, Write},
+    net::TcpListener,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -103,6 +104,12 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
         assert_eq!(read, "part\npart\n", "{of_group:?}");
     }
 
+    let taken = TcpListener::bind(("127.0.0.1", first + 1)).expect("its node is dead");
+    let refused =
+        Command::new(OTTLA).args(["cluster", "start", "2", "--dir", &dir]).output().expect("it runs");
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && said.contains("is not free"), "{said}");
+    drop(taken);
     ottla(&["cluster", "start", "2", "--dir", &dir], &bootstrap, "");
     assert_ne!(node_of(local.0.id(), 2), killed);
 

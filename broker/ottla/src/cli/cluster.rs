@@ -112,7 +112,7 @@ fn request(dir: &Path, node: u16) -> PathBuf {
     dir.join(format!("node-{node}.start"))
 }
 
-/// The file that answers with the process of a node that runs already.
+/// The file that answers why a node is not started.
 fn refusal(dir: &Path, node: u16) -> PathBuf {
     dir.join(format!("node-{node}.runs"))
 }
@@ -219,9 +219,9 @@ async fn start_again(env: &TokioEnv, node: u16, dir: &Path) -> Result<(), Failur
         }
         env.sleep(Duration::from_millis(20)).await;
     }
-    if let Ok(process) = std::fs::read_to_string(&refusal) {
+    if let Ok(why) = std::fs::read_to_string(&refusal) {
         std::fs::remove_file(&refusal)?;
-        return Err(format!("node {node} runs already, as process {process}: end that first").into());
+        return Err(why.into());
     }
     writeln!(stdout(), "node {node} runs")?;
     Ok(())
@@ -246,14 +246,11 @@ fn lock(dir: &Path) -> Result<File, Failure> {
 }
 
 impl Local {
-    /// Each port must be free before any node starts: nodes that find each other half started say little of the cause.
-    fn check_ports(&self) -> Result<(), Failure> {
-        for node in 1..=self.nodes {
-            for (port, of) in [(self.client_port(node), ""), (self.controller_port(node), "'s controller")] {
-                TcpListener::bind(("127.0.0.1", port)).map_err(|e| {
-                    format!("port {port} of node {node}{of} is not free ({e}): stop what uses it, or give another --port")
-                })?;
-            }
+    fn check_ports(&self, node: u16) -> Result<(), Failure> {
+        for (port, of) in [(self.client_port(node), ""), (self.controller_port(node), "'s controller")] {
+            TcpListener::bind(("127.0.0.1", port)).map_err(|e| {
+                format!("port {port} of node {node}{of} is not free ({e}): stop what uses it, or give another --port")
+            })?;
         }
         Ok(())
     }
@@ -309,7 +306,8 @@ impl Local {
         }
         let (mut terminate, mut interrupt) =
             (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-        self.check_ports()?;
+        // Nodes that find each other half started say little of the cause.
+        (1..=self.nodes).try_for_each(|node| self.check_ports(node))?;
         let _lock = lock(&self.dir)?;
         // The nodes that are left out have votes: without them there may be no majority.
         if let Some(made) = (self.nodes..=NODES_MAX).rev().find(|n| directory(&self.dir, *n).exists())
@@ -359,16 +357,23 @@ impl Local {
             let is_asked = request.exists();
             match nodes.0.get(&node) {
                 Some(running) if is_asked => {
-                    std::fs::write(refusal(&self.dir, node), running.id().to_string())?;
+                    let why =
+                        format!("node {node} runs already, as process {}: end that first", running.id());
+                    std::fs::write(refusal(&self.dir, node), why)?;
                 }
                 None if is_asked || is_key_pressed => {
-                    match self.start(node) {
+                    match self.check_ports(node).and_then(|()| self.start(node)) {
                         Ok(process) => {
                             writeln!(stdout(), "node {node} is process {}", process.id())?;
                             nodes.0.insert(node, process);
                         }
                         // The other nodes serve on.
-                        Err(e) => writeln!(stdout(), "node {node} does not start: {e}")?,
+                        Err(e) => {
+                            let why = format!("node {node} does not start: {e}");
+                            writeln!(stdout(), "{why}")?;
+                            // On a full disk the line above tells it.
+                            let _ = std::fs::write(refusal(&self.dir, node), why);
+                        }
                     }
                     is_any |= true;
                 }

@@ -135,7 +135,7 @@ impl Connect {
         let reached = client.retry_for(STARTED_WITHIN, || client.describe_topics(Some(&[])));
         match until(env.sleep(ANSWERED_WITHIN), reached).await {
             Some(Err(e @ ClientError::Connect(_))) => {
-                Err(format!("{e}. Start one with `ottla`, or name another with -b or OTTLA_BOOTSTRAP").into())
+                Err(format!("{e}. Name one that runs with -b or OTTLA_BOOTSTRAP, or start one with `ottla`").into())
             }
             Some(Err(ClientError::Unsupported(ApiKey::Metadata))) => Err(format!(
                 "{}: this is a controllers' port: give the one for clients, 9092 if nobody has chosen another",
