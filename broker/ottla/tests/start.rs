@@ -286,6 +286,8 @@ fn a_path_that_only_a_shell_understands_is_refused() {
             .refuses();
         assert!(said.contains("log.dirs") && said.contains("shell"), "{said}");
     }
+    let said = Node::start(&["log.dirs=C:/kafka/data".to_owned()]).refuses();
+    assert!(said.contains("a path of Windows"), "{said}");
     assert!(!Path::new("~").exists(), "a refused start makes nothing");
 }
 

@@ -197,6 +197,29 @@ fn check_ports(listeners: &[(String, String, u16)]) -> Result<(), StartError> {
     Ok(())
 }
 
+/// Nodes that ask each other's ports for clients wait for ever: those answer only once there is a cluster.
+fn check_quorum_ports(listeners: &[ListenerSpec], setting: &str, named: &[String]) -> Result<(), StartError> {
+    let is_named = |spec: &&ListenerSpec| {
+        let is_host = |host: &str| host == spec.host || is_loopback(host) && is_loopback(&spec.host);
+        named
+            .iter()
+            .filter_map(|named| host_and_port(named))
+            .any(|(host, port)| port == spec.port && is_host(&host))
+    };
+    let (controllers, others): (Vec<_>, Vec<_>) =
+        listeners.iter().partition(|l| l.audience == Audience::Controllers);
+    match (others.into_iter().find(is_named), controllers.first()) {
+        (Some(wrong), Some(right)) if 1 < named.len() && !is_named(right) => refused(format!(
+            "{setting}: {} is this node's listener {}: give the ports of the listener {}, here {}",
+            address(&wrong.host, wrong.port),
+            wrong.name,
+            right.name,
+            right.port
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Whether a listener with this host takes connections to all addresses, and so has no address of its own.
 fn is_bound_to_all(host: &str) -> bool {
     matches!(host, "" | "0.0.0.0" | "::")
@@ -318,6 +341,9 @@ impl Topology {
                 "inter.broker.listener.name: no listener has the name {inter_broker}: add it to listeners, or name another"
             ));
         }
+        let of_voters: Vec<String> = voters.nodes().filter_map(|voter| voters.address(voter)).collect();
+        check_quorum_ports(&listeners, "controller.quorum.voters", &of_voters)?;
+        check_quorum_ports(&listeners, "controller.quorum.bootstrap.servers", &bootstrap)?;
         let controller = own_controller(config, &listeners, &voters, node)?;
         let voters = match () {
             // Without other nodes in the settings, this is the first of a quorum, or has formed one before.
@@ -401,6 +427,17 @@ mod tests {
 
     const VOTERS: (&str, &str) = ("controller.quorum.voters", "1@a:9093,2@b:9093,3@c:9093");
     const BOTH: (&str, &str) = ("listeners", "PLAINTEXT://a:9092,CONTROLLER://a:9093");
+
+    #[test]
+    fn a_quorum_of_ports_for_clients_is_refused() {
+        for quorum in [
+            ("controller.quorum.voters", "1@a:9092,2@b:9092"),
+            ("controller.quorum.bootstrap.servers", "a:9092,b:9092"),
+        ] {
+            let said = read(&[quorum, BOTH]).unwrap_err();
+            assert!(said.starts_with(quorum.0) && said.ends_with("CONTROLLER, here 9093"), "{said}");
+        }
+    }
 
     #[test]
     fn a_node_knows_its_place() {

@@ -87,6 +87,14 @@ pub(crate) fn check_path(dir: &str) -> Result<(), StartError> {
             "log.dirs: the comment behind {path} is a part of the path: write it on a line of its own"
         )));
     }
+    if dir
+        .split_once(':')
+        .is_some_and(|(drive, _)| drive.len() == 1 && drive.starts_with(char::is_alphabetic))
+    {
+        return Err(StartError::Refused(format!(
+            "log.dirs: {dir} is a path of Windows: give one of this machine, such as /var/lib/ottla"
+        )));
+    }
     match ["~", "\"", "'"].into_iter().find(|sign| dir.starts_with(sign)) {
         None => Ok(()),
         Some(sign) => Err(StartError::Refused(format!(

@@ -87,6 +87,14 @@ impl<E: Env> Broker<E> {
             }
             match self.channel.register(&registration).await {
                 Ok(epoch) => break epoch,
+                // A node that has never been in a cluster has no id to differ by.
+                Err(ErrorCode::InconsistentClusterId) if self.quorum.cluster_id().is_none() => {
+                    return Err(StartError::Refused(
+                        "controller.quorum.voters or .bootstrap.servers: the controllers there refuse this node, as those of \
+                         Apache Kafka do: name Ottla's own («Move from Apache Kafka» in docs/operations.md)"
+                            .into(),
+                    ));
+                }
                 Err(ErrorCode::InconsistentClusterId) => {
                     return Err(StartError::Refused(format!(
                         "controller.quorum.voters: the cluster there is not {}, to which log.dirs belongs: give the \

@@ -65,6 +65,7 @@ impl BrokerConfig {
             for (name, why) in [
                 ("default.replication.factor", by_use),
                 ("num.partitions", by_use),
+                ("min.insync.replicas", "the value of the controllers counts: give it to them, too"),
                 ("delete.topic.enable", idle),
                 ("unclean.leader.election.enable", idle),
             ] {

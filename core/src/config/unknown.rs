@@ -42,7 +42,8 @@ pub(super) fn is_meant_to_protect(name: &str) -> bool {
 /// The advice about a setting of Kafka 2 or 3 that Kafka 4 lacks.
 fn gone(name: &str) -> Option<&'static str> {
     Some(match name {
-        "host.name" | "port" => "give the address in listeners",
+        "host.name" => "it no longer restricts where the broker listens: give the address in listeners",
+        "port" => "give the address in listeners",
         "advertised.host.name" | "advertised.port" => "give the address in advertised.listeners",
         "broker.id.generation.enable" | "reserved.broker.max.id" => "give each node a number in node.id",
         "control.plane.listener.name" => "give controller.listener.names",
