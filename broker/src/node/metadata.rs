@@ -151,10 +151,11 @@ impl<E: Env> Broker<E> {
             next.config.all_given().filter(|(name, value)| settings.config.get(name) != Some(value))
         {
             let effect = if config::has_effect(name) { "" } else { ", which has no effect in this release" };
+            let node = if own.contains_key(name) { format!("--node {} ", self.node) } else { String::new() };
             match settings.config.given(name).filter(|_| is_first) {
                 Some(given) => tracing::warn!(
                     "{name} is {value}, as it was set while a broker ran, and not {given}, as this broker was started with: \
-                     `ottla cluster alter --delete-config {name}` takes that back"
+                     `ottla cluster alter {node}--delete-config {name}` takes that back"
                 ),
                 None => tracing::info!("{name} is {value} from now on{effect}"),
             }

@@ -164,12 +164,16 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
                 return Err(format!("node {node} runs: stop it first, for good").into());
             }
             let only = only_copies(&client, node).await?;
-            if let Some(first) = only.first().filter(|_| !yes && stdin().is_terminal()) {
+            if let Some(first) = only.first() {
                 let what = format!(
                     "node {node} has the only copy of {} partitions, {first} among them: they have no leader until it is back",
                     only.len()
                 );
-                super::confirm(&what, "Forget the node?", &format!("node {node} stays registered"))?;
+                if !yes && stdin().is_terminal() {
+                    super::confirm(&what, "Forget the node?", &format!("node {node} stays registered"))?;
+                } else {
+                    writeln!(std::io::stderr(), "{what}")?;
+                }
             }
             client.unregister_broker(node).await?;
             match output {

@@ -350,8 +350,13 @@ impl Status {
         if self.brokers.is_empty() {
             amiss.push("no broker is registered: start them again, which registers them".to_owned());
         }
-        for node in &self.full {
-            amiss.push(format!("the disk of broker {node} is full: it takes no records until there is room"));
+        match &self.full[..] {
+            [] => {}
+            [node] => amiss
+                .push(format!("the disk of broker {node} is full: it takes no records until there is room")),
+            nodes => amiss.push(format!(
+                "the disks of brokers {nodes:?} are full: they take no records until there is room"
+            )),
         }
         for (node, why) in &self.missing {
             amiss.push(format!("controller {node} is missing, one of {}: {why}", self.voters));
