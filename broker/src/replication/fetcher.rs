@@ -16,6 +16,7 @@ use std::{
 
 use ottla_client::{ClientError, connection::Connection};
 use ottla_core::{
+    controller::PartitionImage,
     env::{Env, until},
     errors::ErrorCode,
     planted,
@@ -26,7 +27,7 @@ use ottla_net::messages::{
     generated::fetch::{
         FetchRequest, FetchResponse,
         request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState},
-        response::PartitionData,
+        response::{EpochEndOffset, PartitionData},
     },
 };
 use tokio::sync::Notify;
@@ -536,6 +537,44 @@ impl<E: Env> Fetcher<E> {
         moved.has_task.then_some(keys)
     }
 
+    /// Cuts a log back to what its leader has too.
+    async fn cut_where_logs_differ(
+        &self,
+        all: &Fetchers<E>,
+        partition: &Arc<Partition<E>>,
+        at: FollowerPosition,
+        told: &EpochEndOffset,
+    ) -> Result<(), ErrorCode> {
+        let to = partition.divergence(LeaderEpoch(told.epoch), Offset(told.end_offset));
+        let (topic, index, leader) = (&partition.topic, partition.index, self.leader);
+        let high_watermark = partition.state().map_or(Offset(0), |state| state.high_watermark);
+        // An unclean election leaves nobody else in sync or eligible.
+        let is_clean = |known: &PartitionImage| {
+            let node = all.channel.node.0;
+            known.leader_epoch == at.epoch
+                && (known.in_sync.contains(&node) || known.eligible.contains(&node))
+        };
+        if high_watermark <= to {
+            tracing::info!("{topic}-{index} is cut at {to}: its leader has another log");
+        } else if all.quorum.image().partition(partition.topic_id, index).is_some_and(is_clean) {
+            partition.log_trouble(&format!(
+                "{topic}-{index}: its leader, broker {leader}, lacks the acknowledged records from offset {to} on, as after \
+                 a change of its files by hand. This copy keeps them: stop broker {leader} until another one leads"
+            ));
+            return Err(ErrorCode::OffsetNotAvailable);
+        } else {
+            tracing::error!(
+                "cutting {topic}-{index} at {to}, below its high watermark {high_watermark}: acknowledged records are lost. Its \
+                 leader, broker {leader}, was elected without having them: by an unclean election, or with older files"
+            );
+        }
+        all.env.trace(format_args!(
+            "cut {topic}-{index} at {to}: {at:?}, the leader {leader}'s epoch {} ends at {}",
+            told.epoch, told.end_offset
+        ));
+        all.flusher.cut(partition, at.epoch, to, false).await
+    }
+
     /// Takes what was fetched of one partition; returns where its log ends if something was appended.
     async fn take_partition(
         &self,
@@ -562,25 +601,10 @@ impl<E: Env> Fetcher<E> {
             code => return Err(code),
         }
         if 0 <= data.diverging_epoch.end_offset {
-            let told = &data.diverging_epoch;
-            let to = partition.divergence(LeaderEpoch(told.epoch), Offset(told.end_offset));
-            let (topic, index) = (&partition.topic, partition.index);
-            let high_watermark = partition.state().map_or(Offset(0), |state| state.high_watermark);
-            if to < high_watermark {
-                // Never after a clean election: every replica that may lead has what is committed.
-                tracing::error!(
-                    "cutting {topic}-{index} at {to}, below its high watermark {high_watermark}: acknowledged records are \
-                     lost. Its leader, broker {}, was elected without having them: see unclean.leader.election.enable",
-                    self.leader
-                );
-            } else {
-                tracing::info!("{topic}-{index} is cut at {to}: its leader has another log");
-            }
-            all.env.trace(format_args!(
-                "cut {topic}-{index} at {to}: {at:?}, the leader {}'s epoch {} ends at {}",
-                self.leader, told.epoch, told.end_offset
-            ));
-            return all.flusher.cut(partition, at.epoch, to, false).await.map(|()| None);
+            return self
+                .cut_where_logs_differ(all, partition, at, &data.diverging_epoch)
+                .await
+                .map(|()| None);
         }
         let records = data.records.clone().unwrap_or_default();
         let high_watermark = Offset(data.high_watermark);

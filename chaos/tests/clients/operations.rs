@@ -664,3 +664,40 @@ fn a_log_that_has_lost_its_id_passes_for_no_later_topic() {
         assert_eq!(log("b3"), log("b1"));
     });
 }
+
+/// An operator removed the partitions and checkpoints of one node while all were down, to have them fetched again. That node
+/// came first and led, and the others cut their logs to nothing.
+#[test]
+fn followers_keep_what_a_leader_has_lost_by_hand() {
+    run(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let env = client.env().clone();
+        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        for partition in 0..6 {
+            write(&world, &producer, "t", partition, "kept").await;
+        }
+        // Followers note their high watermarks meanwhile.
+        env.sleep(Duration::from_secs(10)).await;
+        for node in NODES {
+            world.crash(node, Crash::Process).await;
+        }
+        let checkpoints = ["recovery-point", "replication"].map(|name| format!("{name}-offset-checkpoint"));
+        for path in (0..6).map(|partition| format!("t-{partition}")).chain(checkpoints) {
+            assert!(world.lose_dir("b3", &path), "{path}");
+        }
+        for node in [3, 1, 2] {
+            start(&world, node, 2);
+            env.sleep(2 * SESSION).await;
+        }
+        env.sleep(Duration::from_secs(60)).await;
+        let led = leaders(&client, "t").await;
+        assert!(led.contains(&(3, 1)), "the emptied node leads something alone: {led:?}");
+        world.crash("b3", Crash::Process).await;
+        env.sleep(2 * SESSION).await;
+        start(&world, 3, 2);
+        all_are_in_sync(&client).await;
+        for partition in 0..6 {
+            assert_eq!(read(&client, "t", partition).await, ["kept"], "{partition}");
+        }
+    });
+}

@@ -131,6 +131,11 @@ impl<E: Env> Partition<E> {
         inner.fail(why);
     }
 
+    /// Logs an error that comes again and again, less and less often.
+    pub(crate) fn log_trouble(&self, what: &str) {
+        self.lock().troubles.log(what);
+    }
+
     /// Why the log is offline, if it is.
     pub(crate) fn offline(&self) -> Option<String> {
         self.lock().log.as_ref().err().map(|offline| offline.why.clone())
