@@ -110,7 +110,7 @@ const ALARM_BACKOFF: Duration = Duration::from_millis(100);
 /// Why a shard does not answer a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unanswered {
-    /// The shard's log is still being replayed.
+    /// The shard's log is still being replayed, or its leader is not confirmed yet.
     Loading,
     /// Another broker leads the partition, or the log failed here.
     Moved,

@@ -16,6 +16,9 @@ use ottla_net::{
 use super::shard::{Drivable, ShardDriver, Unanswered};
 use crate::{controller::Common, ground::peers::Lane};
 
+/// The answer while nothing is proved either way. At any other code of OffsetFetch, librdkafka or Java's consumer gives up.
+const UNCONFIRMED: Unanswered = Unanswered::Loading;
+
 /// Confirms that no other coordinator has committed anything before `since`.
 ///
 /// # Errors
@@ -30,7 +33,7 @@ pub(super) async fn confirm<E: Env, S: Drivable>(
         return Ok(());
     }
     let (began, partition) = (common.env.now(), driver.partition());
-    let witnesses = partition.witnesses(driver.epoch()).ok_or(Unanswered::TooFewInSync)?;
+    let witnesses = partition.witnesses(driver.epoch()).ok_or(UNCONFIRMED)?;
     let topic =
         MetadataRequestTopic { name: Some(Str::from(partition.topic.as_str())), ..Default::default() };
     let request =
@@ -38,11 +41,12 @@ pub(super) async fn confirm<E: Env, S: Drivable>(
     let within = driver.commit_timeout();
     for witness in witnesses {
         let asked = common.channel.ask_broker(witness, Lane::Witness, ApiKey::Metadata, &request, within);
-        let answer: MetadataResponse = asked.await.map_err(|_| Unanswered::Late)?;
+        let answer: MetadataResponse = asked.await.map_err(|_| UNCONFIRMED)?;
         let mut told = answer.topics.iter().flat_map(|topic| &topic.partitions);
-        if !told.any(|told| told.partition_index == partition.index && told.leader_epoch <= driver.epoch().0)
-        {
-            return Err(Unanswered::Moved);
+        match told.find(|told| told.partition_index == partition.index) {
+            Some(told) if told.leader_epoch <= driver.epoch().0 => {}
+            Some(told) if told.leader_id != common.channel.node.0 => return Err(Unanswered::Moved),
+            _ => return Err(UNCONFIRMED),
         }
     }
     driver.note_confirmed(began);

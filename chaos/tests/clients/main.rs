@@ -142,7 +142,7 @@ fn a_coordinator_that_was_replaced_tells_no_stable_offsets() {
         let other = Client::new(env.clone(), ClientConfig::new(&format!("b{}:9092", old % 3 + 1)));
         other.retry_for(patience, || other.commit_for("g", &second)).await.expect("another one leads");
         assert_eq!(fetch(false).await, (ErrorCode::None, Some(7)), "it knows of no successor");
-        assert_eq!(fetch(true).await, (ErrorCode::NotCoordinator, None));
+        assert_eq!(fetch(true).await, (ErrorCode::CoordinatorLoadInProgress, None));
         assert_eq!(other.stable_offsets("g").await.expect("it is confirmed"), second);
     });
 }
