@@ -398,8 +398,9 @@ impl Disk for TokioDisk {
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         self.home.check()?;
-        let (claim, from, to) = (claim_of(parent(to)), self.path(from), self.path(to));
-        match self.room.give(claim, || fs::rename(&from, &to)) {
+        let (from, to) = (self.path(from), self.path(to));
+        // A rename that fails within a sync ends the process.
+        match self.room.give(Claim::Node, || fs::rename(&from, &to)) {
             // An overlay, as containers have it, leaves the directories of its image where they are.
             Err(e) if e.kind() == io::ErrorKind::CrossesDevices && from.is_dir() => move_files(&from, &to),
             renamed => renamed,

@@ -20,8 +20,10 @@ use rustix::{
 const FILE: &str = ".ottla-reserve";
 /// Part of a file system that is kept back at most.
 const PART_MAX: u64 = 16;
-/// The reserve shrinks and grows again by so many bytes, at least.
+/// The reserve shrinks by so many bytes, at least.
 const STEP_BYTES: u64 = 32 * 1024;
+/// The reserve grows again by a block at a time: partitions would take any rest.
+const BLOCK_BYTES: u64 = 4 * 1024;
 /// Part of the free room that is written before the file system is asked again: others write there too.
 const UNASKED_PART: u64 = 8;
 /// Bytes written before it is asked again, at most.
@@ -139,8 +141,8 @@ impl Room {
         let grow = |from, by| retry_on_intr(|| fallocate(&file, FallocateFlags::empty(), from, by));
         if grow(0, bytes).is_err() {
             // The room that there is goes back to the reserve, before partitions take it.
-            for from in (file.metadata()?.len()..bytes).step_by(STEP_BYTES as usize) {
-                grow(from, STEP_BYTES.min(bytes - from))?;
+            for from in (file.metadata()?.len()..bytes).step_by(BLOCK_BYTES as usize) {
+                grow(from, BLOCK_BYTES.min(bytes - from))?;
             }
         }
         file.set_len(bytes)
@@ -163,6 +165,9 @@ impl Room {
 
     /// Does what must be done though the disk may be full: as much of the reserve is given up as it needs and may claim.
     pub(super) fn give<T>(&self, claim: Claim, work: impl Fn() -> io::Result<T>) -> io::Result<T> {
+        if claim == Claim::Partition && !self.is_whole.load(Ordering::Relaxed) {
+            self.regain_half();
+        }
         let mut bytes = STEP_BYTES;
         loop {
             match work() {
@@ -171,6 +176,17 @@ impl Room {
                 }
                 result => return result,
             }
+        }
+    }
+
+    /// Takes back what the node has given up of its half and does not use.
+    fn regain_half(&self) {
+        let _turn = self.turn.lock().expect("no thread panics with the lock");
+        let (Ok(file), Ok(system)) = (fs::metadata(&self.path), statvfs(&self.path)) else { return };
+        let half = whole_bytes(&system) / 2;
+        if file.len() < half {
+            // As much as there is.
+            let _ = self.make(half);
         }
     }
 

@@ -8,7 +8,7 @@ mod retention;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    sync::{Arc, Mutex, RwLock, atomic::AtomicBool},
+    sync::{Arc, LazyLock, Mutex, RwLock, atomic::AtomicBool},
 };
 
 use ottla_core::{
@@ -676,8 +676,10 @@ impl<E: Env> ReplicaManager<E> {
     /// or a descriptor tells that the others do too. The caller lets one change in at a time.
     pub(crate) async fn open_again(&self, image: &Image) -> Vec<Arc<Partition<E>>> {
         let (mut changed, mut is_forgotten) = (Vec::new(), false);
+        // Logs that exist need less room than new ones.
+        let may_make = LazyLock::new(|| self.disk.has_room(EMPTY_LOG_BYTES));
         for waiting in self.all() {
-            let Some(offline) = waiting.unopened() else { continue };
+            let Some(offline) = waiting.unopened().filter(|o| !o.is_unmade || *may_make) else { continue };
             let Some(topic) = image.topic_by_id(waiting.topic_id) else { continue };
             let index = waiting.index;
             let Some(partition) = topic.partitions.get(index as usize) else { continue };
