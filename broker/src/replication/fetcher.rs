@@ -554,13 +554,10 @@ impl<E: Env> Fetcher<E> {
             known.leader_epoch == at.epoch
                 && (known.in_sync.contains(&node) || known.eligible.contains(&node))
         };
+        let is_clean = all.quorum.image().partition(partition.topic_id, index).is_some_and(is_clean);
         if high_watermark <= to {
             tracing::info!("{topic}-{index} is cut at {to}: its leader has another log");
-        } else if all.quorum.image().partition(partition.topic_id, index).is_some_and(is_clean) {
-            partition.log_trouble(&format!(
-                "{topic}-{index}: its leader, broker {leader}, lacks the acknowledged records from offset {to} on, as after \
-                 a change of its files by hand. This copy keeps them: stop broker {leader} until another one leads"
-            ));
+        } else if partition.rescues(to, leader, is_clean) {
             return Err(ErrorCode::OffsetNotAvailable);
         } else {
             tracing::error!(

@@ -666,38 +666,37 @@ fn a_log_that_has_lost_its_id_passes_for_no_later_topic() {
 }
 
 /// An operator removed the partitions and checkpoints of one node while all were down, to have them fetched again. That node
-/// came first and led, and the others cut their logs to nothing.
+/// led, and the eligible follower cut its logs to nothing.
 #[test]
-fn followers_keep_what_a_leader_has_lost_by_hand() {
-    run(1, 0, |world| async move {
+fn an_eligible_follower_keeps_what_its_leader_has_lost() {
+    assert!((1..=10).any(is_led_by_an_emptied_node), "the seed decides who leads");
+}
+
+fn is_led_by_an_emptied_node(seed: u64) -> bool {
+    run(seed, 0, move |world| async move {
         let client = cluster(&world, 2).await;
         let env = client.env().clone();
         let producer = Producer::new(client.clone(), ProducerConfig::default());
-        for partition in 0..6 {
-            write(&world, &producer, "t", partition, "kept").await;
-        }
-        // Followers note their high watermarks meanwhile.
-        env.sleep(Duration::from_secs(10)).await;
-        for node in NODES {
+        write(&world, &producer, "t", 0, "kept").await;
+        world.crash("b1", Crash::Process).await;
+        // The others note their high watermarks meanwhile.
+        env.sleep(Duration::from_secs(15)).await;
+        for node in ["b2", "b3"] {
             world.crash(node, Crash::Process).await;
         }
-        let checkpoints = ["recovery-point", "replication"].map(|name| format!("{name}-offset-checkpoint"));
-        for path in (0..6).map(|partition| format!("t-{partition}")).chain(checkpoints) {
-            assert!(world.lose_dir("b3", &path), "{path}");
+        for path in ["t-0", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"] {
+            assert!(world.lose_dir("b3", path), "{path}");
         }
-        for node in [3, 1, 2] {
-            start(&world, node, 2);
-            env.sleep(2 * SESSION).await;
-        }
-        env.sleep(Duration::from_secs(60)).await;
-        let led = leaders(&client, "t").await;
-        assert!(led.contains(&(3, 1)), "the emptied node leads something alone: {led:?}");
-        world.crash("b3", Crash::Process).await;
-        env.sleep(2 * SESSION).await;
+        let log = || world.read_file("b2", "t-0/00000000000000000000.log").expect("it has a copy");
+        let whole = log();
         start(&world, 3, 2);
-        all_are_in_sync(&client).await;
-        for partition in 0..6 {
-            assert_eq!(read(&client, "t", partition).await, ["kept"], "{partition}");
-        }
-    });
+        start(&world, 2, 2);
+        env.sleep(Duration::from_secs(15)).await;
+        let is_led = leaders(&client, "t").await[0].0 == 3;
+        // The third replica takes the leader's log, and the second one is eligible no more.
+        start(&world, 1, 2);
+        env.sleep(Duration::from_secs(15)).await;
+        assert!(!whole.is_empty() && log() == whole, "seed {seed}");
+        is_led
+    })
 }

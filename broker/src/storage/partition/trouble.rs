@@ -23,7 +23,7 @@ use ottla_core::{
         scrub::Scrub,
     },
     record::BatchView,
-    types::Offset,
+    types::{NodeId, Offset},
 };
 use tokio::sync::Notify;
 
@@ -39,11 +39,13 @@ pub(super) struct Troubles {
     unread: Option<(Offset, u32)>,
     /// An offset that the disk cannot read, however often it is tried, and no other broker has.
     lost: Option<Offset>,
+    /// A leader lacked acknowledged records that this copy has.
+    has_rescued: bool,
 }
 
 impl Troubles {
     pub(super) fn new(damaged: Arc<Notify>) -> Troubles {
-        Troubles { damaged, count: 0, unread: None, lost: None }
+        Troubles { damaged, count: 0, unread: None, lost: None, has_rescued: false }
     }
 
     /// Logs the first, the second, the fourth, the eighth and so on: a client may ask again and again.
@@ -131,9 +133,20 @@ impl<E: Env> Partition<E> {
         inner.fail(why);
     }
 
-    /// Logs an error that comes again and again, less and less often.
-    pub(crate) fn log_trouble(&self, what: &str) {
-        self.lock().troubles.log(what);
+    /// Whether this copy keeps the acknowledged records from `from` on, which its leader lacks. It does after an election
+    /// that `is_clean`, and from then on: once others have caught up with that leader, this may be the last copy.
+    pub(crate) fn rescues(&self, from: Offset, leader: NodeId, is_clean: bool) -> bool {
+        let troubles = &mut self.lock().troubles;
+        troubles.has_rescued |= is_clean;
+        if troubles.has_rescued {
+            troubles.log(&format!(
+                "{}-{}: its leader, broker {leader}, lacks the acknowledged records from offset {from} on, as after a change of \
+                 its files by hand. This copy keeps them until this broker stops: save its directory, and stop broker {leader} \
+                 until this one leads («When logs differ» in docs/replication.md)",
+                self.topic, self.index
+            ));
+        }
+        troubles.has_rescued
     }
 
     /// Why the log is offline, if it is.
