@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_client::{
-    Client, ClientError, Codec, ErrorCode, TokioEnv,
+    Client, ClientError, Codec, Env, ErrorCode, TokioEnv,
     consumer::{Consumer, ConsumerConfig, Position},
     group::{GroupConfig, GroupConsumer, Protocol},
     producer::{Producer, ProducerConfig, ProducerRecord},
@@ -54,9 +54,14 @@ async fn topics(client: &Client, seen: &mut Vec<String>) -> Result<(), ClientErr
     let fewer = refused(client.create_partitions("tour", 1).await);
     client.alter_topic_config("tour", "segment.bytes", Some("2000000")).await?;
     let wrong = refused(client.alter_topic_config("tour", "segment.bytes", Some("many")).await);
-    let given = client.topic_configs("tour").await?.into_iter().filter(|config| config.config_source == 1);
-    let given: BTreeMap<String, String> =
-        given.map(|c| (c.name.to_string(), c.value.unwrap_or_default().to_string())).collect();
+    // Kafka's broker applies a setting some time after its controller has answered.
+    let deadline = client.env().now() + WITHIN;
+    let mut given = BTreeMap::new();
+    while !given.contains_key("segment.bytes") && client.env().now() < deadline {
+        client.env().sleep(Duration::from_millis(20)).await;
+        let own = client.topic_configs("tour").await?.into_iter().filter(|config| config.config_source == 1);
+        given = own.map(|c| (c.name.to_string(), c.value.unwrap_or_default().to_string())).collect();
+    }
     seen.push(format!("topics: {again:?} {fewer:?} {wrong:?} {given:?}"));
     Ok(())
 }
