@@ -243,6 +243,7 @@ impl<E: Env> Broker<E> {
             // A disk may take long to fail: nothing else changes meanwhile.
             pause = OPEN_PAUSE.max(10 * self.env.now().since(began));
             self.settle(&opened, image);
+            opened.iter().for_each(|partition| self.in_sync.ask(partition));
             // A partition that goes offline from here on gets a task of its own.
             self.replicas.opens_again.store(false, Ordering::Relaxed);
             let is_unopened = self.replicas.all().iter().any(|partition| partition.unopened().is_some());

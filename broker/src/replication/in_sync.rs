@@ -2,7 +2,7 @@
 //! one request, and one request is under way. What was not answered is asked again, for it may have been agreed.
 
 use std::{
-    collections::BTreeMap,
+    collections::BTreeSet,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -24,9 +24,6 @@ use crate::{
     storage::{partition::Partition, replicas::ReplicaManager},
 };
 
-/// Partitions by their topic's id and their number.
-type Waiting<E> = BTreeMap<PartitionId, Arc<Partition<E>>>;
-
 /// Partitions that have proposed something that was not answered.
 pub(crate) struct InSync<E: Env> {
     env: E,
@@ -35,16 +32,18 @@ pub(crate) struct InSync<E: Env> {
     replicas: Arc<ReplicaManager<E>>,
     settings: Arc<Published<Settings>>,
     stopping: CancellationToken,
-    waiting: Mutex<Waiting<E>>,
+    /// By id: a log that is opened again gets another [`Partition`], which takes the proposal over.
+    waiting: Mutex<BTreeSet<PartitionId>>,
     wake: Notify,
 }
 
 /// A partition whose proposal the controller is being asked about, with the epochs that the proposal goes by.
-struct Asked<E: Env> {
-    partition: Arc<Partition<E>>,
+struct Asked {
+    id: PartitionId,
     leader_epoch: LeaderEpoch,
     partition_epoch: PartitionEpoch,
 }
+
 /// The pause after a question that nobody answered, or that was refused.
 const BACKOFF: Duration = Duration::from_millis(50);
 
@@ -73,10 +72,20 @@ impl<E: Env> InSync<E> {
             })
         };
         if partition.propose(self.lag_max(), is_eligible).is_some() {
-            let key = partition.id();
-            self.waiting.lock().expect(NO_PANIC).insert(key, partition.clone());
+            self.ask(partition);
+        }
+    }
+
+    /// Has the controller asked about a partition's proposal, if there is one.
+    pub(crate) fn ask(&self, partition: &Partition<E>) {
+        if partition.proposal().is_some() {
+            self.waiting.lock().expect(NO_PANIC).insert(partition.id());
             self.wake.notify_one();
         }
+    }
+
+    fn find(&self, id: PartitionId) -> Option<Arc<Partition<E>>> {
+        self.replicas.find_by_id(id.topic, id.index)
     }
 
     /// Looks for followers that are late, and for some that caught up unnoticed.
@@ -107,19 +116,27 @@ impl<E: Env> InSync<E> {
         }
     }
 
-    fn next_proposals(&self) -> (Vec<Proposal>, Vec<Asked<E>>) {
+    fn next_proposals(&self) -> (Vec<Proposal>, Vec<Asked>) {
         let (mut proposals, mut asked) = (Vec::new(), Vec::new());
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
-        waiting.retain(|&PartitionId { topic, index }, partition| {
+        waiting.retain(|&id| {
             // A proposal that was decided meanwhile needs no answer.
-            let Some(proposal) = partition.proposal() else { return false };
+            let Some(proposal) = self.find(id).and_then(|partition| partition.proposal()) else {
+                return false;
+            };
             let mut in_sync = proposal.in_sync;
-            in_sync.iter_mut().filter(|(id, _)| *id == self.channel.node.0).for_each(|(_, epoch)| {
+            in_sync.iter_mut().filter(|(node, _)| *node == self.channel.node.0).for_each(|(_, epoch)| {
                 *epoch = self.channel.epoch();
             });
             let (leader_epoch, partition_epoch) = (proposal.leader_epoch, proposal.partition_epoch);
-            asked.push(Asked { partition: partition.clone(), leader_epoch, partition_epoch });
-            proposals.push(Proposal { topic, index, leader_epoch, partition_epoch, in_sync });
+            asked.push(Asked { id, leader_epoch, partition_epoch });
+            proposals.push(Proposal {
+                topic: id.topic,
+                index: id.index,
+                leader_epoch,
+                partition_epoch,
+                in_sync,
+            });
             true
         });
         (proposals, asked)
@@ -127,7 +144,7 @@ impl<E: Env> InSync<E> {
 
     /// Takes in what the controller has decided; says whether nothing need be asked again at once. What it agreed to
     /// comes with the metadata, in the order in which it was decided.
-    fn take_decisions(&self, codes: &[ErrorCode], asked: &[Asked<E>]) -> bool {
+    fn take_decisions(&self, codes: &[ErrorCode], asked: &[Asked]) -> bool {
         let mut is_settled = true;
         for (code, asked) in codes.iter().zip(asked) {
             // The controller that was asked knows less than this broker: another is elected, or will be.
@@ -142,7 +159,7 @@ impl<E: Env> InSync<E> {
                 // the decision; until then the proposed replicas count as in sync.
                 ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch => {}
                 code => {
-                    let partition = &asked.partition;
+                    let Some(partition) = self.find(asked.id) else { continue };
                     tracing::debug!("{}-{}: the in-sync set stays: {code}", partition.topic, partition.index);
                     partition.refused(asked.leader_epoch, asked.partition_epoch);
                 }
@@ -154,14 +171,14 @@ impl<E: Env> InSync<E> {
     /// Drops a partition whose proposal was answered; returns whether it proposes nothing else by now. The
     /// partition is looked at and taken out under one lock, and before a refusal is told: a later proposal
     /// goes in again.
-    fn is_answered(&self, Asked { partition, leader_epoch, partition_epoch }: &Asked<E>) -> bool {
+    fn is_answered(&self, Asked { id, leader_epoch, partition_epoch }: &Asked) -> bool {
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         // A proposal by other epochs was not asked yet.
-        let is_asked = partition.proposal().is_none_or(|proposal| {
+        let is_asked = self.find(*id).and_then(|partition| partition.proposal()).is_none_or(|proposal| {
             (proposal.leader_epoch, proposal.partition_epoch) == (*leader_epoch, *partition_epoch)
         });
         if is_asked {
-            waiting.remove(&partition.id());
+            waiting.remove(id);
         }
         is_asked
     }

@@ -48,8 +48,9 @@ pub struct Leader {
     partition_epoch: PartitionEpoch,
     in_sync: Vec<i32>,
     min_in_sync: usize,
-    /// The in-sync set that the controller was asked for, while it has not answered.
-    proposed: Option<Vec<i32>>,
+    /// The in-sync set that the controller was asked for, while it has not answered. Each broker epoch stays what it was then:
+    /// a later one may be of an empty disk.
+    proposed: Option<Vec<(i32, BrokerEpoch)>>,
     followers: BTreeMap<NodeId, Follower>,
     /// Replicas whose copies are damaged, as the controller knows.
     damaged: Vec<i32>,
@@ -111,7 +112,8 @@ impl Leader {
     /// Returns the replicas that count as in sync: the decided set, and those that the controller was asked
     /// to add.
     pub fn maximal_in_sync(&self) -> impl Iterator<Item = NodeId> {
-        let added = self.proposed.iter().flatten().filter(|node| !self.in_sync.contains(node));
+        let proposed = self.proposed.iter().flatten().map(|(node, _)| node);
+        let added = proposed.filter(|node| !self.in_sync.contains(node));
         self.in_sync.iter().chain(added).map(|node| NodeId(*node))
     }
 
@@ -283,10 +285,15 @@ impl Leader {
         if wanted == self.in_sync {
             return None;
         }
-        let epoch = |node: &i32| (*node, self.epoch_of(NodeId(*node)));
-        let in_sync = wanted.iter().map(epoch).collect();
-        self.proposed = Some(wanted);
-        Some(Proposal { leader_epoch: self.epoch, partition_epoch: self.partition_epoch, in_sync })
+        self.proposed = Some(wanted.iter().map(|node| (*node, self.epoch_of(NodeId(*node)))).collect());
+        self.proposal()
+    }
+
+    /// Takes over what this node proposed before its log was opened again: the controller may still agree to it.
+    pub fn resume(&mut self, earlier: Proposal) {
+        if (earlier.leader_epoch, earlier.partition_epoch) == (self.epoch, self.partition_epoch) {
+            self.proposed = Some(earlier.in_sync);
+        }
     }
 
     /// The controller has refused, or will never answer: what was proposed counts no more. Only for an answer that
@@ -304,8 +311,7 @@ impl Leader {
 
     /// Returns the proposal that the controller has not answered, to be sent again.
     pub fn proposal(&self) -> Option<Proposal> {
-        let epoch = |node: &i32| (*node, self.epoch_of(NodeId(*node)));
-        let in_sync = self.proposed.as_ref()?.iter().map(epoch).collect();
+        let in_sync = self.proposed.clone()?;
         Some(Proposal { leader_epoch: self.epoch, partition_epoch: self.partition_epoch, in_sync })
     }
 }
@@ -376,6 +382,22 @@ mod tests {
         assert_eq!(leader.propose(at(1), Offset(20), Offset(25), LAG, |_, _| true), None);
         leader.refused(PartitionEpoch(3));
         assert_eq!(leader.committed(Offset(25)), Some(Offset(25)));
+    }
+
+    #[test]
+    fn a_proposal_stays_what_it_was_until_it_is_decided() {
+        let leader =
+            |partition_epoch| Leader::new(NodeId(1), &image(&[1], partition_epoch), 1, Offset(0), at(0));
+        let mut first = leader(3);
+        first.fetched(at(1), NodeId(2), BrokerEpoch(7), Offset(20), Offset(20));
+        let proposal = first.propose(at(1), Offset(20), Offset(20), LAG, |_, _| true).unwrap();
+        first.fetched(at(2), NodeId(2), BrokerEpoch(8), Offset(0), Offset(20));
+        assert_eq!(first.proposal().as_ref(), Some(&proposal), "the follower is back with an empty disk");
+        let (mut undecided, mut decided) = (leader(3), leader(4));
+        undecided.resume(proposal.clone());
+        decided.resume(proposal);
+        assert_eq!(undecided.committed(Offset(25)), Some(Offset(0)));
+        assert_eq!(decided.committed(Offset(25)), Some(Offset(25)));
     }
 
     #[test]

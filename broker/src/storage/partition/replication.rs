@@ -145,7 +145,14 @@ impl<E: Env> Partition<E> {
 
     /// Takes the part that the controller has decided: `me` leads, or follows. Older decisions than what is known
     /// count for nothing.
-    pub(crate) async fn take_role(self: &Arc<Self>, me: NodeId, image: &PartitionImage, min_in_sync: usize) {
+    /// `unanswered` is the proposal of the partition whose place this one takes.
+    pub(crate) async fn take_role(
+        self: &Arc<Self>,
+        me: NodeId,
+        image: &PartitionImage,
+        min_in_sync: usize,
+        unanswered: Option<Proposal>,
+    ) {
         let leads_on = {
             let mut inner = self.lock();
             assert!(inner.epoch <= image.leader_epoch, "REPL-1");
@@ -177,7 +184,11 @@ impl<E: Env> Partition<E> {
             if let (Ok(log), Some(epoch)) = (&mut inner.log, epoch) {
                 log.begin_epoch(epoch);
             }
-            Role::Leader(Box::new(Leader::new(me, image, min_in_sync, start, now)))
+            let mut leader = Leader::new(me, image, min_in_sync, start, now);
+            if let Some(proposal) = unanswered {
+                leader.resume(proposal);
+            }
+            Role::Leader(Box::new(leader))
         } else {
             if let Ok(log) = &mut inner.log {
                 log.end_epoch();

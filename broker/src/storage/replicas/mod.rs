@@ -24,6 +24,7 @@ use ottla_core::{
         recovery::{Known, OpenError, Report},
     },
     planted,
+    replica::Proposal,
     types::{NodeId, Offset, PartitionId, Uuid},
 };
 
@@ -572,8 +573,9 @@ impl<E: Env> ReplicaManager<E> {
         image: &Image,
         topic: &TopicImage,
         index: i32,
-        partition: &PartitionImage,
+        unanswered: Option<Proposal>,
     ) -> Option<Arc<Partition<E>>> {
+        let partition = topic.partitions.get(index as usize)?;
         let here = self.find(topic.name.as_str(), index)?;
         let settled = partition.replicas.len() - partition.adding.len();
         planted!(
@@ -582,7 +584,7 @@ impl<E: Env> ReplicaManager<E> {
                 let _ = self.flusher.cut(&here, epoch, high_watermark, false).await;
             }
         );
-        here.take_role(self.node, partition, image.min_in_sync(topic, settled)).await;
+        here.take_role(self.node, partition, image.min_in_sync(topic, settled), unanswered).await;
         Some(here)
     }
 
@@ -599,7 +601,7 @@ impl<E: Env> ReplicaManager<E> {
         tracing::warn!("{name}-{index} is fetched anew from its leader");
         self.take_out(topic, index).inspect(|partition| self.replace(partition));
         self.create_missing(topic).await;
-        self.take_role(image, topic, index, topic.partitions.get(index as usize)?).await
+        self.take_role(image, topic, index, None).await
     }
 
     /// Takes in what has changed and led to this image; returns the partitions whose part may be another, and those that
@@ -622,8 +624,7 @@ impl<E: Env> ReplicaManager<E> {
             self.create_missing(topic).await;
             self.configure(topic);
             for index in numbers.filter(|index| is_touched(*index)) {
-                let partition = &topic.partitions[index as usize];
-                changed.extend(self.take_role(image, topic, index, partition).await);
+                changed.extend(self.take_role(image, topic, index, None).await);
             }
         }
         changed
@@ -712,7 +713,7 @@ impl<E: Env> ReplicaManager<E> {
             let known = waiting.last_high_watermark();
             let place = |(log, index)| (index, self.place(topic, index, log, known));
             self.insert(topic, logs.into_iter().map(place).collect());
-            changed.extend(self.take_role(image, topic, index, partition).await);
+            changed.extend(self.take_role(image, topic, index, waiting.proposal()).await);
         }
         if changed.iter().any(|partition| partition.is_damaged()) {
             self.flusher.shared.damaged.notify_one();
