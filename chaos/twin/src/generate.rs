@@ -92,6 +92,16 @@ const BATCHES: &[&str] = &[
     "x\"\"",
     "x\"00\"",
 ];
+/// Requests that change the topics between two drawn ones.
+const CHANGES: &[&str] = &[
+    "s DeleteRecords 2 {topics: [{name: \"~a\", partitions: [{partition_index: 0, offset: 2}]}], timeout_ms: 30000}",
+    "s DeleteRecords 2 {topics: [{name: \"~a\", partitions: [{partition_index: 0, offset: -1}]}], timeout_ms: 30000}",
+    "s Produce 9 {acks: -1, timeout_ms: 30000, topic_data: [{name: \"~a\", partition_data: [{index: 0, records: batch(records=2, time=1700000000025)}]}]}",
+    "s Produce 9 {acks: -1, timeout_ms: 30000, topic_data: [{name: \"~b\", partition_data: [{index: 0, records: batch()}]}]}",
+    GROWTH,
+];
+const GROWTH: &str =
+    "s CreatePartitions 3 {topics: [{name: \"~b\", count: 2, assignments: null}], timeout_ms: 30000}";
 const CONFIGS: &[(&str, &str)] = &[
     ("retention.ms", "1000"),
     ("retention.ms", "x"),
@@ -123,11 +133,17 @@ pub fn case(api: &Api, version: i16, seed: u64) -> Case {
     let mut draw = Draw::new(seed ^ (u64::from(api.key as u16) << 40) ^ ((version as u64) << 56));
     let mut case = Case { title: format!("{} {version}, seed {seed}", api.name), ..Case::default() };
     setup(&mut case, api, version, &mut draw);
+    let mut connection = "a";
     for n in 0..REQUESTS {
         if draw.one_in(4) {
-            match groups::APIS.contains(&api.name.as_str()) {
-                true => case.extend(&groups::change(&mut draw)),
-                false => change(&mut case, &mut draw),
+            let change = match groups::APIS.contains(&api.name.as_str()) {
+                true => groups::change(&mut draw),
+                false => draw.pick(CHANGES).to_owned(),
+            };
+            case.extend(&change);
+            // A connection refuses the batches behind one whose partition was missing; Kafka takes them (KAFKA-14312).
+            if api.name == "Produce" && change == GROWTH {
+                connection = "b";
             }
         }
         let drawn = Drawn { codec: Codec::new(api, &api.request, version), api, version };
@@ -171,7 +187,7 @@ pub fn case(api: &Api, version: i16, seed: u64) -> Case {
             Vec::new()
         };
         case.steps.push(Step {
-            on: "a".into(),
+            on: connection.into(),
             action: Action::Ask { api: api.name.clone(), version, body, wait, take },
         });
         if alters_configs(api) {
@@ -242,18 +258,6 @@ fn setup(case: &mut Case, api: &Api, version: i16, draw: &mut Draw) {
             "a Fetch {version} {{max_wait_ms: 0, session_epoch: 0, topics: [{{{topic}, partitions: [{{partition: 0, fetch_offset: 0, partition_max_bytes: 1000}}]}}]}}\n  session = session_id"
         ));
     }
-}
-
-/// Adds a request that changes the topics between two drawn ones.
-fn change(case: &mut Case, draw: &mut Draw) {
-    let changes = [
-        "s DeleteRecords 2 {topics: [{name: \"~a\", partitions: [{partition_index: 0, offset: 2}]}], timeout_ms: 30000}",
-        "s DeleteRecords 2 {topics: [{name: \"~a\", partitions: [{partition_index: 0, offset: -1}]}], timeout_ms: 30000}",
-        "s Produce 9 {acks: -1, timeout_ms: 30000, topic_data: [{name: \"~a\", partition_data: [{index: 0, records: batch(records=2, time=1700000000025)}]}]}",
-        "s Produce 9 {acks: -1, timeout_ms: 30000, topic_data: [{name: \"~b\", partition_data: [{index: 0, records: batch()}]}]}",
-        "s CreatePartitions 3 {topics: [{name: \"~b\", count: 2, assignments: null}], timeout_ms: 30000}",
-    ];
-    case.extend(draw.pick(&changes));
 }
 
 impl Case {
