@@ -201,15 +201,9 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     let (sync_state, believed) =
         SyncState::open(&disk).map_err(|e| StartError::disk("opening the sync state", e))?;
     let checkpoints = Checkpoints::read(&disk, !believed, cache_id(env, &disk), was_used)?;
-    let remove = |file| match disk.remove(file) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
-        _ => Ok(()),
-    };
-    let removed = remove(CLEAN_FILE);
-    if checkpoints.clean {
-        let removed = removed.and_then(|()| remove(UNSYNCED_FILE));
-        removed.map_err(|e| StartError::disk("removing the marker of a clean stop", e))?;
-        sync_state.sync(&[], &[""]).await.map_err(|e| StartError::disk("syncing the log directory", e))?;
+    // A moved directory keeps its marker while it waits for the other controllers: without it, it would lose its vote.
+    if !checkpoints.is_moved {
+        remove_marker(&disk, &checkpoints, sync_state.sync(&[], &[""])).await?;
     }
     if !checkpoints.is_copy && !checkpoints.is_moved {
         original::mark(&disk).await?;
@@ -233,6 +227,25 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
         found,
         state,
     })
+}
+
+/// Removes the marker of a clean stop, before anything is written that it does not vouch for. `sync` syncs the directory.
+async fn remove_marker<D: Disk>(
+    disk: &D,
+    checkpoints: &Checkpoints,
+    sync: impl Future<Output = io::Result<()>>,
+) -> Result<(), StartError> {
+    let remove = |file| match disk.remove(file) {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
+        _ => Ok(()),
+    };
+    let removed = remove(CLEAN_FILE);
+    if checkpoints.clean {
+        let removed = removed.and_then(|()| remove(UNSYNCED_FILE));
+        removed.map_err(|e| StartError::disk("removing the marker of a clean stop", e))?;
+        sync.await.map_err(|e| StartError::disk("syncing the log directory", e))?;
+    }
+    Ok(())
 }
 
 /// Looks for the original of a copied directory. The cluster may know this node's own listener by another name.
@@ -354,7 +367,7 @@ impl<E: Env> Broker<E> {
         if !matches!(served, Some(Ok(()))) {
             // End the tasks that this start has begun.
             broker.end();
-            // An old copy is opened as one that was made while the node ran, the next time.
+            // A moved directory has kept its marker, or was found to be old.
             if checkpoints.clean && !checkpoints.is_moved {
                 broker.leave_clean().await;
             }
@@ -426,12 +439,19 @@ impl<E: Env> Broker<E> {
         let is_one_of_many = 1 < voters.len() && voters.has(self.quorum.replica());
         // After a crash the epoch is not known for certain, and a controller alone has none.
         let is_known = checkpoints.clean && last_epoch != BrokerEpoch::NONE;
+        let mut is_latest = Ok(());
         if is_one_of_many && (checkpoints.is_moved || is_known) {
-            self.quorum.refuse_old_directory(last_epoch, checkpoints.is_moved).await?;
+            is_latest = self.quorum.refuse_old_directory(last_epoch, checkpoints.is_moved).await;
         }
         if checkpoints.is_moved {
-            original::mark(&self.disk).await?;
+            if is_latest.is_ok() {
+                original::mark_durably(&self.disk).await?;
+            }
+            // Without the marker, the next start takes an old copy for one that was made while the node ran.
+            remove_marker(&self.disk, checkpoints, flusher.sync_opened(&[], &[""])).await?;
         }
+        is_latest?;
+        checkpoints.is_moved = false;
         env.spawn("metadata", self.clone().run_metadata());
         env.spawn("quorum", self.quorum.clone().run());
         env.spawn("controller", self.clone().run_controller());

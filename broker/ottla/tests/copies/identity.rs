@@ -1,5 +1,6 @@
 //! A copy of a directory, or an old one, never passes for the original.
 
+use std::io::{BufRead, BufReader};
 use std::{fs, path::Path};
 
 use crate::{
@@ -331,4 +332,28 @@ fn a_controller_on_an_old_directory_takes_no_metadata_from_a_broker() {
     }
     old.stop();
     with_both(&|| assert_eq!(ottla(clients, &["consume", "flights"], ""), "UA 1545\n"));
+}
+
+/// All directories were moved, and a node ended while it waited for the others. It had lost its vote then, and with two such
+/// nodes the cluster its quorum.
+#[test]
+fn a_moved_directory_keeps_its_vote_when_its_first_start_is_cut_short() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let (old, new) = (Cluster::new(parent.path(), "old"), Cluster::new(parent.path(), "new").dirs);
+    let nodes = old.start();
+    old.ottla(&["produce", "t"], &lines("kept", 10));
+    nodes.into_iter().for_each(Node::stop);
+    old.dirs.iter().zip(&new).for_each(|(from, to)| copy(from, to));
+    let moved = Cluster { dirs: new, ..old };
+    for (node, end) in [(1, Node::stop as fn(Node)), (2, drop)] {
+        let mut alone = Node::start(&moved.settings(node));
+        let mut log =
+            BufReader::new(alone.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
+        assert!(log.any(|line| line.contains("log.dirs was copied")), "it waits for the others");
+        end(alone);
+    }
+    let nodes = moved.start();
+    assert!(!moved.ottla(&["quorum"], "").contains("observer"), "all vote");
+    assert_eq!(moved.ottla(&["consume", "t"], ""), lines("kept", 10));
+    nodes.into_iter().for_each(Node::stop);
 }
