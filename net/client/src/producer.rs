@@ -21,6 +21,7 @@
 //! the old one is in doubt.
 
 mod record;
+mod reports;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -30,6 +31,7 @@ use std::{
 };
 
 pub use self::record::{Delivery, DeliveryReport, ProducerRecord, Receipt};
+use self::reports::Reports;
 use bytes::Bytes;
 use ottla_core::{
     env::{Env, until},
@@ -55,7 +57,7 @@ use ottla_net::{
     },
     wire::Str,
 };
-use tokio::sync::{Notify, Semaphore, oneshot};
+use tokio::sync::{Notify, Semaphore};
 
 use crate::{
     Client, ClientError, TokioEnv, backoff::Backoff, partitioner::partition_of, transaction::Identified,
@@ -111,7 +113,7 @@ struct Batch {
     /// Counts the batches of a producer.
     number: u64,
     builder: BatchBuilder,
-    reports: Vec<oneshot::Sender<Result<Delivery, ClientError>>>,
+    reports: Reports,
     began: Mono,
     /// The bytes that the batch takes of the buffer.
     bytes: usize,
@@ -295,6 +297,11 @@ impl<E: Env> Producer<E> {
     /// # }
     /// ```
     pub async fn send(&self, record: ProducerRecord) -> Result<DeliveryReport, ClientError> {
+        self.take(record, Reports::channel).await
+    }
+
+    /// Puts a record into a batch; `report` makes what tells its sender the result.
+    async fn take<R>(&self, record: ProducerRecord, report: fn(&mut Reports) -> R) -> Result<R, ClientError> {
         let inner = &self.0.0;
         let env = inner.client.env();
         let count = inner.partitions(&record.topic, record.partition).await?;
@@ -315,7 +322,6 @@ impl<E: Env> Producer<E> {
         };
         // Given back when the batch is settled.
         inner.room.acquire_many(permits).await.expect("nobody closes it").forget();
-        let (sender, report) = oneshot::channel();
         let mut state = inner.state();
         if state.is_closed {
             inner.room.add_permits(size);
@@ -335,9 +341,9 @@ impl<E: Env> Producer<E> {
                 }
             },
         };
-        state.push(&inner.config, &record.topic, partition, env.now(), size, |batch| {
+        let report = state.push(&inner.config, &record.topic, partition, env.now(), size, |batch| {
             batch.builder.push(timestamp, key, value, &headers);
-            batch.reports.push(sender);
+            report(&mut batch.reports)
         });
         let is_idle = state.begin(&record.topic, partition);
         drop(state);
@@ -347,7 +353,7 @@ impl<E: Env> Producer<E> {
         Ok(report)
     }
 
-    /// Takes a record as [`Producer::send`] does; whatever fails is told by the receipt.
+    /// Takes a record as [`Producer::send`] does; whatever fails is told by the receipt. A receipt needs less memory than a report.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
@@ -361,7 +367,7 @@ impl<E: Env> Producer<E> {
     /// # }
     /// ```
     pub async fn post(&self, record: ProducerRecord) -> Receipt {
-        Receipt(self.send(record).await)
+        Receipt(self.take(record, Reports::ticket).await)
     }
 
     /// Sends a record, and waits until it is stored.
@@ -470,15 +476,15 @@ impl State {
     }
 
     /// Puts a record into the last batch of its partition, or into a new one.
-    fn push(
+    fn push<R>(
         &mut self,
         config: &ProducerConfig,
         topic: &str,
         partition: i32,
         now: Mono,
         size: usize,
-        put: impl FnOnce(&mut Batch),
-    ) {
+        put: impl FnOnce(&mut Batch) -> R,
+    ) -> R {
         let is_fresh = !self.has_room(config, topic, partition, size);
         if !self.queues.contains_key(topic) {
             self.queues.insert(topic.to_owned(), BTreeMap::new());
@@ -488,14 +494,21 @@ impl State {
             let (number, builder) = (self.next_batch, BatchBuilder::new(config.codec));
             self.next_batch += 1;
             self.unsettled.insert(number);
-            queue.batches.push_back(Batch { number, builder, reports: Vec::new(), began: now, bytes: 0 });
+            queue.batches.push_back(Batch {
+                number,
+                builder,
+                reports: Reports::default(),
+                began: now,
+                bytes: 0,
+            });
         }
         let batch = queue.batches.back_mut().expect("it was just made");
-        put(batch);
+        let report = put(batch);
         batch.bytes += size;
         if is_fresh || is_half_full(config, batch) {
             queue.wake.notify_one();
         }
+        report
     }
 
     fn queue(&mut self, topic: &str, partition: i32) -> &mut Queue {
@@ -574,9 +587,9 @@ impl<E: Env> Inner<E> {
 
     /// Sends the records of a batch, and tells their senders what became of them. A batch that is too large for the topic is
     /// sent in halves: a record that is too large alone takes no others with it.
-    async fn settle(&self, topic: &str, partition: i32, batch: Batch) {
-        let mut parts = vec![(batch.builder, batch.reports)];
-        while let Some((mut records, mut reports)) = parts.pop() {
+    async fn settle(&self, topic: &str, partition: i32, mut batch: Batch) {
+        let mut parts = vec![batch.builder];
+        while let Some(mut records) = parts.pop() {
             let (mut identity, stored_at) = {
                 let mut state = self.state();
                 let queue = state.queue(topic, partition);
@@ -595,20 +608,17 @@ impl<E: Env> Inner<E> {
             }
             // An identity that is still good says that no earlier try is in a log.
             let is_in_doubt = self.config.idempotent && identity.id.is_none();
-            if result.as_ref().is_err_and(is_too_large) && 1 < reports.len() && !is_in_doubt {
+            if result.as_ref().is_err_and(is_too_large) && 1 < records.count() && !is_in_doubt {
                 let [first, second] = records.halves();
-                let of_second = reports.split_off(first.count() as usize);
-                parts.extend([(second, of_second), (first, reports)]);
+                parts.extend([second, first]);
                 continue;
             }
             if let (Some(within), Err(why)) = (&self.within, &result) {
                 within.fails(why);
             }
-            for (at, report) in reports.into_iter().enumerate() {
-                let offset = |base: i64| if base < 0 { -1 } else { base + at as i64 };
-                // The caller may have dropped the report.
-                let _ = report.send(result.clone().map(|base| Delivery { partition, offset: offset(base) }));
-            }
+            batch
+                .reports
+                .tell(records.count() as usize, &result.map(|offset| Delivery { partition, offset }));
         }
     }
 

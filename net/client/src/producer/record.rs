@@ -2,12 +2,13 @@
 
 use std::{
     pin::Pin,
-    task::{Context, Poll, ready},
+    task::{Context, Poll},
 };
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
+use super::reports::Ticket;
 use crate::ClientError;
 
 /// A record to send.
@@ -150,7 +151,7 @@ pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
 /// # }
 /// ```
 #[must_use = "it says whether the record was stored"]
-pub struct Receipt(pub(super) Result<DeliveryReport, ClientError>);
+pub struct Receipt(pub(super) Result<Ticket, ClientError>);
 
 impl Receipt {
     /// Of a record that was not taken.
@@ -167,12 +168,10 @@ impl Receipt {
 impl Future for Receipt {
     type Output = Result<Delivery, ClientError>;
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let report = match &mut self.0 {
-            Ok(report) => ready!(Pin::new(report).poll(cx)),
-            Err(e) => return Poll::Ready(Err(e.clone())),
-        };
-        // The runtime may end before the record was settled.
-        Poll::Ready(report.unwrap_or(Err(ClientError::Disconnected)))
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        match &self.0 {
+            Ok(ticket) => ticket.poll(cx),
+            Err(e) => Poll::Ready(Err(e.clone())),
+        }
     }
 }
