@@ -1,23 +1,21 @@
-//! `ottla-client` with brokers that answer wrongly or move, clocks that jump, and programs that panic, stall or end.
+//! `ottla-client` with brokers that answer wrongly or move, and clocks that jump.
 
-use std::{panic::AssertUnwindSafe, time::Duration};
+use std::time::Duration;
 
 use bytes::BytesMut;
-use futures_util::{FutureExt, StreamExt};
 use ottla_client::{
     Client, ClientConfig, ClientError, ErrorCode,
-    assignor::Assignor,
-    consumer::Position,
-    group::{Commits, GroupConfig, GroupConsumer, Membership, Protocol},
+    group::GroupConsumer,
     producer::{Producer, ProducerConfig, ProducerRecord},
-    transaction::{TransactionError, TransactionalProducer},
+    transaction::TransactionalProducer,
 };
 use ottla_core::env::{Env, Incoming, Listener, Network, Stream, until};
 use ottla_sim::{Crash, SimEnv};
+use ottla_twin::client::take;
 
 use crate::{
-    library::{program, store},
-    nodes::{NODES, all_are_in_sync, read, start_with},
+    library::program,
+    nodes::{NODES, all_are_in_sync, start_with},
     wire::send,
 };
 
@@ -25,19 +23,6 @@ const SECOND: Duration = Duration::from_secs(1);
 
 fn to_first(value: impl ToString) -> ProducerRecord {
     ProducerRecord { partition: Some(0), ..ProducerRecord::new("t", value.to_string()) }
-}
-
-/// Polls until exactly so many records have come, within 30 s.
-async fn take(member: &mut GroupConsumer<SimEnv>, env: &SimEnv, count: usize) {
-    let (mut taken, deadline) = (0, env.now() + 30 * SECOND);
-    while taken < count && env.now() < deadline {
-        taken += member.poll().await.expect("nothing is wrong").len();
-    }
-    assert_eq!(taken, count);
-}
-
-async fn committed(client: &Client<SimEnv>) -> i64 {
-    client.committed("g").await.expect("it has a coordinator").values().sum()
 }
 
 async fn frame(from: &impl Stream, received: &mut BytesMut) -> Option<Vec<u8>> {
@@ -158,92 +143,6 @@ fn clients_go_on_while_addresses_change_and_their_clock_jumps() {
 }
 
 #[test]
-fn a_member_whose_listener_panics_leaves_its_records_to_the_next() {
-    program(52, |_, client| async move {
-        store(&client, 0..60).await;
-        // The simulator would end the run in the hook of `panic!`.
-        let panics = Box::new(|_: ottla_client::group::Change<'_>| std::panic::resume_unwind(Box::new(())));
-        let mut first = GroupConsumer::new(client.clone(), GroupConfig::new("g", &["t"]), panics);
-        let env = client.env().clone();
-        let ended = AssertUnwindSafe(async move { take(&mut first, &env, 60).await }).catch_unwind().await;
-        assert!(ended.is_err_and(|payload| payload.is::<()>()));
-        take(&mut GroupConsumer::join(client.clone(), "g", &["t"]), client.env(), 60).await;
-    });
-}
-
-#[test]
-fn a_member_keeps_its_place_beyond_its_session_and_up_to_the_longest_poll_interval() {
-    for protocol in [Protocol::Classic, Protocol::Consumer] {
-        program(53, move |_, client| async move {
-            store(&client, 0..60).await;
-            let config =
-                GroupConfig { protocol, rebalance_timeout: 70 * SECOND, ..GroupConfig::new("g", &["t"]) };
-            let mut member = GroupConsumer::with(client.clone(), config);
-            take(&mut member, client.env(), 60).await;
-            member.commit().await.expect("nothing is wrong");
-            for (seconds, members) in [(60, 1), (20, 0)] {
-                client.env().sleep(seconds * SECOND).await;
-                assert_eq!(client.describe_group("g").await.expect("it is there").members.len(), members);
-            }
-        });
-    }
-}
-
-/// Its work was read again by the next member, and `leave` said nothing of it.
-#[test]
-fn a_cooperative_member_that_leaves_during_a_rebalance_commits() {
-    program(54, |_, client| async move {
-        store(&client, 0..60).await;
-        let (assignor, auto_commit) = (Assignor::CooperativeSticky, Some(600 * SECOND));
-        let config = GroupConfig { assignor, auto_commit, ..GroupConfig::new("g", &["t"]) };
-        let [mut first, mut second] = [(); 2].map(|()| GroupConsumer::with(client.clone(), config.clone()));
-        take(&mut first, client.env(), 60).await;
-        client.env().spawn("member", async move { while second.poll().await.is_ok() {} });
-        while first.is_in() {
-            first.poll().await.expect("nothing is wrong");
-        }
-        first.leave().await.expect("it commits and leaves");
-        assert_eq!(committed(&client).await, 60);
-    });
-}
-
-#[test]
-fn dropped_futures_lose_nothing_that_was_taken_and_repeat_nothing() {
-    program(55, |_, client| async move {
-        let env = client.env();
-        let soon = || env.sleep(Duration::from_micros(env.random_u64() % 3_000));
-        let config = ProducerConfig { buffer_bytes: 200, ..ProducerConfig::default() };
-        let (producer, mut taken) =
-            (Producer::create(client.clone(), config).expect("it can be"), Vec::new());
-        for number in 0..500 {
-            if let Some(sent) = until(soon(), producer.send(to_first(number))).await {
-                drop(sent.expect("it is taken"));
-                taken.push(number.to_string());
-            }
-            if number % 10 == 0 {
-                until(soon(), producer.flush()).await;
-            }
-        }
-        producer.close().await;
-        assert!((50..500).contains(&taken.len()), "some are dropped: {}", taken.len());
-        assert_eq!(read(&client, "t", 0).await, taken);
-        let mut member = GroupConsumer::join(client.clone(), "g", &["t"]);
-        for value in &taken {
-            let record = std::pin::pin!(member.stream()).next().await.expect("it never ends");
-            assert_eq!(record.expect("it is read").value.as_deref(), Some(value.as_bytes()));
-            until(soon(), member.commit()).await.transpose().expect("nothing is wrong");
-        }
-        member.commit().await.expect("nothing is wrong");
-        assert_eq!(committed(&client).await, taken.len() as i64);
-        member.seek("t", 0, Position::Offset(1)).await.expect("it is the member's");
-        member.pause("t", 0);
-        assert_eq!(member.poll().await.expect("nothing is wrong").len(), 0);
-        member.resume("t", 0);
-        take(&mut member, env, taken.len() - 1).await;
-    });
-}
-
-#[test]
 fn a_producer_hears_of_a_missing_topic_within_seconds() {
     program(56, |world, client| async move {
         for (at, node) in NODES.iter().enumerate() {
@@ -258,40 +157,6 @@ fn a_producer_hears_of_a_missing_topic_within_seconds() {
             matches!(told, Some(Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)))),
             "{told:?}"
         );
-    });
-}
-
-#[test]
-fn a_member_that_began_at_the_end_reads_its_first_records_again_after_a_rewind() {
-    program(57, |_, client| async move {
-        store(&client, 0..10).await;
-        let config =
-            GroupConfig { from: Position::Latest, auto_commit: None, ..GroupConfig::new("g", &["t"]) };
-        let mut member = GroupConsumer::with(client.clone(), config);
-        while !member.is_in() {
-            member.poll().await.expect("nothing is wrong");
-        }
-        store(&client, 10..30).await;
-        take(&mut member, client.env(), 20).await;
-        member.rewind();
-        take(&mut member, client.env(), 20).await;
-    });
-}
-
-#[test]
-fn a_transaction_with_a_dropped_call_ends_only_in_the_safe_way() {
-    program(58, |_, client| async move {
-        let created = TransactionalProducer::create(client, "id", ProducerConfig::default()).await;
-        let (mut producer, offsets) = (created.expect("it begins"), Commits::from([(("t".into(), 0), 1)]));
-        producer.begin().expect("none is open");
-        assert_eq!(producer.send_offsets(&Membership::alone("g"), &offsets).now_or_never(), None);
-        assert!(matches!(producer.commit().await, Err(TransactionError::Abort(_))));
-        producer.abort().await.expect("it ends");
-        producer.begin().expect("none is open");
-        producer.post(to_first("x")).await.await.expect("it is stored");
-        assert_eq!(producer.commit().now_or_never(), None);
-        assert!(producer.abort().await.is_err_and(|e| e.to_string().contains("commit again")));
-        producer.commit().await.expect("it ends");
     });
 }
 

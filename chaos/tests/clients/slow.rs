@@ -15,9 +15,10 @@ use ottla_client::{
 };
 use ottla_core::env::{Env, Incoming, Listener, Network, Stream, until};
 use ottla_sim::{SimEnv, World, net::LinkFaults, run};
+use ottla_twin::client::store;
 
 use crate::{
-    library::{program, store},
+    library::program,
     nodes::{start_with, until_so},
     wire::send,
 };
@@ -30,7 +31,7 @@ fn polls_that_are_shorter_than_a_round_trip_get_on() {
     for protocol in [Protocol::Classic, Protocol::Consumer] {
         program(41, move |world, client| async move {
             let env = client.env().clone();
-            store(&client, 0..100).await;
+            store(&client, "t", 0..100).await;
             world.set_link_faults(LinkFaults { latency_min_us: 40_000, latency_max_us: 60_000, loss: 0 });
             let read = Arc::new(Mutex::new(BTreeMap::new()));
             let count = || async { read.lock().unwrap().len() };
@@ -50,7 +51,7 @@ fn polls_that_are_shorter_than_a_round_trip_get_on() {
                 });
                 // The first gives partitions up for the second, and commits before.
                 until_so(&env, WITHIN, "all is read", || async { count().await == 100 * (number + 1) }).await;
-                store(&client, 100 * (number + 1)..100 * (number + 2)).await;
+                store(&client, "t", 100 * (number + 1)..100 * (number + 2)).await;
             }
             until_so(&env, WITHIN, "all is read", || async { count().await == 300 }).await;
             assert!(read.lock().unwrap().values().all(|times| *times == 1), "some were read twice");

@@ -39,7 +39,7 @@ struct Arguments {
     /// A script to run, and no other; may be given more than once.
     #[arg(long)]
     script: Vec<PathBuf>,
-    /// Asks nothing, and only lets a program with `ottla-client` use both.
+    /// Asks nothing, and only runs the tests of `ottla-client` with both.
     #[arg(long)]
     client: bool,
     /// Where scripts of differences are written.

@@ -167,7 +167,15 @@ impl<'a> Session<'a> {
             eprintln!("DIFFERENT {line}");
             report.unexplained.push(line);
         }
-        println!("ottla-client does {} things with both", there.len());
+        let failures =
+            client::failures(&[("Kafka", &self.reference.address), ("Ottla", &self.ottla.address)]);
+        let count = client::tests::<ottla_client::TokioEnv>().len();
+        println!(
+            "ottla-client does {} things and runs {count} tests with both: {} fail",
+            there.len(),
+            failures.len()
+        );
+        report.unexplained.extend(failures.iter().map(|test| format!("ottla-client fails in {test}")));
         Ok(())
     }
 

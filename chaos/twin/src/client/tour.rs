@@ -1,4 +1,4 @@
-//! `ottla-client` with either broker: what a program sees is the same.
+//! A program that uses all parts of `ottla-client`: what it sees of either broker is the same.
 
 use std::{collections::BTreeMap, time::Duration};
 
