@@ -29,6 +29,9 @@ const SINGLE: usize = 3_000;
 const LINGER: Duration = Duration::from_millis(5);
 const BATCH_BYTES: usize = 1_000_000;
 
+/// How long clients are watched that have nothing to do.
+const IDLE: Duration = Duration::from_secs(15);
+
 /// The work of one process.
 #[derive(Clone, Copy)]
 struct Work<'a> {
@@ -48,7 +51,7 @@ impl Work<'_> {
 
 /// The figures of one process.
 struct Measured {
-    /// Records for each CPU second.
+    /// Records for each CPU second; wake-ups for each second of an idle client.
     rate: f64,
     memory_mb: f64,
     /// The 99th percentile of the time of one record, in milliseconds, if that was the work.
@@ -61,6 +64,19 @@ fn tell(records: usize, mut times: Vec<f64>) {
     times.sort_by(f64::total_cmp);
     let p99 = times.get(times.len() * 99 / 100).copied().unwrap_or(0.0);
     println!("{} {} {p99}", records as f64 / usage, memory_mb());
+}
+
+/// Prints how often the threads of this process wake while it does nothing.
+async fn tell_wake_ups() {
+    let wake_ups = || -> f64 {
+        let threads = std::fs::read_dir("/proc/self/task").expect("it is Linux").flatten();
+        let status = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("status")).ok());
+        let count = |line: &str| line.strip_prefix("voluntary_ctxt_switches:")?.trim().parse::<f64>().ok();
+        status.filter_map(|status| status.lines().find_map(count)).sum()
+    };
+    let before = wake_ups();
+    tokio::time::sleep(IDLE).await;
+    println!("{} {} 0", (wake_ups() - before) / IDLE.as_secs_f64(), memory_mb());
 }
 
 /// CPU seconds of this process.
@@ -112,7 +128,9 @@ fn compare(address: &str) {
         let ratio = median(ours.iter().zip(&theirs).map(|(a, b)| a / b).collect());
         println!("{what:<24} {:>14.2} {:>14.2} {ratio:>7.2}", median(ours), median(theirs));
     };
-    for (part, sizes) in [("produce", &[100, 1_000][..]), ("consume", &[100, 1_000]), ("single", &[100])] {
+    for (part, sizes) in
+        [("produce", &[100, 1_000][..]), ("consume", &[100, 1_000]), ("single", &[100, 1_000])]
+    {
         for bytes in sizes {
             let (mut ours, mut theirs) = (Vec::new(), Vec::new());
             for round in 0..ROUNDS {
@@ -136,6 +154,8 @@ fn compare(address: &str) {
             }
         }
     }
+    let idle = |client| vec![run(client, "idle", address, 100).rate];
+    print("idle: wake-ups a second".into(), idle("ottla"), idle("rdkafka"));
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -154,9 +174,11 @@ async fn main() {
     match (client.as_str(), part.as_str()) {
         ("ottla", "produce") => ottla::produce(work).await,
         ("ottla", "consume") => ottla::consume(work).await,
+        ("ottla", "idle") => ottla::idle(work).await,
         ("ottla", _) => ottla::single(work).await,
         (_, "produce") => peer::produce(work),
         (_, "consume") => peer::consume(work),
+        (_, "idle") => peer::idle(work).await,
         _ => peer::single(work).await,
     }
 }

@@ -3,10 +3,11 @@
 use ottla_client::{
     Client, ErrorCode,
     consumer::{Consumer, ConsumerConfig, Position},
+    group::{GroupConfig, GroupConsumer},
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
 
-use crate::{BATCH_BYTES, LINGER, PARTITIONS, Work, tell, timed};
+use crate::{BATCH_BYTES, LINGER, PARTITIONS, Work, tell, tell_wake_ups, timed};
 
 /// Makes the topics of all parts.
 pub async fn prepare(address: &str) {
@@ -63,4 +64,17 @@ pub async fn single(work: Work<'_>) {
     });
     let times = times.await;
     tell(times.len(), times);
+}
+
+/// A producer that has sent a record, and a member of a group that has its partitions.
+pub async fn idle(work: Work<'_>) {
+    let (client, topic) = (Client::to(work.address).expect("an address"), work.topic());
+    let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it is valid");
+    producer.deliver(ProducerRecord::new(&topic, "last")).await.expect("it is stored");
+    let config = GroupConfig { from: Position::Latest, ..GroupConfig::new("idle-ottla", &[&topic]) };
+    let mut member = GroupConsumer::with(client, config);
+    while member.assignment().is_empty() {
+        member.poll().await.expect("it joins");
+    }
+    tell_wake_ups().await;
 }

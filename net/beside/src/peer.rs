@@ -17,7 +17,7 @@ use rdkafka::{
     },
 };
 
-use crate::{BATCH_BYTES, LINGER, PARTITIONS, Work, tell, timed};
+use crate::{BATCH_BYTES, LINGER, PARTITIONS, Work, tell, tell_wake_ups, timed};
 
 /// Counts the records that are stored.
 #[derive(Clone, Default)]
@@ -94,4 +94,18 @@ pub async fn single(work: Work<'_>) {
     });
     let times = times.await;
     tell(times.len(), times);
+}
+
+pub async fn idle(work: Work<'_>) {
+    let (producer, topic): (FutureProducer, _) = (config(work).create().expect("it is valid"), work.topic());
+    let record = FutureRecord::<(), str>::to(&topic).payload("last");
+    producer.send(record, Duration::from_secs(10)).await.expect("it is stored");
+    let mut config = config(work);
+    config.remove("enable.idempotence");
+    let member: BaseConsumer = config.set("group.id", "idle-rdkafka").create().expect("it is valid");
+    member.subscribe(&[&topic]).expect("it is a name");
+    while member.assignment().expect("it is known").count() == 0 {
+        member.poll(Duration::from_millis(100));
+    }
+    tell_wake_ups().await;
 }
