@@ -5,13 +5,14 @@ use std::time::Duration;
 use bytes::BytesMut;
 use ottla_client::{
     Client, ClientConfig, ClientError, ErrorCode,
+    consumer::{Consumer, ConsumerConfig, Position},
     group::GroupConsumer,
     producer::{Producer, ProducerConfig, ProducerRecord},
     transaction::TransactionalProducer,
 };
 use ottla_core::env::{Env, Incoming, Listener, Network, Stream, until};
 use ottla_sim::{Crash, SimEnv};
-use ottla_twin::client::take;
+use ottla_twin::client::{store, take};
 
 use crate::{
     library::program,
@@ -198,5 +199,44 @@ fn no_transaction_counts_as_hanging_while_a_coordinator_is_missing() {
         client.retry_for(10 * SECOND, || client.describe_producers("t", 0)).await.expect("it is led");
         let why = client.hanging_transactions("t", 0).await.expect_err("nobody can tell").to_string();
         assert!(why.contains("__transaction_state-0 has no leader"), "{why}");
+    });
+}
+
+/// Of two addresses that fail in different ways, the error named one way, or no address.
+#[test]
+fn the_last_failure_of_each_address_is_told() {
+    program(60, |world, client| async move {
+        world.crash(NODES[0], Crash::Process).await;
+        world.boot(NODES[0]);
+        world.hold(NODES[1]);
+        let client = Client::new(client.env().clone(), ClientConfig::new("b1:9092,b2:9092"));
+        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let delivered = producer.deliver(to_first("a")).await.expect_err("no broker answers");
+        let mut member = GroupConsumer::join(client.clone(), "g", &["t"]);
+        member.poll().await.expect("the next poll tries again");
+        let asked = client.partitions("t").await.expect_err("no broker answers");
+        for why in
+            [&delivered, &asked, &member.trouble().expect("it says why").clone()].map(ClientError::to_string)
+        {
+            let (first, second) = why.split_once("; ").unwrap_or_else(|| panic!("{why}"));
+            assert!(first.contains("b1:9092: ") && first.contains("refused"), "{why}");
+            assert!(second.starts_with("b2:9092: ") && !second.contains("refused"), "{why}");
+        }
+    });
+}
+
+/// The consumer waited for the connection to one leader before it read the answers of the others.
+#[test]
+fn a_leader_that_takes_no_connection_holds_up_no_other() {
+    program(61, |world, client| async move {
+        all_are_in_sync(&client).await;
+        store(&client, "t", 0..60).await;
+        let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        for partition in 0..6 {
+            consumer.assign("t", partition, Position::Earliest).await.expect("it is there");
+        }
+        world.block("client", NODES[0], true);
+        let polled = until(client.env().sleep(SECOND), consumer.poll()).await.expect("the others answer");
+        assert!(!polled.expect("nothing is wrong with them").is_empty());
     });
 }

@@ -1,5 +1,9 @@
 //! Brokers' addresses as people write them.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::ClientError;
+
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// The port that Kafka's brokers listen on, unless somebody says otherwise.
@@ -40,6 +44,20 @@ pub(crate) fn refusal(address: &str) -> String {
     match address.split_once("://") {
         Some((protocol, _)) => format!("«{address}»: this client speaks PLAINTEXT alone, and not {protocol}"),
         None => format!("«{address}» is no address of a broker: give host:port"),
+    }
+}
+
+/// The error that names each address with its last failure. An address without one has not answered yet.
+pub(crate) fn unreachable(addresses: &[String], failures: &BTreeMap<String, ClientError>) -> ClientError {
+    let why = |address: &String| match failures.get(address) {
+        Some(ClientError::Connect(why)) => why.clone(),
+        Some(e) => format!("{address}: {e}"),
+        None => format!("{address}: no answer"),
+    };
+    let whys: BTreeSet<String> = addresses.iter().map(why).collect();
+    match whys.is_empty() {
+        true => ClientError::Connect("no address is given".into()),
+        false => ClientError::Connect(Vec::from_iter(whys).join("; ")),
     }
 }
 

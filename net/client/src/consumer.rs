@@ -1,47 +1,24 @@
 //! The simple consumer: assigned partitions, positions that the caller may set, fetch sessions. Every leader of what
 //! is assigned has a connection and a fetch of its own, so that none waits for another.
 
+mod fetch;
 mod record;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     fmt,
-    future::poll_fn,
-    pin::Pin,
-    sync::Arc,
-    task::Poll,
     time::Duration,
 };
 
-use bytes::Bytes;
 use futures_util::stream::{Stream, unfold};
 use ottla_core::{
-    env::{Env, until},
-    errors::ErrorCode,
-    record::batch,
+    env::Env,
     types::{Mono, Uuid},
 };
-use ottla_net::{
-    messages::{
-        ApiKey,
-        generated::fetch::{
-            FetchRequest, FetchResponse,
-            request::{FetchPartition, FetchTopic, ForgottenTopic},
-        },
-    },
-    wire::Str,
-};
 
-use tokio::sync::oneshot;
-
-use self::record::{Aborted, read_batch};
+use self::fetch::Source;
 pub use self::record::{ConsumerRecord, Position};
-use crate::{
-    Client, ClientError, TokioEnv,
-    assignor::Partitions,
-    backoff::Backoff,
-    connection::{Connection, OpeningSoon, decode},
-};
+use crate::{Client, ClientError, TokioEnv, assignor::Partitions, backoff::Backoff, connection::OpeningSoon};
 
 /// How a consumer behaves. By default an answer has a byte or comes after 500 ms, with at most 1 MiB of each partition and 50 MiB
 /// in all, checksums are verified, and a position that is out of range goes to the start.
@@ -82,20 +59,6 @@ impl Default for ConsumerConfig {
             check_crcs: true,
         }
     }
-}
-
-/// A leader that this consumer fetches from: its session there, and the fetch that is under way.
-struct Source<E: Env> {
-    connection: Arc<Connection<E>>,
-    version: i16,
-    session_id: i32,
-    session_epoch: i32,
-    /// The partitions that the session knows: the offset that each is fetched from, and the leader epoch
-    /// believed in.
-    told: BTreeMap<Key, (i64, i32)>,
-    answer: Option<oneshot::Receiver<Bytes>>,
-    /// When the fetch was sent.
-    asked_at: Mono,
 }
 
 /// A topic and a partition's number.
@@ -177,6 +140,8 @@ pub struct Consumer<E: Env = TokioEnv> {
     ends: BTreeMap<Key, i64>,
     /// Pauses after failures.
     backoff: Backoff,
+    /// Why the last answer brought nothing, if the next fetch may do better and the program need not be told.
+    setback: Option<ClientError>,
     /// Records of open and aborted transactions are left out.
     is_committed: bool,
     /// Topics that others have followed under their names: a broker that lags may still tell of them.
@@ -213,6 +178,7 @@ impl<E: Env> Consumer<E> {
             assigned: BTreeMap::new(),
             sources: BTreeMap::new(),
             opening: BTreeMap::new(),
+            setback: None,
             ready: VecDeque::new(),
             paused: BTreeSet::new(),
             ends: BTreeMap::new(),
@@ -403,7 +369,7 @@ impl<E: Env> Consumer<E> {
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::{Consumer, ConsumerRecord}};
     /// # async fn preview(consumer: &mut Consumer) -> Result<Vec<ConsumerRecord>, ClientError> {
-    /// use futures_util::{StreamExt, TryStreamExt};
+    /// use ottla_client::{StreamExt, TryStreamExt};
     ///
     /// // A preview shows the next ten orders that have a key.
     /// let orders = consumer.stream().try_filter(|order| std::future::ready(order.key.is_some()));
@@ -562,329 +528,5 @@ impl<E: Env> Consumer<E> {
             self.fetch().await?;
         }
         Ok(self.ready.drain(..max.min(self.ready.len())).collect())
-    }
-
-    /// Sees that a fetch is under way at every leader, and takes in the first answer that comes.
-    async fn fetch(&mut self) -> Result<(), ClientError> {
-        if self.assigned.keys().all(|key| self.paused.contains(key)) {
-            // Whoever polls again and again leaves the core to others meanwhile.
-            self.client.env().sleep(self.config.max_wait).await;
-            return Ok(());
-        }
-        let fetched = self.fetch_now().await;
-        match &fetched {
-            Ok(()) => self.backoff.reset(),
-            Err(e) => {
-                self.client.note_retry(e);
-                self.backoff.before_telling(self.client.env()).await;
-            }
-        }
-        fetched
-    }
-
-    async fn fetch_now(&mut self) -> Result<(), ClientError> {
-        self.ask_leaders().await?;
-        let (leader, frame) = loop {
-            let Some(due) = self.lose_silent_leaders() else { return Err(ClientError::Timeout) };
-            let answered = poll_fn(|cx| {
-                for (leader, source) in &mut self.sources {
-                    if let Some(answer) = &mut source.answer
-                        && let Poll::Ready(frame) = Pin::new(answer).poll(cx)
-                    {
-                        return Poll::Ready((*leader, frame));
-                    }
-                }
-                Poll::Pending
-            });
-            if let Some(answered) = until(self.client.env().sleep_until(due), answered).await {
-                break answered;
-            }
-        };
-        let Some(source) = self.sources.get_mut(&leader) else { return Ok(()) };
-        source.answer = None;
-        let version = source.version;
-        let response = frame.map_err(|_| ClientError::Disconnected);
-        let response: FetchResponse = match response.and_then(|f| decode(ApiKey::Fetch, version, f)) {
-            Ok(response) => response,
-            Err(e) => {
-                self.lose_leader(leader);
-                return Err(e);
-            }
-        };
-        match ErrorCode::from_code(response.error_code) {
-            ErrorCode::None => {}
-            ErrorCode::FetchSessionIdNotFound
-            | ErrorCode::InvalidFetchSessionEpoch
-            | ErrorCode::FetchSessionTopicIdError => {
-                self.sources.remove(&leader);
-                return Ok(());
-            }
-            code => return Err(ClientError::Broker(code, String::new())),
-        }
-        source.answered(response.session_id);
-        let told = source.told.clone();
-        if response.session_id == 0 {
-            source.told.clear();
-        }
-        self.take_in(response, &told).await
-    }
-
-    /// Every leader of what is assigned gets a fetch, unless one is under way.
-    async fn ask_leaders(&mut self) -> Result<(), ClientError> {
-        let mut by_leader: BTreeMap<i32, Vec<Key>> = BTreeMap::new();
-        let (mut nobody, mut is_new) = (None, false);
-        for (key, at) in self.assigned.iter_mut().filter(|(key, _)| !self.paused.contains(*key)) {
-            match self.client.leader_of(&key.0, key.1, (at.topic_id, at.epoch)).await {
-                Ok(leader) => {
-                    let id = self.client.topic_id(&key.0).unwrap_or(Uuid::ZERO);
-                    if self.gone.contains(&id) {
-                        self.client.forget(&key.0);
-                        nobody = Some(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, key.0.clone()));
-                        continue;
-                    }
-                    if at.is_of_earlier(id) {
-                        // All records of the new topic are later than those that were read.
-                        match self.client.find_offset(&key.0, key.1, -2).await {
-                            Ok(start) => {
-                                self.gone.insert(at.topic_id);
-                                *at = At::new(start, -1);
-                                is_new = true;
-                            }
-                            Err(e) => {
-                                nobody = Some(e);
-                                continue;
-                            }
-                        }
-                    }
-                    by_leader.entry(leader).or_default().push(key.clone());
-                }
-                Err(e) => {
-                    nobody = Some(e);
-                    let known = self.client.leadership(&key.0, key.1);
-                    if known.is_some_and(|(leader, epoch)| 0 <= leader && epoch < at.epoch) {
-                        at.doubt(self.client.env().now());
-                    }
-                }
-            }
-        }
-        if is_new {
-            // The sessions know the earlier topic.
-            self.sources.clear();
-        }
-        self.sources
-            .retain(|leader, source| by_leader.contains_key(leader) && !source.connection.is_closed());
-        let mut asked = 0;
-        for (leader, keys) in by_leader {
-            match self.ask_leader(leader, &keys).await {
-                Ok(()) => asked += 1,
-                Err(e) => {
-                    self.lose_leader(leader);
-                    keys.iter().for_each(|key| self.client.forget(&key.0));
-                    nobody = Some(e);
-                }
-            }
-        }
-        // Partitions without a leader are asked for again later; the others go on.
-        nobody.filter(|_| asked == 0).map_or(Ok(()), Err)
-    }
-
-    async fn ask_leader(&mut self, leader: i32, keys: &[Key]) -> Result<(), ClientError> {
-        if !self.sources.contains_key(&leader) {
-            if !self.opening.contains_key(&leader) {
-                self.opening.insert(leader, self.client.open_to(leader)?);
-            }
-            let opened = self.opening.get_mut(&leader).expect("it was just there").await;
-            self.opening.remove(&leader);
-            let connection = opened.unwrap_or(Err(ClientError::Disconnected))?.take();
-            let version = connection.version(ApiKey::Fetch)?;
-            let (told, answer, asked_at) = (BTreeMap::new(), None, Mono(0));
-            let source =
-                Source { connection, version, session_id: 0, session_epoch: 0, told, answer, asked_at };
-            self.sources.insert(leader, source);
-        }
-        let source = &self.sources[&leader];
-        if source.answer.is_some() {
-            return Ok(());
-        }
-        let asked: BTreeMap<Key, (i64, i32)> =
-            keys.iter().map(|key| (key.clone(), self.asked(key))).collect();
-        let request = self.request(source, &asked).await?;
-        let source = self.sources.get_mut(&leader).expect("it was just there");
-        (source.told, source.asked_at) = (asked, self.client.env().now());
-        source.answer = source.connection.post(ApiKey::Fetch, source.version, &request, true)?;
-        Ok(())
-    }
-
-    /// Where a partition is fetched from, and in which leader epoch.
-    fn asked(&self, key: &Key) -> (i64, i32) {
-        (self.assigned[key].offset, self.client.leadership(&key.0, key.1).map_or(-1, |(_, epoch)| epoch))
-    }
-
-    /// The next request: everything, or what the session does not know.
-    async fn request(
-        &self,
-        source: &Source<E>,
-        asked: &BTreeMap<Key, (i64, i32)>,
-    ) -> Result<FetchRequest, ClientError> {
-        let mut topics: Vec<FetchTopic> = Vec::new();
-        for (key, (offset, epoch)) in asked {
-            if source.session_id != 0 && source.told.get(key) == Some(&(*offset, *epoch)) {
-                continue;
-            }
-            let (topic, partition) = key;
-            let id = self.client.look_up(topic).await?.id;
-            if topics.last().is_none_or(|t| *t.topic != **topic) {
-                let topic = Str::from(topic.as_str());
-                topics.push(FetchTopic { topic, topic_id: id, partitions: Vec::new() });
-            }
-            topics.last_mut().expect("it was just made").partitions.push(FetchPartition {
-                partition: *partition,
-                current_leader_epoch: *epoch,
-                fetch_offset: *offset,
-                partition_max_bytes: self.config.partition_max_bytes,
-                ..Default::default()
-            });
-        }
-        let mut forgotten = Vec::new();
-        for (topic, partition) in
-            source.told.keys().filter(|key| source.session_id != 0 && !asked.contains_key(key))
-        {
-            // A topic that is gone is gone from the session too.
-            let topic_id = self.client.look_up(topic).await.map_or(Uuid::ZERO, |info| info.id);
-            let topic = Str::from(topic.as_str());
-            forgotten.push(ForgottenTopic { topic, topic_id, partitions: vec![*partition] });
-        }
-        Ok(FetchRequest {
-            max_wait_ms: self.config.max_wait.as_millis() as i32,
-            min_bytes: self.config.min_bytes,
-            max_bytes: self.config.max_bytes,
-            isolation_level: i8::from(self.is_committed),
-            session_id: source.session_id,
-            session_epoch: source.session_epoch,
-            topics,
-            forgotten_topics_data: forgotten,
-            ..Default::default()
-        })
-    }
-
-    /// A leader cannot be asked: who leads is to be found out anew.
-    fn lose_leader(&mut self, leader: i32) {
-        if let Some(source) = self.sources.remove(&leader) {
-            source.told.keys().for_each(|key| self.client.forget(&key.0));
-        }
-    }
-
-    /// Gives up the leaders from which nothing has come for too long since they were asked: an answer may take long over a slow
-    /// link, and then its parts arrive. Returns when the next look is due; `None` if no leader is left to wait for.
-    fn lose_silent_leaders(&mut self) -> Option<Mono> {
-        let silence = self.config.max_wait + self.client.config().request_timeout;
-        let due = |source: &Source<E>| source.asked_at.max(source.connection.heard_at()) + silence;
-        let now = self.client.env().now();
-        let asked = self.sources.iter().filter(|(_, source)| source.answer.is_some());
-        let (silent, others): (Vec<_>, Vec<_>) =
-            asked.map(|(leader, source)| (*leader, due(source))).partition(|(_, due)| *due <= now);
-        silent.into_iter().for_each(|(leader, _)| self.lose_leader(leader));
-        others.into_iter().map(|(_, due)| due).min()
-    }
-
-    /// Takes in an answer to what was asked from the positions `told`.
-    async fn take_in(
-        &mut self,
-        response: FetchResponse,
-        told: &BTreeMap<Key, (i64, i32)>,
-    ) -> Result<(), ClientError> {
-        let mut failed = None;
-        for topic in response.responses {
-            let Some(name) = self.name_of(&topic.topic, topic.topic_id).await? else {
-                // One of these topics was deleted, or created again.
-                self.assigned.keys().for_each(|(topic, _)| self.client.forget(topic));
-                continue;
-            };
-            let known = || self.client.topic_id(&name).unwrap_or(Uuid::ZERO);
-            let topic_id = if topic.topic_id == Uuid::ZERO { known() } else { topic.topic_id };
-            for p in topic.partitions {
-                let key = (name.to_string(), p.partition_index);
-                // A partition whose position was moved meanwhile is asked for anew.
-                let asked_from = told.get(&key).map(|(offset, _)| *offset);
-                if self.assigned.get(&key).is_none_or(|at| asked_from != Some(at.offset))
-                    || self.paused.contains(&key)
-                {
-                    continue;
-                }
-                match ErrorCode::from_code(p.error_code) {
-                    ErrorCode::None => {}
-                    ErrorCode::OffsetOutOfRange => {
-                        self.client.forget(&key.0);
-                        let start = self.client.find_offset(&key.0, key.1, -2).await?;
-                        let end = self.client.find_offset(&key.0, key.1, -1).await?;
-                        let is_there =
-                            self.assigned.get(&key).is_some_and(|at| (start..=end).contains(&at.offset));
-                        // Another broker may lead by now, whose log has the position.
-                        if !is_there {
-                            let offset = if self.config.reset_to_earliest { start } else { end };
-                            self.assigned.insert(key, At::new(offset, -1));
-                        }
-                        continue;
-                    }
-                    code => {
-                        self.client.forget(&key.0);
-                        failed = Some(ClientError::Broker(code, format!("{}-{}", key.0, key.1)));
-                        continue;
-                    }
-                }
-                let Some(at) = self.assigned.get_mut(&key) else { continue };
-                // Brokers before Kafka 0.11 know no transactions, and tell no end of them.
-                let is_told = self.is_committed && 0 <= p.last_stable_offset;
-                self.ends.insert(key.clone(), if is_told { p.last_stable_offset } else { p.high_watermark });
-                at.is_of(topic_id);
-                let records = p.records.unwrap_or_default();
-                let mut aborted = Aborted::new(p.aborted_transactions.unwrap_or_default());
-                for (start, view) in batch::batches(&records) {
-                    if self.is_committed && aborted.has(&view) {
-                        at.offset = at.offset.max(view.last_offset().0 + 1);
-                        continue;
-                    }
-                    let bytes = records.slice(start..start + view.size().ok_or(ClientError::Decode)?);
-                    let (crcs, ready) = (self.config.check_crcs, &mut self.ready);
-                    if let Err(e) = read_batch(&name, key.1, &view, &bytes, crcs, at, ready) {
-                        // Another broker may have a good copy of it.
-                        self.client.forget(&key.0);
-                        failed = Some(e);
-                        break;
-                    }
-                }
-            }
-        }
-        // Records that came beside are given first.
-        failed.filter(|_| self.ready.is_empty()).map_or(Ok(()), Err)
-    }
-
-    async fn name_of(&self, name: &Str, id: Uuid) -> Result<Option<Str>, ClientError> {
-        if id == Uuid::ZERO {
-            return Ok(Some(name.clone()));
-        }
-        for (topic, _) in self.assigned.keys() {
-            if self.client.look_up(topic).await?.id == id {
-                return Ok(Some(Str::from(topic.as_str())));
-            }
-        }
-        Ok(None)
-    }
-}
-
-impl<E: Env> Drop for Source<E> {
-    fn drop(&mut self) {
-        self.connection.close();
-    }
-}
-
-impl<E: Env> Source<E> {
-    fn answered(&mut self, session_id: i32) {
-        self.session_epoch = match (self.session_id, session_id) {
-            (_, 0) => 0,
-            (0, _) => 1,
-            _ => self.session_epoch.checked_add(1).unwrap_or(1),
-        };
-        self.session_id = session_id;
     }
 }

@@ -36,7 +36,7 @@ pub mod transaction;
 pub mod transaction_admin;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fmt,
     sync::{
         Arc, Mutex, MutexGuard, Weak,
@@ -47,6 +47,7 @@ use std::{
 
 pub use bytes::Bytes;
 use futures_util::future::select_all;
+pub use futures_util::stream::{Stream, StreamExt, TryStreamExt};
 use ottla_core::env::until;
 use ottla_core::types::Mono;
 pub use ottla_core::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
@@ -321,6 +322,8 @@ struct Inner<E: Env> {
     config: ClientConfig,
     cluster: Mutex<Cluster>,
     connections: Mutex<BTreeMap<String, Arc<Connection<E>>>>,
+    /// Why the last connection to an address could not be opened, until one to any address is.
+    failures: Mutex<BTreeMap<String, ClientError>>,
     /// Those who wait for a connection to an address: one task opens it for all of them.
     waiting: Mutex<BTreeMap<String, Vec<Waiter<E>>>>,
     /// How often something was tried again.
@@ -344,28 +347,17 @@ const NO_PANIC: &str = "no task panics under the lock";
 /// How long a broker has for a connection before another one is tried beside it.
 const NEXT_AFTER: Duration = Duration::from_secs(2);
 
-/// Why no broker can be reached: each address has its reason.
-fn together(failed: Vec<ClientError>) -> ClientError {
-    let whys: BTreeSet<String> = failed
-        .into_iter()
-        .map(|e| match e {
-            ClientError::Connect(why) => why,
-            e => e.to_string(),
-        })
-        .collect();
-    match whys.is_empty() {
-        true => ClientError::Connect("no address is given".into()),
-        false => ClientError::Connect(Vec::from_iter(whys).join("; ")),
-    }
-}
-
 /// Tells those who wait for a connection what became of it, unless their client is gone.
 async fn tell<E: Env>(client: Weak<Inner<E>>, address: String, opening: OpeningSoon<E>) {
     let opened = opening.await.unwrap_or(Err(ClientError::Disconnected));
     let Some(client) = client.upgrade() else { return };
     let opened = opened.map(Untaken::take);
-    if let Ok(connection) = &opened {
-        client.connections.lock().expect(NO_PANIC).insert(address.clone(), connection.clone());
+    match &opened {
+        Ok(connection) => {
+            client.connections.lock().expect(NO_PANIC).insert(address.clone(), connection.clone());
+            client.failures.lock().expect(NO_PANIC).clear();
+        }
+        Err(e) => drop(client.failures.lock().expect(NO_PANIC).insert(address.clone(), e.clone())),
     }
     let waiting = client.waiting.lock().expect(NO_PANIC).remove(&address);
     for waiter in waiting.into_iter().flatten() {
@@ -392,8 +384,18 @@ impl<E: Env> Client<E> {
     pub fn new(env: E, config: ClientConfig) -> Client<E> {
         let (cluster, connections, waiting) = (Mutex::default(), Mutex::default(), Mutex::default());
         let (metadata, offsets) = (Left::default(), Left::default());
-        let retries = AtomicU64::new(0);
-        Client(Arc::new(Inner { env, config, cluster, connections, waiting, retries, metadata, offsets }))
+        let (retries, failures) = (AtomicU64::new(0), Mutex::default());
+        Client(Arc::new(Inner {
+            env,
+            config,
+            cluster,
+            connections,
+            failures,
+            waiting,
+            retries,
+            metadata,
+            offsets,
+        }))
     }
 
     /// The environment.
@@ -482,8 +484,7 @@ impl<E: Env> Client<E> {
 
     /// A connection to any broker that can be reached.
     async fn any(&self) -> Result<Arc<Connection<E>>, ClientError> {
-        let mut addresses: Vec<String> = self.cluster().brokers.values().cloned().collect();
-        addresses.extend(self.0.config.bootstrap.iter().cloned());
+        let mut addresses = self.addresses();
         // Any will do, and not always the same: one that is cut off from the others knows nothing new. Those that are
         // connected come first.
         let start = (self.0.env.random_u64() % addresses.len().max(1) as u64) as usize;
@@ -496,24 +497,36 @@ impl<E: Env> Client<E> {
                 _ => 1,
             });
         }
-        let (mut failed, mut late) = (Vec::new(), Vec::new());
+        let (mut failed, mut late) = (BTreeMap::new(), Vec::new());
         for address in &addresses {
             // A broker that hangs takes connections, and answers nothing.
             match until(self.0.env.sleep(NEXT_AFTER), self.connect(address)).await {
                 Some(Ok(connection)) => return Ok(connection),
-                Some(Err(e)) => failed.push(e),
-                None => late.push(Box::pin(self.connect(address))),
+                Some(Err(e)) => drop(failed.insert(address.clone(), e)),
+                None => late.push(Box::pin(async move { (address, self.connect(address).await) })),
             }
         }
         while !late.is_empty() {
-            let (connected, _, rest) = select_all(late).await;
+            let ((address, connected), _, rest) = select_all(late).await;
             match connected {
                 Ok(connection) => return Ok(connection),
-                Err(e) => failed.push(e),
+                Err(e) => drop(failed.insert(address.clone(), e)),
             }
             late = rest;
         }
-        Err(together(failed))
+        Err(address::unreachable(&addresses, &failed))
+    }
+
+    /// The addresses of the brokers that are known, and those that were given.
+    fn addresses(&self) -> Vec<String> {
+        let mut addresses: Vec<String> = self.cluster().brokers.values().cloned().collect();
+        addresses.extend(self.0.config.bootstrap.iter().cloned());
+        addresses
+    }
+
+    /// The error for a caller that waits no longer for any broker: what each address did last.
+    pub(crate) fn silence(&self) -> ClientError {
+        address::unreachable(&self.addresses(), &self.0.failures.lock().expect(NO_PANIC))
     }
 
     /// Asks any broker.

@@ -295,6 +295,11 @@ impl<E: Env> Client<E> {
             let Some(name) = &topic.name else { continue };
             cluster.doubtful.remove(&**name);
             cluster.heard_at.insert(name.to_string(), now);
+            // A topic that is there keeps its partitions: producers take records meanwhile.
+            if topic.error_code == ErrorCode::LeaderNotAvailable.code() {
+                cluster.doubtful.insert(name.to_string());
+                continue;
+            }
             if topic.error_code != 0 {
                 cluster.topics.remove(&**name);
                 continue;

@@ -235,6 +235,12 @@ impl<E: Env> Producer<E> {
     /// }
     /// ```
     pub fn new(client: Client<E>, config: ProducerConfig) -> Producer<E> {
+        if config.idempotent && config.acks != -1 {
+            tracing::warn!(
+                "a producer with acks {} can lose records and their order, though it is idempotent: give -1",
+                config.acks
+            );
+        }
         Producer::build(client, config, None)
     }
 
@@ -304,8 +310,6 @@ impl<E: Env> Producer<E> {
     async fn take<R>(&self, record: ProducerRecord, report: fn(&mut Reports) -> R) -> Result<R, ClientError> {
         let inner = &self.0.0;
         let env = inner.client.env();
-        let count = inner.partitions(&record.topic, record.partition).await?;
-        let timestamp = record.timestamp.unwrap_or_else(|| env.wall().0);
         let headers: Vec<(&[u8], Option<&[u8]>)> =
             record.headers.iter().map(|(k, v)| (&k[..], v.as_deref())).collect();
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
@@ -320,6 +324,8 @@ impl<E: Env> Producer<E> {
             };
             return Err(ClientError::Broker(ErrorCode::MessageTooLarge, why));
         };
+        let count = inner.partitions(&record.topic, record.partition).await?;
+        let timestamp = record.timestamp.unwrap_or_else(|| env.wall().0);
         // Given back when the batch is settled.
         inner.room.acquire_many(permits).await.expect("nobody closes it").forget();
         let mut state = inner.state();
@@ -538,16 +544,15 @@ impl<E: Env> Inner<E> {
         let find = || async {
             // It may have more partitions by now.
             self.client.ask_for(&[topic], true).await?;
-            self.client.topic(topic).await
+            let count = self.client.topic(topic).await?.leaders.len();
+            let none =
+                || ClientError::Broker(ErrorCode::LeaderNotAvailable, format!("{topic} has no partitions"));
+            Some(count).filter(|count| 0 < *count).ok_or_else(none)
         };
         // The last failure says more, where there is one.
         let silence = self.client.env().sleep(within + Duration::from_secs(1));
         let found = until(silence, self.client.retry_for(within, find)).await;
-        let silent = || {
-            let asked = self.client.config().bootstrap.join(", ");
-            ClientError::Connect(format!("{asked}: no answer within {} s", within.as_secs()))
-        };
-        let count = found.unwrap_or_else(|| Err(silent()))?.leaders.len();
+        let count = found.unwrap_or_else(|| Err(self.client.silence()))?;
         if has(count) {
             return Ok(count);
         }

@@ -216,6 +216,9 @@ impl<E: Env> GroupConsumer<E> {
         let answer = answer?;
         self.lost(ErrorCode::from_code(first(&answer)));
         check(first(&answer), None)?;
+        if answer.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() < moved.len() {
+            return Err(ClientError::Decode);
+        }
         self.committed.extend(moved);
         Ok(())
     }

@@ -170,6 +170,9 @@ async fn run<E: Env>(client: Client<E>, config: GroupConfig, shared: Arc<Shared>
                 Protocol::Classic => classic::beat(&mut coordinator, &config, &standing).await,
                 Protocol::Consumer => incremental::beat(&mut coordinator, &config, &standing).await,
             };
+            if let Err(e) = &answer {
+                client.note_retry(e);
+            }
             let mut latest = shared.standing();
             latest.beaten_at = latest.beaten_at.max(env.now());
             if latest.generation == standing.generation {

@@ -444,9 +444,11 @@ impl<E: Env> GroupConsumer<E> {
         let within = self.config.fetch.max_wait.max(STEP_MAX);
         let Some(kept_up) = until(self.client.env().sleep(within), self.keep_up()).await else {
             // To wait for other members is no trouble.
-            self.is_troubled_by((!self.coordinator.is_found()).then_some(ClientError::Timeout));
+            self.is_troubled_by((!self.coordinator.is_found()).then(|| self.client.silence()));
             return Ok(Vec::new());
         };
+        // The consumer counts its own failures.
+        let is_counted = kept_up.is_ok();
         let result = match kept_up {
             Ok(()) if self.assigned.is_empty() => {
                 let missing = self.missing_topic().await;
@@ -462,7 +464,7 @@ impl<E: Env> GroupConsumer<E> {
                 // A rebalance of the group is no failure.
                 if is_rebalance(&e) {
                     self.backoff.reset();
-                } else {
+                } else if !is_counted {
                     self.client.note_retry(&e);
                 }
                 let pause = self.backoff.pause(self.client.env().random_u64());
@@ -531,7 +533,7 @@ impl<E: Env> GroupConsumer<E> {
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(mailer: &mut GroupConsumer) -> Result<(), ClientError> {
-    /// use futures_util::TryStreamExt;
+    /// use ottla_client::TryStreamExt;
     ///
     /// // Orders without a key have no customer, and nobody gets a mail.
     /// let customers = mailer.stream().try_filter_map(async |order| Ok(order.key));

@@ -1,0 +1,458 @@
+//! How a consumer fetches: its sessions with the leaders, the requests, and what their answers change.
+
+use std::{collections::BTreeMap, future::poll_fn, pin::Pin, sync::Arc, task::Poll};
+
+use bytes::Bytes;
+use ottla_core::{
+    env::{Env, until},
+    errors::ErrorCode,
+    record::batch,
+    types::{Mono, Uuid},
+};
+use ottla_net::{
+    messages::{
+        ApiKey,
+        generated::fetch::{
+            FetchRequest, FetchResponse,
+            request::{FetchPartition, FetchTopic, ForgottenTopic},
+        },
+    },
+    wire::Str,
+};
+use tokio::sync::oneshot;
+
+use super::{
+    At, Consumer, Key,
+    record::{Aborted, read_batch},
+};
+use crate::{
+    ClientError,
+    connection::{Connection, Untaken, decode},
+};
+
+/// A leader that this consumer fetches from: its session there, and the fetch that is under way.
+pub(super) struct Source<E: Env> {
+    connection: Arc<Connection<E>>,
+    version: i16,
+    session_id: i32,
+    session_epoch: i32,
+    /// The partitions that the session knows: the offset that each is fetched from, and the leader epoch
+    /// believed in.
+    told: BTreeMap<Key, (i64, i32)>,
+    answer: Option<oneshot::Receiver<Bytes>>,
+    /// When the fetch was sent.
+    asked_at: Mono,
+}
+
+/// The partitions to fetch, by the ids of their leaders.
+type ByLeader = BTreeMap<i32, Vec<Key>>;
+
+/// What a fetch waits for.
+enum Event<E: Env> {
+    /// A connection to a leader was opened, or has failed.
+    Opened(i32, Result<Untaken<E>, ClientError>),
+    /// A leader has answered, or its connection has ended.
+    Answered(i32, Result<Bytes, ClientError>),
+}
+
+impl<E: Env> Consumer<E> {
+    /// Sees that a fetch is under way at every leader, and takes in the first answer that comes.
+    pub(super) async fn fetch(&mut self) -> Result<(), ClientError> {
+        if self.assigned.keys().all(|key| self.paused.contains(key)) {
+            // Whoever polls again and again leaves the core to others meanwhile.
+            self.client.env().sleep(self.config.max_wait).await;
+            return Ok(());
+        }
+        let fetched = self.fetch_now().await;
+        let setback = self.setback.take().filter(|_| self.ready.is_empty());
+        match fetched.as_ref().err().or(setback.as_ref()) {
+            None => self.backoff.reset(),
+            Some(e) => {
+                self.client.note_retry(e);
+                self.backoff.before_telling(self.client.env()).await;
+            }
+        }
+        fetched
+    }
+
+    async fn fetch_now(&mut self) -> Result<(), ClientError> {
+        let by_leader = self.ask_leaders().await?;
+        loop {
+            let due = self.lose_silent_leaders();
+            if due.is_none() && self.opening.is_empty() {
+                return Err(ClientError::Timeout);
+            }
+            // A connection that is being opened has a time-out of its own.
+            let silence = due.map(|due| self.client.env().sleep_until(due));
+            let event = match silence {
+                Some(silence) => until(silence, self.next_event()).await,
+                None => Some(self.next_event().await),
+            };
+            match event {
+                Some(Event::Answered(leader, frame)) => return self.take_answer(leader, frame).await,
+                Some(Event::Opened(leader, opened)) => {
+                    self.opening.remove(&leader);
+                    let keys = &by_leader[&leader];
+                    if let Err(e) = self.begin_session(leader, opened, keys).await {
+                        self.miss_leader(leader, keys);
+                        if self.opening.is_empty()
+                            && self.sources.values().all(|source| source.answer.is_none())
+                        {
+                            return Err(e);
+                        }
+                        self.client.note_retry(&e);
+                    }
+                }
+                None => {}
+            }
+        }
+    }
+
+    /// Waits for all leaders at once: one that hangs holds up no other.
+    async fn next_event(&mut self) -> Event<E> {
+        poll_fn(|cx| {
+            for (leader, opening) in &mut self.opening {
+                if let Poll::Ready(opened) = Pin::new(opening).poll(cx) {
+                    return Poll::Ready(Event::Opened(
+                        *leader,
+                        opened.unwrap_or(Err(ClientError::Disconnected)),
+                    ));
+                }
+            }
+            for (leader, source) in &mut self.sources {
+                if let Some(answer) = &mut source.answer
+                    && let Poll::Ready(frame) = Pin::new(answer).poll(cx)
+                {
+                    return Poll::Ready(Event::Answered(
+                        *leader,
+                        frame.map_err(|_| ClientError::Disconnected),
+                    ));
+                }
+            }
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Sends the first fetch on a connection that was opened.
+    async fn begin_session(
+        &mut self,
+        leader: i32,
+        opened: Result<Untaken<E>, ClientError>,
+        keys: &[Key],
+    ) -> Result<(), ClientError> {
+        let connection = opened?.take();
+        let version = connection.version(ApiKey::Fetch)?;
+        let (told, answer, asked_at) = (BTreeMap::new(), None, Mono(0));
+        let source = Source { connection, version, session_id: 0, session_epoch: 0, told, answer, asked_at };
+        self.sources.insert(leader, source);
+        self.ask_leader(leader, keys).await
+    }
+
+    async fn take_answer(
+        &mut self,
+        leader: i32,
+        frame: Result<Bytes, ClientError>,
+    ) -> Result<(), ClientError> {
+        let Some(source) = self.sources.get_mut(&leader) else { return Ok(()) };
+        source.answer = None;
+        let version = source.version;
+        let response: FetchResponse = match frame.and_then(|f| decode(ApiKey::Fetch, version, f)) {
+            Ok(response) => response,
+            Err(e) => {
+                self.lose_leader(leader);
+                return Err(e);
+            }
+        };
+        match ErrorCode::from_code(response.error_code) {
+            ErrorCode::None => {}
+            code @ (ErrorCode::FetchSessionIdNotFound
+            | ErrorCode::InvalidFetchSessionEpoch
+            | ErrorCode::FetchSessionTopicIdError) => {
+                self.setback = Some(ClientError::Broker(code, String::new()));
+                self.sources.remove(&leader);
+                return Ok(());
+            }
+            code => return Err(ClientError::Broker(code, String::new())),
+        }
+        source.answered(response.session_id);
+        let told = source.told.clone();
+        if response.session_id == 0 {
+            source.told.clear();
+        }
+        self.take_in(response, &told).await
+    }
+
+    /// Every leader of what is assigned gets a fetch, unless one is under way or its connection is not open yet.
+    async fn ask_leaders(&mut self) -> Result<ByLeader, ClientError> {
+        let mut by_leader = ByLeader::new();
+        let (mut nobody, mut is_new) = (None, false);
+        for (key, at) in self.assigned.iter_mut().filter(|(key, _)| !self.paused.contains(*key)) {
+            match self.client.leader_of(&key.0, key.1, (at.topic_id, at.epoch)).await {
+                Ok(leader) => {
+                    let id = self.client.topic_id(&key.0).unwrap_or(Uuid::ZERO);
+                    if self.gone.contains(&id) {
+                        self.client.forget(&key.0);
+                        nobody = Some(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, key.0.clone()));
+                        continue;
+                    }
+                    if at.is_of_earlier(id) {
+                        // All records of the new topic are later than those that were read.
+                        match self.client.find_offset(&key.0, key.1, -2).await {
+                            Ok(start) => {
+                                self.gone.insert(at.topic_id);
+                                *at = At::new(start, -1);
+                                is_new = true;
+                            }
+                            Err(e) => {
+                                nobody = Some(e);
+                                continue;
+                            }
+                        }
+                    }
+                    by_leader.entry(leader).or_default().push(key.clone());
+                }
+                Err(e) => {
+                    nobody = Some(e);
+                    let known = self.client.leadership(&key.0, key.1);
+                    if known.is_some_and(|(leader, epoch)| 0 <= leader && epoch < at.epoch) {
+                        at.doubt(self.client.env().now());
+                    }
+                }
+            }
+        }
+        if is_new {
+            // The sessions know the earlier topic.
+            self.sources.clear();
+        }
+        self.sources
+            .retain(|leader, source| by_leader.contains_key(leader) && !source.connection.is_closed());
+        self.opening.retain(|leader, _| by_leader.contains_key(leader));
+        let mut asked = 0;
+        for (leader, keys) in &by_leader {
+            match self.ask_leader(*leader, keys).await {
+                Ok(()) => asked += 1,
+                Err(e) => {
+                    self.miss_leader(*leader, keys);
+                    nobody = Some(e);
+                }
+            }
+        }
+        match nobody {
+            Some(e) if asked == 0 => return Err(e),
+            // Partitions without a leader are asked for again later; the others go on.
+            Some(e) => self.client.note_retry(&e),
+            None => {}
+        }
+        Ok(by_leader)
+    }
+
+    async fn ask_leader(&mut self, leader: i32, keys: &[Key]) -> Result<(), ClientError> {
+        let Some(source) = self.sources.get(&leader) else {
+            if !self.opening.contains_key(&leader) {
+                self.opening.insert(leader, self.client.open_to(leader)?);
+            }
+            return Ok(());
+        };
+        if source.answer.is_some() {
+            return Ok(());
+        }
+        let asked: BTreeMap<Key, (i64, i32)> =
+            keys.iter().map(|key| (key.clone(), self.asked(key))).collect();
+        let request = self.request(source, &asked).await?;
+        let source = self.sources.get_mut(&leader).expect("it was just there");
+        (source.told, source.asked_at) = (asked, self.client.env().now());
+        source.answer = source.connection.post(ApiKey::Fetch, source.version, &request, true)?;
+        Ok(())
+    }
+
+    /// Where a partition is fetched from, and in which leader epoch.
+    fn asked(&self, key: &Key) -> (i64, i32) {
+        (self.assigned[key].offset, self.client.leadership(&key.0, key.1).map_or(-1, |(_, epoch)| epoch))
+    }
+
+    /// The next request: everything, or what the session does not know.
+    async fn request(
+        &self,
+        source: &Source<E>,
+        asked: &BTreeMap<Key, (i64, i32)>,
+    ) -> Result<FetchRequest, ClientError> {
+        let mut topics: Vec<FetchTopic> = Vec::new();
+        for (key, (offset, epoch)) in asked {
+            if source.session_id != 0 && source.told.get(key) == Some(&(*offset, *epoch)) {
+                continue;
+            }
+            let (topic, partition) = key;
+            let id = self.client.look_up(topic).await?.id;
+            if topics.last().is_none_or(|t| *t.topic != **topic) {
+                let topic = Str::from(topic.as_str());
+                topics.push(FetchTopic { topic, topic_id: id, partitions: Vec::new() });
+            }
+            topics.last_mut().expect("it was just made").partitions.push(FetchPartition {
+                partition: *partition,
+                current_leader_epoch: *epoch,
+                fetch_offset: *offset,
+                partition_max_bytes: self.config.partition_max_bytes,
+                ..Default::default()
+            });
+        }
+        let mut forgotten = Vec::new();
+        for (topic, partition) in
+            source.told.keys().filter(|key| source.session_id != 0 && !asked.contains_key(key))
+        {
+            // A topic that is gone is gone from the session too.
+            let topic_id = self.client.look_up(topic).await.map_or(Uuid::ZERO, |info| info.id);
+            let topic = Str::from(topic.as_str());
+            forgotten.push(ForgottenTopic { topic, topic_id, partitions: vec![*partition] });
+        }
+        Ok(FetchRequest {
+            max_wait_ms: self.config.max_wait.as_millis() as i32,
+            min_bytes: self.config.min_bytes,
+            max_bytes: self.config.max_bytes,
+            isolation_level: i8::from(self.is_committed),
+            session_id: source.session_id,
+            session_epoch: source.session_epoch,
+            topics,
+            forgotten_topics_data: forgotten,
+            ..Default::default()
+        })
+    }
+
+    /// A leader could not be asked for these partitions.
+    fn miss_leader(&mut self, leader: i32, keys: &[Key]) {
+        self.lose_leader(leader);
+        keys.iter().for_each(|key| self.client.forget(&key.0));
+    }
+
+    /// A leader cannot be asked: who leads is to be found out anew.
+    fn lose_leader(&mut self, leader: i32) {
+        if let Some(source) = self.sources.remove(&leader) {
+            source.told.keys().for_each(|key| self.client.forget(&key.0));
+        }
+    }
+
+    /// Gives up the leaders from which nothing has come for too long since they were asked: an answer may take long over a slow
+    /// link, and then its parts arrive. Returns when the next look is due; `None` if no leader is left to wait for.
+    fn lose_silent_leaders(&mut self) -> Option<Mono> {
+        let silence = self.config.max_wait + self.client.config().request_timeout;
+        let due = |source: &Source<E>| source.asked_at.max(source.connection.heard_at()) + silence;
+        let now = self.client.env().now();
+        let asked = self.sources.iter().filter(|(_, source)| source.answer.is_some());
+        let (silent, others): (Vec<_>, Vec<_>) =
+            asked.map(|(leader, source)| (*leader, due(source))).partition(|(_, due)| *due <= now);
+        silent.into_iter().for_each(|(leader, _)| self.lose_leader(leader));
+        others.into_iter().map(|(_, due)| due).min()
+    }
+
+    /// Takes in an answer to what was asked from the positions `told`.
+    async fn take_in(
+        &mut self,
+        response: FetchResponse,
+        told: &BTreeMap<Key, (i64, i32)>,
+    ) -> Result<(), ClientError> {
+        let mut failed = None;
+        for topic in response.responses {
+            let Some(name) = self.name_of(&topic.topic, topic.topic_id).await? else {
+                // One of these topics was deleted, or created again.
+                self.assigned.keys().for_each(|(topic, _)| self.client.forget(topic));
+                self.setback = Some(ClientError::Broker(ErrorCode::UnknownTopicId, String::new()));
+                continue;
+            };
+            let known = || self.client.topic_id(&name).unwrap_or(Uuid::ZERO);
+            let topic_id = if topic.topic_id == Uuid::ZERO { known() } else { topic.topic_id };
+            for p in topic.partitions {
+                let key = (name.to_string(), p.partition_index);
+                // A partition whose position was moved meanwhile is asked for anew.
+                let asked_from = told.get(&key).map(|(offset, _)| *offset);
+                if self.assigned.get(&key).is_none_or(|at| asked_from != Some(at.offset))
+                    || self.paused.contains(&key)
+                {
+                    continue;
+                }
+                match ErrorCode::from_code(p.error_code) {
+                    ErrorCode::None => {}
+                    ErrorCode::OffsetOutOfRange => {
+                        self.reset(key).await?;
+                        continue;
+                    }
+                    code => {
+                        self.client.forget(&key.0);
+                        failed = Some(ClientError::Broker(code, format!("{}-{}", key.0, key.1)));
+                        continue;
+                    }
+                }
+                let Some(at) = self.assigned.get_mut(&key) else { continue };
+                // Brokers before Kafka 0.11 know no transactions, and tell no end of them.
+                let is_told = self.is_committed && 0 <= p.last_stable_offset;
+                self.ends.insert(key.clone(), if is_told { p.last_stable_offset } else { p.high_watermark });
+                at.is_of(topic_id);
+                let records = p.records.unwrap_or_default();
+                let mut aborted = Aborted::new(p.aborted_transactions.unwrap_or_default());
+                for (start, view) in batch::batches(&records) {
+                    if self.is_committed && aborted.has(&view) {
+                        at.offset = at.offset.max(view.last_offset().0 + 1);
+                        continue;
+                    }
+                    let bytes = records.slice(start..start + view.size().ok_or(ClientError::Decode)?);
+                    let (crcs, ready) = (self.config.check_crcs, &mut self.ready);
+                    if let Err(e) = read_batch(&name, key.1, &view, &bytes, crcs, at, ready) {
+                        // Another broker may have a good copy of it.
+                        self.client.forget(&key.0);
+                        failed = Some(e);
+                        break;
+                    }
+                }
+            }
+        }
+        // Records that came beside are given first.
+        failed.filter(|_| self.ready.is_empty()).map_or(Ok(()), Err)
+    }
+
+    /// Moves a position that a leader has refused into the log.
+    async fn reset(&mut self, key: Key) -> Result<(), ClientError> {
+        let (topic, partition) = &key;
+        self.client.forget(topic);
+        self.setback = Some(ClientError::Broker(ErrorCode::OffsetOutOfRange, format!("{topic}-{partition}")));
+        let start = self.client.find_offset(topic, *partition, -2).await?;
+        let end = self.client.find_offset(topic, *partition, -1).await?;
+        // Another broker may lead by now, whose log has the position.
+        if let Some(at) = self.assigned.get_mut(&key).filter(|at| !(start..=end).contains(&at.offset)) {
+            let offset = if self.config.reset_to_earliest { start } else { end };
+            tracing::warn!(
+                "{topic}-{partition} has the offsets {start} to {end}, and not {}: reading goes on at {offset}",
+                at.offset
+            );
+            *at = At::new(offset, -1);
+        }
+        Ok(())
+    }
+
+    async fn name_of(&self, name: &Str, id: Uuid) -> Result<Option<Str>, ClientError> {
+        if id == Uuid::ZERO {
+            return Ok(Some(name.clone()));
+        }
+        for (topic, _) in self.assigned.keys() {
+            if self.client.look_up(topic).await?.id == id {
+                return Ok(Some(Str::from(topic.as_str())));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl<E: Env> Drop for Source<E> {
+    fn drop(&mut self) {
+        self.connection.close();
+    }
+}
+
+impl<E: Env> Source<E> {
+    fn answered(&mut self, session_id: i32) {
+        self.session_epoch = match (self.session_id, session_id) {
+            (_, 0) => 0,
+            (0, _) => 1,
+            _ => self.session_epoch.checked_add(1).unwrap_or(1),
+        };
+        self.session_id = session_id;
+    }
+}
