@@ -2,10 +2,7 @@
 
 pub(crate) mod fetch_session;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, atomic::AtomicBool},
-};
+use std::sync::{Arc, Mutex, atomic::AtomicBool};
 
 use ottla_core::{
     controller::Image,
@@ -19,8 +16,8 @@ use crate::{
     controller::{Channel, Common, Controller},
     coordinators::{groups::Groups, producer_ids::ProducerIds, transactions::Transactions},
     ground::{
-        NO_PANIC,
         clock::ComparedClock,
+        connections::Connections,
         loggers::Loggers,
         metrics::{Metrics, Refusal},
         published::Published,
@@ -51,7 +48,7 @@ pub struct Broker<E: Env> {
     pub(crate) transactions: Arc<Transactions<E>>,
     pub(crate) producer_ids: Arc<ProducerIds<E>>,
     pub(crate) sessions: Mutex<FetchSessions>,
-    connections: Mutex<Connections>,
+    pub(crate) connections: Connections,
     /// The image that the replicas have applied last; none before they serve. A task that changes the
     /// replicas holds the lock.
     pub(crate) taken_in: tokio::sync::Mutex<Option<Arc<Image>>>,
@@ -62,31 +59,6 @@ pub struct Broker<E: Env> {
     /// The broker is about to stop: from now on every heartbeat asks for that.
     pub(crate) is_leaving: AtomicBool,
     pub(crate) stopping: CancellationToken,
-}
-
-/// The open connections.
-#[derive(Default)]
-struct Connections {
-    /// How many there are, by the peer's host.
-    by_host: BTreeMap<String, usize>,
-    /// The same by the listener's name.
-    by_listener: BTreeMap<String, usize>,
-    /// The connections beyond a limit among them.
-    extra: usize,
-}
-
-/// Connections beyond `max.connections` for nodes that share a listener with clients, and for operators.
-const EXTRA_MAX: usize = 64;
-
-/// How a connection is let in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Admission {
-    /// There is room.
-    Free,
-    /// A limit is reached: the connection has to show that it is a node's or an operator's.
-    Extra,
-    /// There are too many.
-    Refused,
 }
 
 /// The parts of a broker.
@@ -117,6 +89,7 @@ impl<E: Env> Broker<E> {
         let transactions = Transactions::new(&common, groups.clone(), producer_ids.clone());
         let Common { env, settings, clock, metrics, replicas, channel, stopping } = common;
         let slots = settings.latest().fetch_sessions_max;
+        let connections = Connections::new(settings.clone(), metrics.clone());
         Arc::new(Broker {
             env,
             disk,
@@ -135,7 +108,7 @@ impl<E: Env> Broker<E> {
             throttle,
             groups,
             sessions: Mutex::new(FetchSessions::new(slots)),
-            connections: Mutex::default(),
+            connections,
             taken_in: tokio::sync::Mutex::default(),
             is_ready: false.into(),
             registers: false.into(),
@@ -160,56 +133,11 @@ impl<E: Env> Broker<E> {
         self.clock.skew_ms(&self.env)
     }
 
-    /// Lets a connection in, unless there are too many: that keeps clients out, and no node.
-    pub(crate) fn admit(&self, host: &str, listener: &str, is_for_nodes: bool) -> Admission {
-        let mut connections = self.connections.lock().expect(NO_PANIC);
-        let all: usize = connections.by_host.values().sum();
-        let mine = connections.by_host.get(host).copied().unwrap_or_default();
-        let limits = self.settings.latest().connections;
-        let is_full = !is_for_nodes && (limits.count_max <= all || limits.count_per_host_max <= mine);
-        let admission = match is_full {
-            false => Admission::Free,
-            true if connections.extra < EXTRA_MAX => Admission::Extra,
-            true => return Admission::Refused,
-        };
-        connections.extra += usize::from(is_full);
-        connections.by_host.insert(host.to_owned(), mine + 1);
-        *connections.by_listener.entry(listener.to_owned()).or_default() += 1;
-        self.metrics.connections.inc();
-        admission
-    }
-
-    /// A connection beyond the limit is a node's, and stays.
-    pub(crate) fn is_extra_no_more(&self) {
-        self.connections.lock().expect(NO_PANIC).extra -= 1;
-    }
-
     /// Counts a refusal, and logs it unless the same peer's last one is fresh.
     pub(crate) fn refuse(&self, host: &str, refusal: Refusal) {
         self.metrics.refused(refusal, 1);
         if self.metrics.may_log(host, self.env.now()) {
             tracing::warn!(host, reason = refusal.reason(), "refused");
-        }
-    }
-
-    /// The number of open connections, by the listener's name.
-    pub(crate) fn connections(&self) -> BTreeMap<String, usize> {
-        self.connections.lock().expect(NO_PANIC).by_listener.clone()
-    }
-
-    /// A connection has ended.
-    pub(crate) fn leave(&self, host: &str, listener: &str, is_extra: bool) {
-        let mut connections = self.connections.lock().expect(NO_PANIC);
-        if let Some(count) = connections.by_listener.get_mut(listener) {
-            *count -= 1;
-        }
-        connections.extra -= usize::from(is_extra);
-        if let Some(mine) = connections.by_host.get_mut(host) {
-            self.metrics.connections.dec();
-            *mine -= 1;
-            if *mine == 0 {
-                connections.by_host.remove(host);
-            }
         }
     }
 }

@@ -2,6 +2,7 @@
 //! nodes are reached.
 
 pub(crate) mod clock;
+pub(crate) mod connections;
 pub(crate) mod error;
 pub(crate) mod files;
 pub(crate) mod loggers;

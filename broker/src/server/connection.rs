@@ -115,7 +115,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         let client = header.ok().and_then(|header| header.client_id);
         if client.is_some_and(|name| NODE_CLIENTS.contains(&&*name)) {
             (self.is_extra, self.idle_max) = (false, self.broker.settings.latest().connections.idle_max);
-            self.broker.is_extra_no_more();
+            self.broker.connections.keep_extra();
         } else if !api.is_for_upkeep() {
             return Err(refused);
         }

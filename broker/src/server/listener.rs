@@ -10,9 +10,10 @@ use tokio_util::task::TaskTracker;
 
 use super::connection::Connection;
 use crate::{
-    broker::{Admission, Broker},
+    broker::Broker,
     ground::{
         StartError,
+        connections::Admission,
         error::HTTP_LISTENER,
         metrics::Refusal,
         topology::{Audience, ListenerSpec, Topology, address},
@@ -125,7 +126,7 @@ impl<E: Env> Broker<E> {
                 }
             };
             let host = incoming.peer_host();
-            let admission = self.admit(&host, &name, is_for_nodes);
+            let admission = self.connections.admit(&host, &name, is_for_nodes);
             if admission == Admission::Refused {
                 self.refuse(&host, Refusal::TooManyConnections);
                 continue;
@@ -140,7 +141,7 @@ impl<E: Env> Broker<E> {
                     Ok(stream) => Connection::new(broker.clone(), stream, origin, is_extra).run().await,
                     Err(_) => is_extra,
                 };
-                broker.leave(&host, &listener, is_extra);
+                broker.connections.leave(&host, &listener, is_extra);
                 drop(token);
             });
         }

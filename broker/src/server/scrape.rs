@@ -132,7 +132,7 @@ impl<E: Env> Broker<E> {
         let gauge = |name, help, value: u64| Family::gauge(name, help).with("", value);
         let mut connections =
             Family::gauge("kafka_server_socket_server_metrics_connection_count", "Open connections");
-        for (listener, count) in self.connections() {
+        for (listener, count) in self.connections.by_listener() {
             connections.add(&label("listener", &listener), count);
         }
         connections.write(out);

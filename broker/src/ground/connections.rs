@@ -1,0 +1,90 @@
+//! The open connections, and whether another one is let in.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use super::{NO_PANIC, metrics::Metrics, published::Published, settings::Settings};
+
+/// The open connections of a node.
+pub(crate) struct Connections {
+    settings: Arc<Published<Settings>>,
+    metrics: Arc<Metrics>,
+    counts: Mutex<Counts>,
+}
+
+#[derive(Default)]
+struct Counts {
+    /// How many there are, by the peer's host.
+    by_host: BTreeMap<String, usize>,
+    /// The same by the listener's name.
+    by_listener: BTreeMap<String, usize>,
+    /// The connections beyond a limit among them.
+    extra: usize,
+}
+
+/// Connections beyond `max.connections` for nodes that share a listener with clients, and for operators.
+const EXTRA_MAX: usize = 64;
+
+/// How a connection is let in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    /// There is room.
+    Free,
+    /// A limit is reached: the connection has to show that it is a node's or an operator's.
+    Extra,
+    /// There are too many.
+    Refused,
+}
+
+impl Connections {
+    pub(crate) fn new(settings: Arc<Published<Settings>>, metrics: Arc<Metrics>) -> Connections {
+        Connections { settings, metrics, counts: Mutex::default() }
+    }
+
+    /// Lets a connection in, unless there are too many: that keeps clients out, and no node.
+    pub(crate) fn admit(&self, host: &str, listener: &str, is_for_nodes: bool) -> Admission {
+        let mut counts = self.counts.lock().expect(NO_PANIC);
+        let all: usize = counts.by_host.values().sum();
+        let mine = counts.by_host.get(host).copied().unwrap_or_default();
+        let limits = self.settings.latest().connections;
+        let is_full = !is_for_nodes && (limits.count_max <= all || limits.count_per_host_max <= mine);
+        let admission = match is_full {
+            false => Admission::Free,
+            true if counts.extra < EXTRA_MAX => Admission::Extra,
+            true => return Admission::Refused,
+        };
+        counts.extra += usize::from(is_full);
+        counts.by_host.insert(host.to_owned(), mine + 1);
+        *counts.by_listener.entry(listener.to_owned()).or_default() += 1;
+        self.metrics.connections.inc();
+        admission
+    }
+
+    /// A connection beyond the limit is a node's, and stays.
+    pub(crate) fn keep_extra(&self) {
+        self.counts.lock().expect(NO_PANIC).extra -= 1;
+    }
+
+    /// The number of open connections, by the listener's name.
+    pub(crate) fn by_listener(&self) -> BTreeMap<String, usize> {
+        self.counts.lock().expect(NO_PANIC).by_listener.clone()
+    }
+
+    /// A connection has ended.
+    pub(crate) fn leave(&self, host: &str, listener: &str, is_extra: bool) {
+        let mut counts = self.counts.lock().expect(NO_PANIC);
+        if let Some(count) = counts.by_listener.get_mut(listener) {
+            *count -= 1;
+        }
+        counts.extra -= usize::from(is_extra);
+        if let Some(mine) = counts.by_host.get_mut(host) {
+            self.metrics.connections.dec();
+            *mine -= 1;
+            if *mine == 0 {
+                counts.by_host.remove(host);
+            }
+        }
+    }
+}
