@@ -99,6 +99,12 @@ impl Api {
             || matches!(self.key, ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::DescribeCluster)
     }
 
+    /// Whether a request is of this API, in a version that the schema has.
+    pub(crate) fn decodes(&self, key: i16, version: i16) -> bool {
+        let (first, last) = self.key.spec().versions;
+        key == self.key as i16 && (first..=last).contains(&version)
+    }
+
     /// First and last version on the listeners of an audience, if the API is served there.
     pub(crate) fn versions(&self, audience: Audience) -> Option<(i16, i16)> {
         match audience {

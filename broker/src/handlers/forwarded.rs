@@ -254,7 +254,13 @@ mod tests {
                     correlation_id: 7,
                     client_id: None,
                 };
-                let request = Request { key, header, version, body: Reader::new(empty.freeze(), flexible) };
+                let request = Request {
+                    key,
+                    header,
+                    version,
+                    body: Reader::new(empty.freeze(), flexible),
+                    throttle_ms: 0,
+                };
                 let mut reply = Reply::<TokioEnv>::default();
                 let refused = refuse(&request, "why", &mut reply);
                 assert!(refused.is_ok() && 8 < reply.out.len(), "{key:?} {version}: {refused:?}");

@@ -74,13 +74,19 @@ fn decode(frame: &Bytes, audience: Audience) -> Result<Decoded, Close> {
     }
     let header = RequestHeader::decode(&mut body, is_flexible(key, version));
     let header = header.map_err(|_| Close::Refused(Refusal::Undecodable))?;
-    Ok(Decoded::Known(api, Request { key, header, version, body }))
+    Ok(Decoded::Known(api, Request { key, header, version, body, throttle_ms: 0 }))
 }
 
 /// Decides whether a peer may perform the operation of an API. Every request passes here, Produce too. Connections have no
 /// principal in this release, so each may do all that its listener serves.
 pub(crate) fn authorize(api: &Api, origin: &Origin) -> Result<(), Close> {
     api.versions(origin.audience).map(drop).ok_or(Close::Refused(Refusal::UnknownApi))
+}
+
+/// Returns how long a peer is to wait before its next request, in milliseconds. Every request passes here, Produce too. This
+/// release has no quotas.
+pub(crate) fn throttle(_: &Api, _: &Origin) -> i32 {
+    0
 }
 
 impl<E: Env> Broker<E> {
@@ -93,7 +99,7 @@ impl<E: Env> Broker<E> {
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
         let began = self.env.now();
-        let (api, request) = match decode(&frame, origin.audience)? {
+        let (api, mut request) = match decode(&frame, origin.audience)? {
             Decoded::Known(api, request) => (api, request),
             Decoded::NewerClient(correlation_id) => {
                 let response = metadata::unsupported_api_versions();
@@ -102,6 +108,7 @@ impl<E: Env> Broker<E> {
             }
         };
         authorize(api, origin)?;
+        request.throttle_ms = throttle(api, origin);
         let is_for_another =
             api.decider == Decider::Controller && !origin.is_forwarded && !self.quorum.is_active();
         let is_for_another = is_for_another && !alter_configs::is_about_loggers(&request);

@@ -118,7 +118,7 @@ impl<E: Env> Reply<E> {
     /// Writes the answer to a request.
     #[allow(clippy::unnecessary_wraps)]
     pub(super) fn answer(&mut self, r: &Request, mut response: impl Message) -> Result<(), Close> {
-        response.throttle(THROTTLE_MS);
+        response.throttle(r.throttle_ms);
         self.frame(r.key, r.version, r.header.correlation_id, |w| response.encode(w, r.version));
         Ok(())
     }
@@ -130,15 +130,14 @@ impl<E: Env> Reply<E> {
     }
 }
 
-/// How long a client is to wait with its next request: this release has no quotas.
-pub(super) const THROTTLE_MS: i32 = 0;
-
 /// A request with its header read.
 pub(crate) struct Request {
     pub(crate) key: ApiKey,
     pub(crate) header: RequestHeader,
     pub(crate) version: i16,
     pub(super) body: Reader,
+    /// How long the client is to wait before its next request.
+    pub(super) throttle_ms: i32,
 }
 
 impl Request {

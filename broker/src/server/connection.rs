@@ -25,7 +25,6 @@ use ottla_core::{
 };
 use ottla_net::{
     header::{RequestHeader, is_flexible, peek},
-    messages::ApiKey,
     receive::ReceiveBuffer,
     wire::Reader,
 };
@@ -39,6 +38,7 @@ use crate::{
         authorize,
         produce::{Known, Produce, Refused, Settled},
         request::{Close, Origin, Reply},
+        throttle,
     },
     storage::partition::Partition,
 };
@@ -176,10 +176,12 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             if self.is_extra {
                 self.check_extra(&frame, key, version)?;
             }
-            if key == ApiKey::Produce as i16 && (3..=13).contains(&version) {
+            if PRODUCE.decodes(key, version) {
                 authorize(PRODUCE, &self.origin)?;
+                let throttle_ms = throttle(PRODUCE, &self.origin);
                 let (wall, now) = (self.broker.clock.wall(&self.broker.env), self.broker.env.now());
-                let taken = self.produce.read(frame, &known(&self.broker, &self.origin), wall, now);
+                let taken =
+                    self.produce.read(frame, throttle_ms, &known(&self.broker, &self.origin), wall, now);
                 taken.map_err(|_| Close::Refused(Refusal::Undecodable))?;
                 if let Some((speaker, partitions, adds)) = self.produce.asks() {
                     // Those before it need not wait.

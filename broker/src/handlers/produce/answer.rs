@@ -13,7 +13,6 @@ use ottla_core::{
 use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
 use super::{Known, Part, Pending, State, Topic};
-use crate::handlers::request::THROTTLE_MS;
 
 impl<E: Env> Pending<E> {
     pub(super) fn encode(&self, known: &Known<'_, E>, out: &mut BytesMut) {
@@ -44,7 +43,7 @@ impl<E: Env> Pending<E> {
             }
             w.no_tags();
         }
-        w.i32(THROTTLE_MS);
+        w.i32(self.throttle_ms);
         encode_endpoints(&mut w, leaders.keys(), &known.replicas.image(), known.listener);
         let length = (out.len() - start - 4) as i32;
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());

@@ -100,6 +100,7 @@ struct Pending<E: Env> {
     correlation_id: i32,
     version: i16,
     acks: i16,
+    throttle_ms: i32,
     began: Mono,
     /// The end of the request's own time-out.
     deadline: Mono,
@@ -211,6 +212,7 @@ impl<E: Env> Produce<E> {
     pub(crate) fn read(
         &mut self,
         frame: BytesMut,
+        throttle_ms: i32,
         known: &Known<'_, E>,
         wall: Timestamp,
         now: Mono,
@@ -234,6 +236,7 @@ impl<E: Env> Produce<E> {
             correlation_id: 0,
             version: 0,
             acks: 0,
+            throttle_ms: 0,
             began: Mono(0),
             deadline: Mono(0),
             sync_deadline: Mono(0),
@@ -243,6 +246,7 @@ impl<E: Env> Produce<E> {
         pending.correlation_id = correlation_id;
         pending.version = version;
         pending.acks = acks;
+        pending.throttle_ms = throttle_ms;
         pending.began = now;
         pending.deadline = now + timeout;
         pending.sync_deadline = now + timeout.max(SYNC_STALL);
