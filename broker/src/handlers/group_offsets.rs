@@ -119,6 +119,13 @@ impl<P> Topics<P> {
     }
 }
 
+/// The partitions of a topic whose offsets are asked for.
+#[derive(Clone)]
+struct Wanted {
+    name: Str,
+    indexes: Vec<i32>,
+}
+
 impl<E: Env> Broker<E> {
     pub(super) async fn offset_commit(
         &self,
@@ -308,10 +315,12 @@ impl<E: Env> Broker<E> {
         let mut response = OffsetFetchResponse::default();
         let stable_at = request.require_stable.then(|| self.env.now());
         if version < 8 {
-            let wanted: Option<Vec<(Str, Vec<i32>)>> = request
-                .topics
-                .as_ref()
-                .map(|topics| topics.iter().map(|t| (t.name.clone(), t.partition_indexes.clone())).collect());
+            let wanted: Option<Vec<Wanted>> = request.topics.as_ref().map(|topics| {
+                topics
+                    .iter()
+                    .map(|t| Wanted { name: t.name.clone(), indexes: t.partition_indexes.clone() })
+                    .collect()
+            });
             let asker = Asker::of(&request.group_id, stable_at);
             let found = match self.committed_offsets(asker, wanted.clone()).await {
                 Ok(found) => found,
@@ -363,12 +372,13 @@ impl<E: Env> Broker<E> {
                     _ if version < TOPIC_IDS => topic.name.clone(),
                     Some(found) => Str::from(found.name.to_string()),
                     None => {
-                        let entry = (topic.name.clone(), topic.partition_indexes.clone());
+                        let entry =
+                            Wanted { name: topic.name.clone(), indexes: topic.partition_indexes.clone() };
                         unknown.push((topic.topic_id, nowhere(entry, ErrorCode::UnknownTopicId)));
                         continue;
                     }
                 };
-                wanted.push((name, topic.partition_indexes.clone()));
+                wanted.push(Wanted { name, indexes: topic.partition_indexes.clone() });
             }
             wanted
         });
@@ -401,10 +411,10 @@ impl<E: Env> Broker<E> {
     async fn committed_offsets(
         &self,
         asker: Asker<'_>,
-        wanted: Option<Vec<(Str, Vec<i32>)>>,
+        wanted: Option<Vec<Wanted>>,
     ) -> Result<Vec<Found>, ErrorCode> {
         let places = wanted.as_ref().map(|wanted| {
-            let each = |(topic, indexes): &(Str, Vec<i32>)| {
+            let each = |Wanted { name: topic, indexes }: &Wanted| {
                 indexes.iter().map(|index| (topic.to_string(), *index)).collect::<Vec<_>>()
             };
             wanted.iter().flat_map(each).collect()
@@ -444,7 +454,7 @@ impl<E: Env> Broker<E> {
             return Ok(all);
         };
         let mut found = found;
-        let topic = |(name, indexes): (Str, Vec<i32>)| {
+        let topic = |Wanted { name, indexes }| {
             let partitions = found.by_ref().take(indexes.len());
             (name, partitions.map(|(_, index, offset)| fetched(index, offset)).collect())
         };
@@ -514,7 +524,7 @@ fn committed(
 }
 
 /// A topic that cannot be looked up.
-fn nowhere((name, indexes): (Str, Vec<i32>), error: ErrorCode) -> Found {
+fn nowhere(Wanted { name, indexes }: Wanted, error: ErrorCode) -> Found {
     (name, indexes.into_iter().map(|index| Fetched { index, offset: None, error }).collect())
 }
 

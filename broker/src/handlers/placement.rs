@@ -58,10 +58,7 @@ impl<E: Env> Broker<E> {
         request: &ElectLeadersRequest,
         version: i16,
     ) -> ElectLeadersResponse {
-        let entries = |topics: &Vec<TopicPartitions>| -> Vec<(Str, Vec<i32>)> {
-            topics.iter().map(|t| (t.topic.clone(), t.partitions.clone())).collect()
-        };
-        let given = request.topic_partitions.as_ref().map(entries);
+        let given = request.topic_partitions.clone();
         if given.as_ref().is_some_and(Vec::is_empty) {
             return ElectLeadersResponse::default();
         }
@@ -95,7 +92,7 @@ impl<E: Env> Broker<E> {
             let is_told = !is_all || refusal.as_ref().is_none_or(|r| r.code != ErrorCode::ElectionNotNeeded);
             is_told.then(|| partition_result(partition_id, refusal.as_ref()))
         };
-        let topic = |(topic, indexes): (Str, Vec<i32>)| ReplicaElectionResult {
+        let topic = |TopicPartitions { topic, partitions: indexes }| ReplicaElectionResult {
             topic,
             partition_result: indexes.into_iter().filter_map(&mut result).collect(),
         };
@@ -107,11 +104,11 @@ impl<E: Env> Broker<E> {
 
     /// Asks the brokers which copies go furthest, of partitions that nobody leads: the others are truncated to the one that is
     /// elected. Kafka takes the first replica that is there.
-    async fn longest_copies(&self, given: Option<&[(Str, Vec<i32>)]>) -> BTreeMap<(Str, i32), i32> {
+    async fn longest_copies(&self, given: Option<&[TopicPartitions]>) -> BTreeMap<(Str, i32), i32> {
         let image = self.quorum.image();
         let entries = given.map_or_else(|| all_entries(&image), <[_]>::to_vec);
         let mut asked: BTreeMap<i32, Vec<ListOffsetsTopic>> = BTreeMap::new();
-        for (name, indexes) in &entries {
+        for TopicPartitions { topic: name, partitions: indexes } in &entries {
             for index in indexes {
                 let at = usize::try_from(*index).ok();
                 let found = at.and_then(|at| image.topic(name)?.partitions.get(at));
@@ -272,8 +269,8 @@ fn election_of(request: &ElectLeadersRequest, version: i16) -> Result<Election, 
 }
 
 /// Answers that no election was held: one refusal stands for the whole answer, and at every partition too.
-fn no_election(entries: Vec<(Str, Vec<i32>)>, refusal: &Refusal) -> ElectLeadersResponse {
-    let result = |(topic, indexes): (Str, Vec<i32>)| ReplicaElectionResult {
+fn no_election(entries: Vec<TopicPartitions>, refusal: &Refusal) -> ElectLeadersResponse {
+    let result = |TopicPartitions { topic, partitions: indexes }| ReplicaElectionResult {
         topic,
         partition_result: indexes.into_iter().map(|index| partition_result(index, Some(refusal))).collect(),
     };
@@ -296,15 +293,16 @@ fn why(refusal: &Refusal) -> Option<Str> {
     if refusal.message.is_empty() { None } else { message(refusal.message.clone()) }
 }
 
-fn all_entries(image: &Image) -> Vec<(Str, Vec<i32>)> {
-    let of = |topic: &TopicImage| {
-        (Str::from(topic.name.to_string()), (0..topic.partitions.len() as i32).collect())
+fn all_entries(image: &Image) -> Vec<TopicPartitions> {
+    let of = |topic: &TopicImage| TopicPartitions {
+        topic: Str::from(topic.name.to_string()),
+        partitions: (0..topic.partitions.len() as i32).collect(),
     };
     image.topics().map(of).collect()
 }
 
-fn places(entries: &[(Str, Vec<i32>)]) -> Vec<(Str, i32)> {
-    let of = |(topic, indexes): &(Str, Vec<i32>)| {
+fn places(entries: &[TopicPartitions]) -> Vec<(Str, i32)> {
+    let of = |TopicPartitions { topic, partitions: indexes }: &TopicPartitions| {
         indexes.iter().map(|index| (topic.clone(), *index)).collect::<Vec<_>>()
     };
     entries.iter().flat_map(of).collect()

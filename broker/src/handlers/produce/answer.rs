@@ -1,6 +1,6 @@
 //! The answer to a produce request.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use bytes::BytesMut;
 use ottla_core::{
@@ -8,15 +8,22 @@ use ottla_core::{
     env::Env,
     errors::ErrorCode,
     record::check::BatchError,
-    types::{NodeId, Uuid},
+    types::{LeaderEpoch, NodeId, Uuid},
 };
 use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
 use super::{Known, Part, Pending, State, Topic};
 
+/// The broker that leads a partition whose batch was refused here.
+#[derive(Clone, Copy)]
+struct OtherLeader {
+    node: NodeId,
+    epoch: LeaderEpoch,
+}
+
 impl<E: Env> Pending<E> {
     pub(super) fn encode(&self, known: &Known<'_, E>, out: &mut BytesMut) {
-        let mut leaders = BTreeMap::new();
+        let mut leaders = BTreeSet::new();
         let start = out.len();
         out.extend_from_slice(&[0; 4]);
         let v = self.version;
@@ -39,12 +46,12 @@ impl<E: Env> Pending<E> {
             for part in parts.by_ref().take(topic.parts) {
                 let leader = part.other_leader(topic, known).filter(|_| 10 <= v);
                 part.encode(&mut w, v, leader);
-                leaders.extend(leader);
+                leaders.extend(leader.map(|leader| leader.node.0));
             }
             w.no_tags();
         }
         w.i32(self.throttle_ms);
-        encode_endpoints(&mut w, leaders.keys(), &known.replicas.image(), known.listener);
+        encode_endpoints(&mut w, leaders.iter(), &known.replicas.image(), known.listener);
         let length = (out.len() - start - 4) as i32;
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
@@ -78,7 +85,7 @@ pub(crate) fn encode_endpoints<'a>(
 
 impl<E: Env> Part<E> {
     /// Returns the leader and its epoch if the batch was refused because another broker leads the partition.
-    fn other_leader(&self, topic: &Topic, known: &Known<'_, E>) -> Option<(i32, i32)> {
+    fn other_leader(&self, topic: &Topic, known: &Known<'_, E>) -> Option<OtherLeader> {
         // One that is deposed would name itself.
         if known.is_deposed || !matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..)) {
             return None;
@@ -92,10 +99,10 @@ impl<E: Env> Part<E> {
                 image.topic(name)?.partitions.get(usize::try_from(self.index).ok()?)
             }
         };
-        found.and_then(|p| Some((p.leader?.0, p.leader_epoch.0)))
+        found.and_then(|p| Some(OtherLeader { node: p.leader?, epoch: p.leader_epoch }))
     }
 
-    fn encode(&self, w: &mut Writer<'_>, v: i16, leader: Option<(i32, i32)>) {
+    fn encode(&self, w: &mut Writer<'_>, v: i16, leader: Option<OtherLeader>) {
         w.i32(self.index);
         let (code, base, append_time, log_start, blame) = match &self.state {
             State::Kept(appended) => {
@@ -124,10 +131,10 @@ impl<E: Env> Part<E> {
         }
         match leader {
             None => w.no_tags(),
-            Some((id, epoch)) => w.tagged(|tags| {
+            Some(OtherLeader { node, epoch }) => w.tagged(|tags| {
                 tags.put(0, |w| {
-                    w.i32(id);
-                    w.i32(epoch);
+                    w.i32(node.0);
+                    w.i32(epoch.0);
                     w.no_tags();
                 });
             }),

@@ -46,7 +46,7 @@ pub(crate) use self::trouble::Offline;
 use self::{
     replication::Role,
     shared::Shared,
-    traffic::Traffic,
+    traffic::{Traffic, Written},
     transactions::Verified,
     trouble::Troubles,
     waiters::{Reached, Waiters},
@@ -255,7 +255,10 @@ impl<E: Env> Partition<E> {
                 room = Err(ErrorCode::KafkaStorageError);
             }
             let appended = incoming.result.as_ref().ok();
-            self.was_written(appended.map(|appended| ((appended.end - appended.base) as u64, size)));
+            self.was_written(
+                appended
+                    .map(|appended| Written { records: (appended.end - appended.base) as u64, bytes: size }),
+            );
             if let Ok(appended) = &incoming.result {
                 let wait_for = &mut wait_for[usize::from(incoming.for_all)];
                 *wait_for = (*wait_for).max(Some(appended.end));

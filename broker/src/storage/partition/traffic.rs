@@ -95,12 +95,19 @@ fn add(counter: &AtomicU64, count: u64) {
     counter.fetch_add(count, Ordering::Relaxed);
 }
 
+/// The records of a batch that was appended.
+#[derive(Clone, Copy)]
+pub(super) struct Written {
+    pub(super) records: u64,
+    pub(super) bytes: u64,
+}
+
 impl Traffic {
     /// A request has written so many records and bytes; `None` if it was refused.
-    pub(super) fn wrote(&self, appended: Option<(u64, u64)>) {
+    pub(super) fn wrote(&self, appended: Option<Written>) {
         add(&self.writes[0], 1);
         match appended {
-            Some((records, bytes)) => {
+            Some(Written { records, bytes }) => {
                 add(&self.written[0], records);
                 add(&self.written[1], bytes);
             }
@@ -137,7 +144,7 @@ impl<E: ottla_core::env::Env> super::Partition<E> {
         self.shared.traffic.read(bytes);
     }
 
-    pub(super) fn was_written(&self, appended: Option<(u64, u64)>) {
+    pub(super) fn was_written(&self, appended: Option<Written>) {
         self.traffic.wrote(appended);
         self.shared.traffic.wrote(appended);
     }
