@@ -71,19 +71,12 @@ impl Raft {
     }
 
     /// Returns the end of what so many voters have made durable.
-    fn durable_on(&self, count: usize) -> Option<Offset> {
+    pub(super) fn durable_on(&self, count: usize) -> Option<Offset> {
         let Role::Leader { voters, .. } = &self.role else { return None };
         let own = self.is_voter().then_some(self.durable);
         let mut ends: Vec<Offset> = voters.values().map(|progress| progress.end).chain(own).collect();
         ends.sort_unstable_by(|a, b| b.cmp(a));
         ends.get(count - 1).copied()
-    }
-
-    /// Returns `committed`, unless a test has planted a wrong rule.
-    fn or_planted(&self, committed: Option<Offset>, start: Offset) -> Option<Offset> {
-        planted!("raft/commits-alone": committed = self.durable_on(1).filter(|end| start < *end));
-        planted!("raft/commits-earlier-epochs": committed = self.durable_on(self.needed()));
-        committed
     }
 
     pub(super) fn advance(&mut self, high_watermark: Offset, effects: &mut Vec<Effect>) {

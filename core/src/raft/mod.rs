@@ -40,6 +40,7 @@ pub mod control;
 mod history;
 mod leading;
 mod members;
+mod mutants;
 mod timing;
 mod voters;
 
@@ -457,12 +458,7 @@ impl Raft {
     /// know each other by their settings only elect nobody while a quorum has been formed without them.
     fn needed(&self) -> usize {
         let voters = self.members.voters.len();
-        let needed = if self.members.is_formed { majority(voters) } else { voters.max(1) };
-        planted!("raft/needs-no-majority": needed = match self.members.is_formed {
-            true => (needed - 1).max(1),
-            false => needed,
-        });
-        needed
+        self.needed_or_planted(if self.members.is_formed { majority(voters) } else { voters.max(1) })
     }
 
     fn others(&self) -> impl Iterator<Item = ReplicaKey> {

@@ -6,6 +6,7 @@
 
 mod checkpoints;
 mod compaction;
+mod mutants;
 pub(crate) mod replication;
 mod retention;
 pub(crate) mod shared;
@@ -34,7 +35,6 @@ use ottla_core::{
         lookup::{Candidate, FoundRecord, LookupError, Searched, Slice},
         producer_state::Verdict,
     },
-    planted,
     record::BatchView,
     situations::{Situation, reached},
     types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicName, Uuid},
@@ -676,14 +676,11 @@ impl<E: Env> Inner<E> {
     /// Returns the end of the records that are kept here. Records are kept once they are synced. If the topic
     /// wants no sync and the directory notes that, they are kept once they are written.
     fn kept(&self) -> Offset {
-        planted!("partition/acknowledges-before-sync",
-            return self.log.as_ref().map_or(Offset(0), Log::completed_end);
-        );
-        match &self.log {
+        self.or_planted(match &self.log {
             Ok(log) if self.is_noted && !log.config().sync_each() => log.completed_end(),
             Ok(log) => log.durable_end(),
             Err(_) => Offset(0),
-        }
+        })
     }
 
     fn read_to(

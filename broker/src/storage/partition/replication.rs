@@ -95,7 +95,7 @@ impl<E: Env> Inner<E> {
     }
 
     /// Whether it has the part already that the controller has decided.
-    fn has_role(&self, image: &PartitionImage) -> bool {
+    pub(super) fn has_role(&self, image: &PartitionImage) -> bool {
         self.epoch == image.leader_epoch
             && match &self.role {
                 Role::Leader(_) => true,
@@ -125,7 +125,7 @@ impl<E: Env> Partition<E> {
 
     /// Lets nothing be appended any more, and waits until what was is kept: its role is about to change, and where a
     /// follower fetches from it says that it has everything below on disk.
-    async fn quiesce(&self) {
+    pub(super) async fn quiesce(&self) {
         let signal = Arc::new(Notify::new());
         loop {
             {
@@ -199,22 +199,6 @@ impl<E: Env> Partition<E> {
         inner.waiters.tell_all();
         inner.advance();
         self.written(&inner);
-    }
-
-    /// Gives up the role before it follows in another, and returns its epoch and high watermark: followers truncated there before
-    /// KIP-101. Only tests plant that.
-    pub(in crate::storage) async fn planted_resign(
-        &self,
-        me: NodeId,
-        image: &PartitionImage,
-    ) -> Option<(LeaderEpoch, Offset)> {
-        if image.leader == Some(me) || self.lock().has_role(image) {
-            return None;
-        }
-        self.quiesce().await;
-        let mut inner = self.lock();
-        (inner.is_changing, inner.role) = (false, Role::Follower(None));
-        Some((inner.epoch, inner.high_watermark))
     }
 
     /// Makes it the log of the quorum.
