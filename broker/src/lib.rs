@@ -4,7 +4,7 @@
 //!
 //! | part | what it does |
 //! |---|---|
-//! | [`node`] | starts, registers, takes in metadata, stops |
+//! | [`node`] | starts, registers, applies metadata, stops |
 //! | [`server`] | frames in, answers out |
 //! | [`handlers`] | a request in, an answer out |
 //! | [`broker`] | the parts below, put together |

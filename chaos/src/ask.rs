@@ -76,15 +76,15 @@ impl FromStr for Faults {
                     (Err(_), None) if let Ok(time) = humantime::parse_duration(word) => {
                         faults.for_ms = Some(time.as_millis().try_into().unwrap_or(u64::MAX));
                     }
-                    _ => return Err(format!("«{word}»: {GRAMMAR}")),
+                    _ => return Err(format!("'{word}': {GRAMMAR}")),
                 },
             }
         }
-        if has_harm { Ok(faults) } else { Err(format!("«{text}» names no harm: {GRAMMAR}")) }
+        if has_harm { Ok(faults) } else { Err(format!("'{text}' names no harm: {GRAMMAR}")) }
     }
 }
 
-const GRAMMAR: &str = "give a number or «all», then crash, power, disk, pause, isolate or cut, then leader, follower, replicas \
+const GRAMMAR: &str = "give a number or 'all', then crash, power, disk, pause, isolate or cut, then leader, follower, replicas \
                        or controller, @ with a second from 1 to 60, and a duration such as 8s; only the harm is needed";
 
 /// A question.

@@ -129,7 +129,7 @@ impl ops::Add<Duration> for Mono {
 pub struct Uuid(pub [u8; 16]);
 
 impl Uuid {
-    /// «No id».
+    /// 'No id'.
     pub const ZERO: Uuid = Uuid([0; 16]);
 
     /// An id from 128 random bits, marked as a version 4 UUID; its text never begins with a dash, as

@@ -296,7 +296,7 @@ impl golden::Stage for Stage {
             // Another controller: it has heard of everybody just now.
             "fails-over" => self.sessions = Sessions::new(&self.image, SESSION, at(self.now_ms)),
             "waits" => {}
-            verb => panic!("«{verb}» is no verb"),
+            verb => panic!("'{verb}' is no verb"),
         }
         let mut replayed = Image::default();
         self.log.iter().for_each(|record| replayed.replay(record));

@@ -244,7 +244,7 @@ impl Stage {
 
     fn run(&mut self, line: &str) {
         let mut words = line.split_whitespace();
-        let mut next = || words.next().unwrap_or_else(|| panic!("«{line}» is too short"));
+        let mut next = || words.next().unwrap_or_else(|| panic!("'{line}' is too short"));
         let (at, who, verb) = (next().parse().expect("a time in ms"), next(), next());
         let given: BTreeMap<&str, &str> = words.map(|w| w.split_once('=').unwrap_or((w, ""))).collect();
         self.pass(at);
@@ -387,7 +387,7 @@ impl Stage {
             "lacks-replicas" => self.is_read_only = true,
             "has-replicas" => self.is_read_only = false,
             "waits" => {}
-            _ => panic!("«{verb}» is no verb"),
+            _ => panic!("'{verb}' is no verb"),
         }
     }
 }
@@ -464,7 +464,7 @@ fn show_answer(answer: &Answer) -> String {
                 members.join(" ")
             )
         }
-        Answer::Sync(synced) => format!("{} «{}»", synced.code, show_assignment(&synced.assignment)),
+        Answer::Sync(synced) => format!("{} '{}'", synced.code, show_assignment(&synced.assignment)),
         Answer::Heartbeat(code) | Answer::Delete(code) => code.to_string(),
         Answer::Leave(code, members) | Answer::DeleteOffsets(code, members) => {
             let members: Vec<String> = members.iter().map(ToString::to_string).collect();
@@ -505,7 +505,7 @@ fn show_answer(answer: &Answer) -> String {
                 .iter()
                 .map(|m| format!("{}[{}]", m.id, show_assignment(&m.assignment)))
                 .collect();
-            format!("{} «{}» {}", group.state.name(), group.protocol, members.join(" "))
+            format!("{} '{}' {}", group.state.name(), group.protocol, members.join(" "))
         }
         Answer::Groups(groups) => {
             let shown: Vec<String> =

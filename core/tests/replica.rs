@@ -126,7 +126,7 @@ impl golden::Stage for Stage {
                 let version = PartitionEpoch(line.number("version", self.image.partition_epoch.0));
                 self.leader.as_mut().expect("it leads").refused(version);
             }
-            verb => panic!("«{verb}» is no verb"),
+            verb => panic!("'{verb}' is no verb"),
         }
         self.tell();
     }

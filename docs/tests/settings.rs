@@ -34,7 +34,7 @@ fn page() -> String {
         "# Settings\n\n`{WRITE}=1 cargo test --workspace --test settings` makes this page from `core/src/config`. Kafka's \
          documentation tells\nwhat its settings mean, and [operations.md](operations.md#start-one-node) what Ottla's own do. All others \
          of Kafka's are accepted\nand named in a warning, but for those that would protect the cluster: with them Ottla does not start.\n\n\
-         ## Of a broker\n\nA broker reads them when it starts. Those with «at run time» also change while it runs:\n\
+         ## Of a broker\n\nA broker reads them when it starts. Those with 'at run time' also change while it runs:\n\
          [operations.md](operations.md#change-settings) says how.\n\n| setting | default | values |\n|---|---|---|\n"
     );
     let config = BrokerConfig::default();

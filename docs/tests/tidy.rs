@@ -205,7 +205,7 @@ fn links_and_messages_lead_to_pages_that_exist() {
             let Some((page, _)) = rest.split_once(".md").filter(|(page, _)| !page.contains(' ')) else {
                 continue;
             };
-            let heading = before.strip_suffix("» in ").and_then(|before| before.rsplit('«').next());
+            let heading = before.strip_suffix("' in ").and_then(|before| before.rsplit('\'').next());
             let anchor = anchor_of(heading.unwrap_or_default());
             assert!(has_section(&root().join(format!("{page}.md")), &anchor), "{name}: {page}.md#{anchor}");
         }

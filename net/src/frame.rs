@@ -1,5 +1,5 @@
-//! Frames: a big-endian `i32` length, then so many bytes (Kafka protocol guide, «Common Request and
-//! Response Structure»). No I/O here: a connection's buffer goes in, whole frames come out.
+//! Frames: a big-endian `i32` length, then so many bytes (Kafka protocol guide, 'Common Request and
+//! Response Structure'). No I/O here: a connection's buffer goes in, whole frames come out.
 
 use bytes::{Buf, BytesMut};
 

@@ -283,7 +283,7 @@ impl SimNetwork {
 }
 
 fn split(address: &str) -> io::Result<(String, u16)> {
-    let wrong = || io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no address"));
+    let wrong = || io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is not an address"));
     let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
     Ok((host.to_owned(), port.parse().map_err(|_| wrong())?))
 }

@@ -65,7 +65,7 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
     let mut said = BufReader::new(local.0.stdout.take().expect("it is piped")).lines();
     let mut hear = |text: &str| {
         let line = said.by_ref().map_while(Result::ok).find(|line| line.contains(text));
-        assert!(line.is_some(), "it ended without «{text}»");
+        assert!(line.is_some(), "it ended without '{text}'");
     };
     hear("3 nodes serve Kafka clients on ");
     let bootstrap: Vec<String> = (first..first + 3).map(|port| format!("127.0.0.1:{port}")).collect();
@@ -129,7 +129,7 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
     let began = Instant::now();
     let told = loop {
         let told = remove();
-        let is_refused = String::from_utf8_lossy(&told.stderr).contains("No majority");
+        let is_refused = String::from_utf8_lossy(&told.stderr).contains("no reachable majority");
         if !is_refused || Duration::from_secs(60) < began.elapsed() {
             break told;
         }

@@ -66,7 +66,7 @@ fn the_lines_run_in_their_order() {
     let mut said = said.lines();
     let shown = blocks("text").into_iter().filter(|block| !block.starts_with('$'));
     for line in shown.flat_map(str::lines) {
-        assert!(said.any(|other| other == line), "the README promises «{line}»");
+        assert!(said.any(|other| other == line), "the README promises '{line}'");
     }
     assert_eq!(fs::read_dir(home.path()).expect("it is there").count(), 1, "nothing is left but bin");
 }

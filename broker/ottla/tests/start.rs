@@ -306,7 +306,7 @@ fn the_log_tells_a_healthy_day_even_if_its_variable_is_empty() {
     node.stop();
     let said = std::io::read_to_string(log).expect("it is text");
     for told in [concat!("ottla ", env!("CARGO_PKG_VERSION"), " (commit "), "ready: ", "stopped"] {
-        assert!(said.contains(told), "«{told}» is missing: {said}");
+        assert!(said.contains(told), "'{told}' is missing: {said}");
     }
 }
 

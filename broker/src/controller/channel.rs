@@ -117,7 +117,7 @@ impl<E: Env> Channel<E> {
         !self.quorum.is_active() && address.is_some_and(|address| self.peers.is_lost(&address, Lane::Broker))
     }
 
-    /// Asks nobody any more.
+    /// Stops sending requests.
     pub(crate) fn close(&self) {
         self.peers.close();
     }
@@ -207,7 +207,7 @@ impl<E: Env> Channel<E> {
         Ok(BrokerEpoch(response.broker_epoch))
     }
 
-    /// Lets the controller hear of this broker.
+    /// Sends this broker's heartbeat to the controller.
     ///
     /// # Errors
     /// The controller does not know this registration, or is not reached.

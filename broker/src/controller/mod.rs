@@ -101,7 +101,7 @@ impl<E: Env> Controller<E> {
         })
     }
 
-    /// Hears of a broker.
+    /// Handles a broker's heartbeat.
     ///
     /// # Errors
     /// The broker is not registered in this epoch, or this node is not the controller.

@@ -77,7 +77,7 @@ impl<E: Env> Groups<E> {
         Arc::new(Groups { common: common.clone(), coordinators, is_settling: false.into() })
     }
 
-    /// Offsets are being corrected from now on, or no more.
+    /// Notes whether offsets are being corrected.
     pub(crate) fn settles(&self, is_settling: bool) {
         self.is_settling.store(is_settling, Ordering::Relaxed);
     }

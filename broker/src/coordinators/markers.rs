@@ -58,7 +58,7 @@ pub(crate) struct Markers<E: Env> {
     waiting: Mutex<BTreeMap<NodeId, VecDeque<Waiting>>>,
 }
 
-/// Whether a partition needs a marker no more: it has it, or a later epoch of the producer, which began once it had.
+/// Whether a partition no longer needs a marker: it has it, or a later epoch of the producer, which began once it had.
 fn is_over(result: Result<(), ErrorCode>) -> bool {
     matches!(result, Ok(()) | Err(ErrorCode::InvalidProducerEpoch))
 }
@@ -165,7 +165,7 @@ impl<E: Env> Markers<E> {
         receiver
     }
 
-    /// Takes the markers of the next request to a broker; `None` if nothing waits, and then nobody asks it any more.
+    /// Takes the markers of the next request to a broker; `None` if nothing waits, which ends the requests to that broker.
     fn next(&self, leader: NodeId) -> Option<Vec<Waiting>> {
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         let of_leader = waiting.get_mut(&leader)?;

@@ -1,4 +1,4 @@
-//! Coordinators: state machines over the partitions of internal topics. Whoever leads a partition runs its shard.
+//! Coordinators: state machines over the partitions of internal topics. The leader of a partition runs its shard.
 
 pub(crate) mod groups;
 pub(crate) mod markers;
@@ -106,7 +106,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         self.find(index, &mut self.drivers.lock().expect(NO_PANIC))
     }
 
-    /// The same under the lock: whoever was slow must not end the shard of a later epoch.
+    /// The same under the lock: a slow caller must not end the shard of a later epoch.
     fn find(&self, index: i32, drivers: &mut Drivers<E, S>) -> Result<Arc<ShardDriver<E, S>>, Unanswered> {
         let partition = self.common.replicas.find(self.topic, index).ok_or(Unanswered::Moved)?;
         let epoch = partition.led_epoch().ok_or(Unanswered::Moved)?;

@@ -201,7 +201,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         self.confirmed_at.fetch_max(at.0, Ordering::Relaxed);
     }
 
-    /// Ends it: another broker leads the partition, or this one in another epoch. Whoever waits is told.
+    /// Ends the shard: another broker leads the partition, or this one in another epoch. Waiting requests are answered.
     pub(crate) fn end(&self) {
         *self.lock() = State::Ended;
         self.earlier.notify_one();
@@ -346,7 +346,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         act(active, self.now(), can_append, &mut decision)?;
         let after = match self.append(&decision.records, decision.within) {
             Ok(after) => after,
-            // The transaction has ended meanwhile: nothing was appended, and whoever asked is told.
+            // The transaction has ended meanwhile: nothing was appended, and the request is refused.
             Err(code) if decision.within.is_some() && is_of_transaction(code) => {
                 decision.replies.iter().for_each(|(ticket, _)| _ = active.waiting.remove(ticket));
                 return Err(Unanswered::Refused(code));

@@ -10,7 +10,7 @@ pub(crate) const HTTP_LISTENER: &str = "ottla.http.listener";
 /// Why a broker did not start.
 #[derive(Debug)]
 pub enum StartError {
-    /// The disk's contents or the settings forbid the start; the sentence says how to mend it.
+    /// The disk's contents or the settings forbid the start; the sentence says how to fix it.
     Refused(String),
     /// The world failed while we were `doing` this.
     Failed {
@@ -54,7 +54,7 @@ where
 pub(crate) struct Mistakes(Vec<String>);
 
 impl Mistakes {
-    /// Takes in what a check has found.
+    /// Collects the result of a check.
     pub(crate) fn take<T>(&mut self, checked: Result<T, StartError>) -> Option<T> {
         let found = checked.map_err(|e| e.to_string());
         if let Err(why) = &found

@@ -46,7 +46,7 @@ fn target(name: &str) -> String {
 }
 
 impl Loggers {
-    /// The log goes by these `directives`, and by those that `apply` gets.
+    /// The log uses these `directives`, and those that `apply` gets.
     pub(crate) fn attach(&self, directives: String, apply: Apply) {
         // A process has one log.
         let _ = self.log.set((directives, apply));

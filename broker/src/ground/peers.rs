@@ -147,7 +147,7 @@ impl<E: Env> Peers<E> {
         self.line(address, lane).round_trip_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether a connection was made and is no more.
+    /// Whether a connection was made and has ended.
     pub(crate) fn is_lost(&self, address: &str, lane: Lane) -> bool {
         let line = self.line(address, lane);
         line.latest.lock().expect(NO_PANIC).as_ref().is_some_and(|connection| connection.is_closed())

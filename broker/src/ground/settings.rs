@@ -1,4 +1,4 @@
-//! The settings that a running broker goes by, typed. They are published whole, as the metadata is: whoever needs a setting
+//! The settings that a running broker uses, typed. They are published whole, as the metadata is: a task that needs a setting
 //! reads the latest, so that a change is one publication.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -158,7 +158,7 @@ pub(crate) struct SnapshotLimits {
 #[derive(Clone, Copy)]
 pub(crate) struct Intervals {
     pub(crate) heartbeat: Duration,
-    /// A broker that the controller has not heard of for so long is fenced.
+    /// A broker that has sent no heartbeat for so long is fenced.
     pub(crate) session: Duration,
     pub(crate) checkpoint: Duration,
     pub(crate) high_watermarks: Duration,

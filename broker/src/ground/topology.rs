@@ -42,7 +42,7 @@ pub(crate) struct Topology {
     pub(crate) listeners: Vec<ListenerSpec>,
     /// The voters of a new quorum, and where their controllers listen; none where they are to be found by `bootstrap`.
     pub(crate) voters: VoterSet,
-    /// Where nodes of the quorum listen, whoever they are.
+    /// Where nodes of the quorum listen, without their ids.
     pub(crate) bootstrap: Vec<String>,
     /// Where this node's own controller listens, as others reach it.
     pub(crate) controller: Vec<VoterEndpoint>,
@@ -72,7 +72,7 @@ fn check_protocol(config: &BrokerConfig, setting: &str, item: &str, name: &str) 
     let protocol = match given {
         Some((_, protocol)) if !is_same(protocol, "PLAINTEXT") => {
             return refused(format!(
-                "{setting}: «{item}» names a listener to which listener.security.protocol.map gives the protocol {protocol}: only \
+                "{setting}: '{item}' names a listener to which listener.security.protocol.map gives the protocol {protocol}: only \
                  PLAINTEXT works yet"
             ));
         }
@@ -90,7 +90,7 @@ fn check_protocol(config: &BrokerConfig, setting: &str, item: &str, name: &str) 
         return Ok(());
     }
     refused(format!(
-        "{setting}: «{item}» names a listener of security protocol {protocol}: only PLAINTEXT works yet"
+        "{setting}: '{item}' names a listener of security protocol {protocol}: only PLAINTEXT works yet"
     ))
 }
 
@@ -108,7 +108,7 @@ fn check_controllers(config: &BrokerConfig, names: &[String]) -> Result<(), Star
 
 fn parse_listeners(config: &BrokerConfig, setting: &str) -> Result<Vec<(String, String, u16)>, StartError> {
     let parse = |item: &String| {
-        let form = || StartError::Refused(format!("{setting}: «{item}» is not of the form NAME://host:port"));
+        let form = || StartError::Refused(format!("{setting}: '{item}' is not of the form NAME://host:port"));
         let (name, address) = item.split_once("://").ok_or_else(form)?;
         let (host, port) = address.rsplit_once(':').ok_or_else(form)?;
         check_protocol(config, setting, item, name)?;
@@ -132,7 +132,7 @@ fn parse_voters(config: &BrokerConfig) -> Result<VoterSet, StartError> {
     let mut voters = VoterSet::default();
     for item in config.list("controller.quorum.voters") {
         let wrong = || {
-            StartError::Refused(format!("controller.quorum.voters: «{item}» is not of the form id@host:port"))
+            StartError::Refused(format!("controller.quorum.voters: '{item}' is not of the form id@host:port"))
         };
         let (id, address) = item.split_once('@').ok_or_else(wrong)?;
         let id: i32 = id.parse().ok().filter(|id| 0 <= *id).ok_or_else(wrong)?;
@@ -150,14 +150,14 @@ fn parse_bootstrap(config: &BrokerConfig) -> Result<Vec<String>, StartError> {
     let servers = config.list("controller.quorum.bootstrap.servers");
     if let Some(voter) = servers.iter().find(|server| server.contains(['@', '/'])) {
         return refused(format!(
-            "controller.quorum.bootstrap.servers: «{voter}» is not of the form host:port{}",
+            "controller.quorum.bootstrap.servers: '{voter}' is not of the form host:port{}",
             if voter.contains('@') { ": ids belong to controller.quorum.voters" } else { "" }
         ));
     }
     match servers.iter().find(|server| host_and_port(server).is_none()) {
         None => Ok(servers),
         Some(wrong) => {
-            refused(format!("controller.quorum.bootstrap.servers: «{wrong}» is not of the form host:port"))
+            refused(format!("controller.quorum.bootstrap.servers: '{wrong}' is not of the form host:port"))
         }
     }
 }
@@ -391,7 +391,7 @@ impl Topology {
             let (host, port) = match advertised.iter().find(|(name, ..)| is_same(name, &spec.name)) {
                 Some((_, host, _)) if is_bound_to_all(host) => {
                     return refused(format!(
-                        "advertised.listeners: no client can connect to «{host}»: give an address that all clients reach"
+                        "advertised.listeners: no client can connect to '{host}': give an address that all clients reach"
                     ));
                 }
                 Some((_, host, port)) => (host.clone(), *port),

@@ -131,7 +131,7 @@ fn subject<'a>(kind: i8, name: &'a Str, broker: &'a BrokerConfig) -> Result<Subj
         BROKER => match name.parse() {
             Ok(node) => Ok(Subject::Broker(Some(NodeId(node)))),
             Err(_) => {
-                refuse(ErrorCode::InvalidRequest, format!("«{name}» is no broker's id: it is a number"))
+                refuse(ErrorCode::InvalidRequest, format!("'{name}' is not a broker's id: give a number"))
             }
         },
         GROUP => Ok(Subject::Group(name, broker)),

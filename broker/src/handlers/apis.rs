@@ -93,7 +93,7 @@ impl Api {
         APIS.binary_search_by_key(&key, |api| api.key as i16).ok().map(|at| &APIS[at])
     }
 
-    /// Whether clients may ask on a connection beyond the limit: whoever has set the limit too low takes it back.
+    /// Whether clients may ask on a connection beyond the limit: an operator who has set the limit too low can raise it.
     pub(crate) fn is_for_upkeep(&self) -> bool {
         matches!(self.operation, DescribeConfigs | AlterConfigs)
             || matches!(self.key, ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::DescribeCluster)

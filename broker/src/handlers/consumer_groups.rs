@@ -262,7 +262,7 @@ fn size_of_description(found: &ConsumerDescription) -> usize {
 }
 
 fn described(found: ConsumerDescription, image: &Image) -> DescribedGroup {
-    // A topic that is no more has no name.
+    // A topic that no longer exists has no name.
     let topics = |places: &Places| {
         let named = grouped(places).into_iter().filter_map(|(topic_id, partitions)| {
             let name = image.topic_by_id(topic_id)?.name.to_string();

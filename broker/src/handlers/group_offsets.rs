@@ -394,7 +394,7 @@ impl<E: Env> Broker<E> {
         let image = self.quorum.image();
         let id = |name: &Str| match version {
             ..TOPIC_IDS => Some(Uuid::ZERO),
-            // Offsets of a topic that is no more cannot be named.
+            // Offsets of a topic that no longer exists cannot be named.
             _ => image.topic(name).map(|t| t.id),
         };
         let known = found.into_iter().filter_map(|found| Some((id(&found.0)?, found)));

@@ -171,7 +171,7 @@ impl<E: Env> Broker<E> {
     ) -> MetadataResponse {
         if 1 < self.quorum.image().brokers().count() {
             // A client that has just lost a leader asks at once for the new one. This broker has lost it too,
-            // and hears of the new one soon: a correct answer is worth more than an early one.
+            // and learns the new one soon: a correct answer is worth more than an early one.
             self.env.sleep(METADATA_PAUSE).await;
         }
         let mut response = MetadataResponse {

@@ -421,7 +421,7 @@ fn node_of(node: NodeId, endpoints: &[VoterEndpoint]) -> describe::response::Nod
     describe::response::Node { node_id: node.0, listeners: endpoints.iter().map(listener).collect() }
 }
 
-/// Whether an answer has nothing that whoever asked does not know.
+/// Whether an answer has nothing new for the node that asked.
 fn is_empty(answer: &fetch::PartitionData, asked: &FetchPartition) -> bool {
     answer.error_code == 0
         && answer.diverging_epoch.end_offset < 0

@@ -125,13 +125,13 @@ pub(crate) fn find_directory<D: Disk>(
             let is_ottlas = names.contains(&directory(METADATA_TOPIC, 0));
             return Err(StartError::Refused(if is_ottlas && topology.is_standalone {
                 format!(
-                    "log.dirs: {dir} has lost its {META_FILE}. Write that file with the lines «version=1» and «node.id={node}», \
+                    "log.dirs: {dir} has lost its {META_FILE}. Write that file with the lines 'version=1' and 'node.id={node}', \
                      and run `ottla restore --dir {dir}`"
                 )
             } else if is_ottlas {
                 format!(
                     "log.dirs: {dir} has lost its {META_FILE}. Take the file from a backup, or begin with an empty directory: see \
-                     «Replace a disk» in docs/cluster.md"
+                     'Replace a disk' in docs/cluster.md"
                 )
             } else {
                 format!(
@@ -255,7 +255,7 @@ pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str)
     }
     Err(StartError::Refused(format!(
         "{ZOOKEEPER}: there is no ZooKeeper, and without it this node would begin a cluster of its own in {dir}. Let the nodes \
-         of one cluster find each other by controller.quorum.bootstrap.servers and a CONTROLLER listener («Start a cluster» \
+         of one cluster find each other by controller.quorum.bootstrap.servers and a CONTROLLER listener ('Start a cluster' \
          in docs/cluster.md); for a node alone, remove {ZOOKEEPER}"
     )))
 }

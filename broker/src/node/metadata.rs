@@ -1,4 +1,4 @@
-//! Takes in what the quorum commits: replicas get their parts, followers their leaders, coordinators their partitions.
+//! Applies what the quorum commits: replicas get their parts, followers their leaders, coordinators their partitions.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -28,7 +28,7 @@ use crate::{
 const OPEN_PAUSE: Duration = Duration::from_secs(1);
 
 impl<E: Env> Broker<E> {
-    /// Takes in what is committed for as long as the node lives.
+    /// Applies what is committed for as long as the node lives.
     pub(crate) async fn run_metadata(self: Arc<Self>) {
         loop {
             let Some(committed) = self.stopping.run_until_cancelled(self.quorum.next_committed()).await
@@ -53,7 +53,7 @@ impl<E: Env> Broker<E> {
                 }
                 Err(why) => {
                     tracing::error!(
-                        "{why}; this node takes in no more metadata. If another release wrote it, start that one"
+                        "{why}; this node no longer applies metadata. If another release wrote it, start that one"
                     );
                     self.stopping.cancel();
                     self.quorum.ended.cancel();
@@ -78,7 +78,7 @@ impl<E: Env> Broker<E> {
         Ok((image, report))
     }
 
-    /// Gives what was opened by an image its part, and takes in what has followed and follows from then on.
+    /// Gives what was opened by an image its part, and applies what has followed and follows from then on.
     pub(crate) async fn serve_replicas(self: &Arc<Self>, opened: &Image) {
         let mut taken_in = self.taken_in.lock().await;
         let image = self.quorum.image();
@@ -89,7 +89,7 @@ impl<E: Env> Broker<E> {
         *taken_in = Some(image);
     }
 
-    /// Begins a damaged copy anew, if it still is to be fetched from this leader and the controller knows that it is
+    /// Begins a damaged copy from scratch, if it still is to be fetched from this leader and the controller knows that it is
     /// damaged: until then it may count as in sync. Says whether it did.
     pub(crate) async fn begin_anew(self: &Arc<Self>, damaged: &Arc<Partition<E>>, leader: NodeId) -> bool {
         let taken_in = self.taken_in.lock().await;

@@ -1,4 +1,4 @@
-//! One process: starts, registers, takes in what is committed, looks after its disk, and stops.
+//! One process: starts, registers, applies what is committed, looks after its disk, and stops.
 
 mod compaction;
 mod damage;

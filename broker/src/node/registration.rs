@@ -1,4 +1,4 @@
-//! A broker in its cluster: it registers, is heard of, and stops without leaving anybody waiting.
+//! A broker in its cluster: it registers, sends heartbeats, and stops without leaving anybody waiting.
 
 use std::{
     collections::BTreeMap,
@@ -29,7 +29,7 @@ use crate::{
 
 /// The pause between two questions to a controller that is not there.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// How often a broker looks whether the controller is still the one that has heard of it.
+/// How often a broker looks whether the controller is still the one that got its last heartbeat.
 const LOOK: Duration = Duration::from_millis(10);
 /// After how long a broker says what it waits for.
 const SAID_AFTER: Duration = Duration::from_secs(1);
@@ -91,7 +91,7 @@ impl<E: Env> Broker<E> {
                 Err(ErrorCode::InconsistentClusterId) if self.quorum.cluster_id().is_none() => {
                     return Err(StartError::Refused(
                         "controller.quorum.voters or .bootstrap.servers: the controllers there refuse this node, as those of \
-                         Apache Kafka do: name Ottla's own («Move from Apache Kafka» in docs/operations.md)"
+                         Apache Kafka do: name Ottla's own ('Move from Apache Kafka' in docs/operations.md)"
                             .into(),
                     ));
                 }
@@ -99,7 +99,7 @@ impl<E: Env> Broker<E> {
                     return Err(StartError::Refused(format!(
                         "controller.quorum.voters: the cluster there is not {}, to which log.dirs belongs: give the \
                          voters of that cluster, or an empty directory if nobody needs this one's records. If the nodes there \
-                         began anew without their disks, stop all of them first",
+                         started without their disks, stop all of them first",
                         self.cluster_id()
                     )));
                 }
@@ -130,7 +130,7 @@ impl<E: Env> Broker<E> {
         Ok(())
     }
 
-    /// Takes back what a registration says of copies that were begun anew since its last try: as damaged ones they would never
+    /// Takes back what a registration says of copies that were begun from scratch since its last try: as damaged ones they would never
     /// be in sync again.
     fn forget_mended(&self, registration: &mut Registration) {
         let is_mended = |id: Uuid, index: i32| {
@@ -169,7 +169,7 @@ impl<E: Env> Broker<E> {
         let beat = Heartbeat {
             node: self.node,
             epoch: self.channel.epoch(),
-            // The last record that is taken in here.
+            // The last record that is applied here.
             metadata_offset: self.quorum.applied().0 - 1,
             wants_fence,
             wants_shutdown,
@@ -195,7 +195,7 @@ impl<E: Env> Broker<E> {
         1 < self.quorum.image().brokers().count()
     }
 
-    /// A broker whose disk has failed to write leads nothing, until an operator has begun it anew; one that could not open a
+    /// A broker whose disk has failed to write leads nothing, until an operator has restarted it; one that could not open a
     /// copy, until it can; one whose disk is stuck, until that answers.
     fn wants_fence(&self) -> bool {
         self.is_one_of_many() && (self.is_stuck() || self.failing().is_some())
@@ -251,7 +251,7 @@ impl<E: Env> Broker<E> {
     /// Waits until the controller lets this broker serve, unless its disk fails.
     ///
     /// # Errors
-    /// The controller does not know this registration any more.
+    /// The controller no longer knows this registration.
     pub(crate) async fn wait_until_active(&self) -> Result<(), StartError> {
         while !self.stopping.is_cancelled() {
             let wants_fence = self.wants_fence();
@@ -370,7 +370,7 @@ impl<E: Env> Broker<E> {
         StartError::Refused(self.quorum.why_ended())
     }
 
-    /// Is heard of for as long as it serves: at once where the controller is another, or the disk is full or has room again,
+    /// Sends heartbeats for as long as the broker serves: at once where the controller is another, or the disk is full or has room again,
     /// and again at each interval.
     pub(crate) async fn run_heartbeats(self: Arc<Self>) {
         let interval = self.settings.latest().intervals.heartbeat;
@@ -389,14 +389,14 @@ impl<E: Env> Broker<E> {
             let pause = match beat {
                 Ok(_) => interval,
                 Err(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
-                    tracing::error!("the controller does not know this broker any more: restart it");
+                    tracing::error!("the controller no longer knows this broker: restart it");
                     interval
                 }
                 Err(_) => BACKOFF,
             };
             let led_by = self.quorum.leader();
             let changed = async {
-                // A new controller hears of this broker at once, and so does one whose connection was lost since.
+                // A new controller gets a heartbeat at once, and so does one whose connection was lost since.
                 while self.quorum.leader() == led_by
                     && !(was_heard && self.channel.is_lost())
                     && room.is_full() == was_full

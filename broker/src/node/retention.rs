@@ -1,4 +1,4 @@
-//! Retention's runs: each with a time that it may go by.
+//! Retention's runs: each with a time that it may use.
 //!
 //! How far the clock can be believed is written down, so that a process that is started with a wrong clock knows it.
 
@@ -26,7 +26,7 @@ const WRITE_INTERVAL_MS: i64 = 60_000;
 /// How often a node looks whether its clock was set back: what it writes until that is noted would look old.
 const WATCH_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The clock that retention goes by, and what the directory has of it.
+/// The clock that retention uses, and what the directory has of it.
 pub(crate) struct KeptClock {
     clock: RetentionClock,
     /// The time that was last written down.
@@ -123,7 +123,7 @@ impl<E: Env> Broker<E> {
     /// Removes what is old, again and again for as long as the node lives.
     pub(crate) async fn run_retention(self: Arc<Self>, mut kept: KeptClock, interval: Duration) {
         let mut belief = Belief::Believed;
-        // A directory without a time of its own goes by the other brokers': all may have started with one wrong time.
+        // A directory without a time of its own uses the other brokers': all may have started with one wrong time.
         let mut is_new = kept.written.is_none() && self.has_others();
         self.clock.set_doubted(kept.clock.doubted_ms(self.env.wall()));
         loop {
@@ -179,7 +179,7 @@ impl<E: Env> Broker<E> {
 fn log_belief(belief: Belief, wall: Timestamp, steady: Timestamp) {
     match belief {
         Belief::Believed => {
-            tracing::info!(target: "ottla::retention", "retention goes by this broker's clock again: {wall}")
+            tracing::info!(target: "ottla::retention", "retention uses this broker's clock again: {wall}")
         }
         Belief::NotSet => {
             tracing::warn!(
@@ -191,7 +191,7 @@ fn log_belief(belief: Belief, wall: Timestamp, steady: Timestamp) {
              retention.ms of running time. If the broker was not off for so long, set its clock right"
         ),
         Belief::BehindPeers { by_ms } => tracing::warn!(
-            "this broker's clock shows {wall}, and the other brokers' show {}: this broker goes by theirs. Set the clock right",
+            "this broker's clock shows {wall}, and the other brokers' show {}: this broker uses theirs. Set the clock right",
             Timestamp(wall.0.saturating_add(by_ms))
         ),
         Belief::AheadOfPeers { by_ms } => tracing::warn!(

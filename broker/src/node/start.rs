@@ -67,7 +67,7 @@ fn check_groups(config: &BrokerConfig) -> Result<(), StartError> {
     let policy = config.get("group.consumer.migration.policy").unwrap_or_default();
     if Migration::of(policy).is_none() {
         return Err(StartError::Refused(format!(
-            "group.consumer.migration.policy: «{policy}» is none: give bidirectional, upgrade, downgrade or disabled"
+            "group.consumer.migration.policy: '{policy}' is none: give bidirectional, upgrade, downgrade or disabled"
         )));
     }
     let [min, max, session] = ["min.session", "max.session", "session"]
@@ -81,7 +81,7 @@ fn check_groups(config: &BrokerConfig) -> Result<(), StartError> {
     )))
 }
 
-/// In a cluster, a broker that is heard of more rarely than the controller waits for it is fenced again and again.
+/// In a cluster, a broker whose heartbeats are rarer than its session lasts is fenced again and again.
 fn check_session(config: &BrokerConfig) -> Result<(), StartError> {
     let [session, interval] =
         ["broker.session.timeout.ms", "broker.heartbeat.interval.ms"].map(|name| config.number(name));
@@ -524,7 +524,7 @@ impl<E: Env> Broker<E> {
             )));
         }
         let (opened, report) = self.open_replicas(checkpoints).await?;
-        // Before a damaged copy is begun anew: an empty one looks sound.
+        // Before a damaged copy is begun from scratch: an empty one looks sound.
         identity.in_doubt = self.replicas.in_doubt(checkpoints);
         if !identity.in_doubt.is_empty() {
             let count: usize = identity.in_doubt.values().map(|doubted| doubted.partitions.len()).sum();
@@ -545,7 +545,7 @@ impl<E: Env> Broker<E> {
             self.transactions.settles(true);
             self.env.spawn("renew-transactions", self.transactions.clone().renew());
         }
-        // Where a copy could not be opened the cache is believed from the next start on, once that copy was fetched anew.
+        // Where a copy could not be opened the cache is believed from the next start on, once that copy was fetched again.
         if self.replicas.all().iter().all(|p| p.offline().is_none()) {
             with_room(&self.env, "writing the sync state", || flusher.believe_cache()).await?;
         }
@@ -576,7 +576,7 @@ impl<E: Env> Broker<E> {
                 Err(_) => self.env.sleep(COPY_PAUSE).await,
             }
         }
-        // Damage must be found again at the next start: until it is mended, the directory counts as a copy.
+        // Damage must be found again at the next start: until it is fixed, the directory counts as a copy.
         let has_others = 1 < self.quorum.image().brokers().count();
         let is_whole = has_others || !self.replicas.all().iter().any(|partition| partition.is_damaged());
         if flusher.checkpoint().await && is_whole { original::mark(&self.disk).await } else { Ok(()) }

@@ -119,7 +119,7 @@ impl<E: Env> Quorum<E> {
             Effect::Answer(candidate, vote) => {
                 let key = (candidate, vote.is_pre_vote);
                 if let Some(waiting) = self.asking.lock().expect(NO_PANIC).remove(&key) {
-                    // A candidate that does not wait any more asks again.
+                    // A candidate that no longer waits asks again.
                     let _ = waiting.send(vote);
                 }
             }
@@ -285,7 +285,7 @@ impl<E: Env> Quorum<E> {
     }
 
     pub(super) fn gives_up(&self, why: &str) -> bool {
-        tracing::error!("{why}; this node takes part in the quorum no more");
+        tracing::error!("{why}; this node has left the quorum");
         self.env.trace(format_args!("leaves the quorum: {why}"));
         self.partition.fail(why);
         self.why_ended.lock().expect(NO_PANIC).get_or_insert_with(|| why.to_owned());
@@ -440,7 +440,7 @@ impl<E: Env> Quorum<E> {
             return format!(
                 "no controller leads the cluster {since}: {} answers, and is another node than the voter of that address, or runs \
                  with another log directory than the one that has its vote. This node asks {asked}. Start all controllers, each \
-                 with its own directory. If too many of those are lost for a majority, see «Most controllers are lost» in \
+                 with its own directory. If too many of those are lost for a majority, see 'Most controllers are lost' in \
                  docs/repair.md",
                 changed.join(", ")
             );
@@ -483,7 +483,7 @@ impl<E: Env> Quorum<E> {
         })
     }
 
-    /// Whether this node takes part no more.
+    /// Whether this node has left the quorum.
     pub(super) fn is_over(&self) -> bool {
         self.stopping.is_cancelled() || self.ended.is_cancelled()
     }

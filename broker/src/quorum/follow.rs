@@ -38,7 +38,7 @@ impl<E: Env> Quorum<E> {
     pub(super) async fn follow(self: Arc<Self>, epoch: LeaderEpoch, leader: NodeId) {
         let address = self.address_of(leader).unwrap_or_default();
         let mine = self.followings.fetch_add(1, Ordering::SeqCst) + 1;
-        // A node that lost this leader and found it again has begun anew: two would cut by each other's answers.
+        // A node that lost this leader and found it again has begun from scratch: two would cut by each other's answers.
         let is_current = || self.followings.load(Ordering::SeqCst) == mine;
         while is_current() && self.leader() == (epoch, Some(leader)) && !self.is_over() {
             let Some(at) = self.position() else { return };
@@ -107,7 +107,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Takes in which node leads, as another node told. A negative id stands for no known leader.
+    /// Notes which node leads, as another node told. A negative id stands for no known leader.
     pub(super) fn hear_of(&self, leader: i32, epoch: i32) {
         if 0 <= leader {
             self.tell(Input::Leads(LeaderEpoch(epoch), NodeId(leader)));
@@ -168,7 +168,7 @@ impl<E: Env> Quorum<E> {
             return self.env.sleep(REFUSED_PAUSE).await;
         };
         if self.partition.kept(end).await.is_ok() {
-            // The machine hears of the log's end before it hears what of it is committed.
+            // The machine gets the log's end before it gets the high watermark.
             self.tell(Input::Heard(epoch, high_watermark));
             self.ask_for_place(epoch, leader);
         }

@@ -136,7 +136,7 @@ impl<E: Env> Quorum<E> {
                 if own.0 < answer.last_broker_epoch && !is_copy {
                     return Err(StartError::Refused(format!(
                         "log.dirs: node {} has run with another log directory since this one was used: start it with that. If that \
-                         one is lost, give an empty directory («Replace a disk» in docs/cluster.md). If there never was one, \
+                         one is lost, give an empty directory ('Replace a disk' in docs/cluster.md). If there never was one, \
                          remove {CLEAN_FILE} here",
                         self.node
                     )));
@@ -265,8 +265,8 @@ impl<E: Env> Quorum<E> {
         }
         Err(StartError::Refused(format!(
             "{ELECTION_FILE} is missing: without it this node could vote twice in one election. Put it back. If it is lost, \
-             give the node an empty log directory, as «Replace a disk» in docs/cluster.md tells; if most controllers have \
-             lost theirs, see «Most controllers are lost» in docs/repair.md"
+             give the node an empty log directory, as 'Replace a disk' in docs/cluster.md tells; if most controllers have \
+             lost theirs, see 'Most controllers are lost' in docs/repair.md"
         )))
     }
 
@@ -314,7 +314,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Whether something takes connections at an address, and neither answers nor closes them. A process that stands still
-    /// does that: its kernel accepts them. Any other program answers a page's request, or closes: it is no greeting of TLS
+    /// does that: its kernel accepts them. Any other program answers a page's request, or closes: it is not a greeting of TLS
     /// and no length that a broker takes.
     async fn is_silent(&self, place: &str) -> bool {
         let connected = until(self.env.sleep(STEP_MAX), self.env.network().connect(place)).await;

@@ -34,7 +34,7 @@ enum Unreplayed {
 }
 
 impl<E: Env> Quorum<E> {
-    /// Waits until everything below `end` is taken in here, for as long as this node leads `epoch`.
+    /// Waits until everything below `end` is applied here, for as long as this node leads `epoch`.
     pub(super) async fn taken_in(&self, end: Offset, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
         let signal = Arc::new(Notify::new());
         loop {
@@ -53,7 +53,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Waits until everything below `end` is taken in here, whoever leads.
+    /// Waits until everything below `end` is applied here, whichever node leads.
     pub(crate) async fn reached(&self, end: Offset) {
         let signal = Arc::new(Notify::new());
         loop {
@@ -138,7 +138,7 @@ impl<E: Env> Quorum<E> {
         Err(format!("the metadata log is of cluster {id}, and this node of {own}"))
     }
 
-    /// Goes by the image of a snapshot, which ends later.
+    /// Uses the image of a snapshot, which ends later.
     pub(super) fn replace_image(&self, end: Offset, image: Image, last: Timestamp) {
         let image = Arc::new(image);
         let mut replayed = self.replayed.lock().expect(NO_PANIC);

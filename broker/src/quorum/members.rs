@@ -81,7 +81,7 @@ impl Voters {
         self.version += 1;
     }
 
-    /// Takes in what batches of the log say of voters between two offsets.
+    /// Applies what batches of the log say of voters between two offsets.
     ///
     /// # Errors
     /// There is a control record that this release does not know.
@@ -101,7 +101,7 @@ impl Voters {
         self.change(|history| history.cut(to));
     }
 
-    /// Begins anew, with this.
+    /// Replaces the known voters with these.
     pub(super) fn restart(&mut self, first: Membership) {
         self.change(|history| *history = VoterHistory::new(first));
     }
@@ -213,7 +213,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Appends a record about voters as the leader, and lets the machine go by it; says whether the log is there.
+    /// Appends a record about voters as the leader, and lets the machine use it; says whether the log is there.
     pub(super) fn write_members(&self, epoch: LeaderEpoch, control: &Control) -> bool {
         let mut active = self.active.lock().expect(NO_PANIC);
         let Some(active) = active.as_mut().filter(|active| active.epoch == epoch) else { return true };
@@ -243,10 +243,10 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Lets the voters be others, one at a time, and waits until that is committed and taken in here.
+    /// Lets the voters be others, one at a time, and waits until that is committed and applied here.
     ///
     /// # Errors
-    /// This node does not lead, or not any more; another change goes on; or what [`NoChange`] says.
+    /// This node does not lead; another change goes on; or what [`NoChange`] says.
     pub(crate) async fn change_voters(&self, to: VoterSet) -> Result<(), NoChange> {
         let (sender, answer) = oneshot::channel();
         {
@@ -263,12 +263,12 @@ impl<E: Env> Quorum<E> {
         if self.taken_in(end, epoch).await.is_ok() {
             return Ok(());
         }
-        // A leader whose own removal has committed leads no more, and takes the change in as an observer.
+        // A leader whose own removal has committed no longer leads, and applies the change as an observer.
         let is_committed = until(self.env.sleep(WITHIN), self.reached(end)).await.is_some();
         if is_committed && self.members().voters == to { Ok(()) } else { Err(NoChange::NotLeader) }
     }
 
-    /// How far a replica that is no voter has fetched, if it was heard of just now.
+    /// How far a replica that is not a voter has fetched, if it has fetched just now.
     pub(crate) fn observer_end(&self, replica: ReplicaKey) -> Option<Offset> {
         let (now, recent) = (self.env.now(), self.timing.fetch_timeout / 2);
         let observers = self.observers.lock().expect(NO_PANIC);
@@ -279,16 +279,14 @@ impl<E: Env> Quorum<E> {
 /// The refusal of a change, as a client is told.
 pub(crate) fn refusal(why: NoChange) -> (ErrorCode, &'static str) {
     match why {
-        NoChange::NotLeader => {
-            (ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum (any more).")
-        }
+        NoChange::NotLeader => (ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum."),
         NoChange::NotYet => (
             ErrorCode::RequestTimedOut,
             "The quorum is about to change already, or has not committed anything under this leader: try again.",
         ),
         NoChange::TooFew => (
             ErrorCode::InvalidRequest,
-            "No majority of the voters that there would be is heard of: let go of the ones that are lost first, or start \
+            "The new set of voters would have no reachable majority. Remove the lost voters first, or start \
              the others.",
         ),
         NoChange::TooMuch => {

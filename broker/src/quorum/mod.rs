@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Decisions of the leader follow each other without waiting: each sees what the one before it decided, committed or
-//! not, and its caller is answered once everything that it saw is committed and taken in here. What every node goes
+//! not, and its caller is answered once everything that it saw is committed and applied here. What every node goes
 //! by is the image of what is committed.
 
 mod driver;
@@ -103,7 +103,7 @@ pub(crate) struct Standing {
     pub(crate) caught_up_ago: Option<Duration>,
 }
 
-/// An observer that was not heard of for so long is none any more (Kafka's five minutes).
+/// An observer that has not fetched for so long is forgotten (Kafka's five minutes).
 const OBSERVER_MAX: Duration = Duration::from_secs(300);
 /// Most elections of preferred leaders in one batch (Kafka's).
 const ELECTIONS_MAX: usize = 1_000;
@@ -145,7 +145,7 @@ pub(crate) struct Quorum<E: Env> {
     replayed: Mutex<Replayed>,
     /// The file of the vote was there when this process started.
     has_vote_file: bool,
-    /// The image is another snapshot's, which the replicas have not taken in.
+    /// The image is another snapshot's, which the replicas have not applied.
     is_installed: AtomicBool,
     applied: Mutex<Applied>,
     active: Mutex<Option<Active>>,
@@ -157,7 +157,7 @@ pub(crate) struct Quorum<E: Env> {
     observers: Mutex<BTreeMap<ReplicaKey, (Offset, Mono)>>,
     /// When each replica last had the whole log.
     caught_up: Mutex<BTreeMap<ReplicaKey, Mono>>,
-    /// The leader whose connection was lost last, with its epoch, unless it was heard of since.
+    /// The leader whose connection was lost last, with its epoch, unless it has answered since.
     lost: Mutex<Option<(LeaderEpoch, NodeId)>>,
     /// When this node last heard the leader of the quorum, or was it.
     heard_at: Mutex<Option<Mono>>,
@@ -312,7 +312,7 @@ impl<E: Env> Quorum<E> {
         self.published.latest()
     }
 
-    /// The image, for whoever looks at it again and again.
+    /// The image, for callers that look at it often.
     pub(crate) fn published(&self) -> &Arc<Published<Image>> {
         &self.published
     }
@@ -449,7 +449,7 @@ impl<E: Env> Quorum<E> {
         self.wake.notify_one();
     }
 
-    /// Leads no more, if it does and there are others: one of them is told to. Says whether that is so.
+    /// Resigns if this node leads and has other voters, and asks one of them to stand. Returns whether it has resigned.
     pub(crate) fn resign(&self) -> bool {
         let resigns = 2 <= self.members().voters.len() && self.is_active();
         if resigns {
@@ -458,7 +458,7 @@ impl<E: Env> Quorum<E> {
         resigns
     }
 
-    /// The same, and waits until it leads no more.
+    /// The same, and waits until this node no longer leads.
     pub(crate) async fn resign_and_wait(&self) {
         if !self.resign() {
             return;
@@ -475,7 +475,7 @@ impl<E: Env> Quorum<E> {
     /// in here. `decide` is also given the offset that its first record will have.
     ///
     /// # Errors
-    /// This node is not the controller, or is not any more: the records may come into force or not.
+    /// This node is not the controller, or has ceased to be: the records may come into force or not.
     pub(crate) async fn command<T>(
         &self,
         decide: impl FnOnce(&Image, &mut Sessions, i64) -> (Vec<Record>, T),
@@ -520,7 +520,9 @@ impl<E: Env> Quorum<E> {
         let mut active = self.active.lock().expect(NO_PANIC);
         let Some(active) = active.as_mut() else { return Mono::NEVER };
         for node in active.sessions.overdue(&active.image, now) {
-            tracing::warn!(%node, "a broker is not heard of any more: it is fenced");
+            tracing::warn!(
+                %node, "fencing a broker: no heartbeat within broker.session.timeout.ms, or since its connection ended"
+            );
             let records =
                 brokers::fence(&active.image, node, active.image.default_unclean().unwrap_or(self.unclean));
             if self.append(active, &records).is_err() {
@@ -555,7 +557,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Why this node takes part no more.
+    /// Why this node has left the quorum.
     pub(crate) fn why_ended(&self) -> String {
         let why = self.why_ended.lock().expect(NO_PANIC).clone();
         why.unwrap_or_else(|| "the metadata log cannot be read or written: see the log".to_owned())

@@ -89,7 +89,7 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
     if newest.is_none() && Offset(0) < start {
         return Err(StartError::Refused(format!(
             "{dir}: the log begins at {start}, and there is no snapshot of what was before: restore it from a backup, or \
-             let this node begin anew with an empty directory"
+             start this node with an empty directory"
         )));
     }
     needless.into_iter().try_for_each(|id| disk.remove(&path(id)).map_err(reading))?;
@@ -253,7 +253,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Takes a snapshot from the leader, and begins the log anew where it ends; says whether it has. `is_current` says
+    /// Takes a snapshot from the leader, and begins the log from scratch where it ends; says whether it has. `is_current` says
     /// whether this node still follows as it did.
     pub(super) async fn take_snapshot(
         self: &Arc<Self>,
@@ -311,7 +311,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Lets the log begin behind a snapshot, and then goes by what that says.
+    /// Lets the log begin behind a snapshot, and then uses what that says.
     async fn install(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -342,7 +342,7 @@ impl<E: Env> Quorum<E> {
         self.snapshots.keep(Kept { id, bytes: size, last });
         self.replace_image(id.offset, image, last);
         self.env.trace(format_args!("installed metadata snapshot {}", snapshot::file_name(id)));
-        tracing::info!(end = %id.offset, "the metadata log begins anew behind the leader's snapshot");
+        tracing::info!(end = %id.offset, "the metadata log restarts behind the leader's snapshot");
         self.drop_snapshots();
         self.is_installed.store(true, Ordering::SeqCst);
         self.committed.notify_one();

@@ -68,7 +68,7 @@ impl Told {
 pub(crate) struct Fetcher<E: Env> {
     leader: NodeId,
     partitions: Mutex<BTreeMap<PartitionId, Arc<Partition<E>>>>,
-    /// Partitions that the leader may have to be told anew: added, removed, or moved on.
+    /// Partitions that the leader may have to be told again: added, removed, or moved on.
     dirty: Mutex<BTreeSet<PartitionId>>,
     wake: Notify,
     is_stopped: AtomicBool,
@@ -116,7 +116,7 @@ impl Failing {
 /// The loops, by their leader and whether they wait for the disk.
 type ByLeader<E> = BTreeMap<(NodeId, bool), Arc<Fetcher<E>>>;
 
-/// Begins a damaged copy anew, if it still is to be fetched from this leader; says whether it did.
+/// Begins a damaged copy from scratch, if it still is to be fetched from this leader; says whether it did.
 type BeginAnew<E> =
     dyn Fn(Arc<Partition<E>>, NodeId) -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync;
 
@@ -136,7 +136,7 @@ pub(crate) struct Fetchers<E: Env> {
 const BACKOFF: Duration = Duration::from_millis(50);
 /// The pause of a partition that goes on failing. After records that were refused here it doubles, up to the second.
 const PARTITION_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-/// So many failures in a row are no longer a leader and a follower that hear of their parts at different times.
+/// So many failures in a row are no longer a leader and a follower that learn their roles at different times.
 const FAILURES_EXPECTED: u32 = 20;
 
 impl<E: Env> Fetchers<E> {
@@ -153,7 +153,7 @@ impl<E: Env> Fetchers<E> {
         self.settings.latest().replication
     }
 
-    /// From now on `begin_anew` is who begins damaged copies anew.
+    /// Sets the function that begins damaged copies from scratch.
     pub(crate) fn let_begin_anew(
         &self,
         begin_anew: impl Fn(Arc<Partition<E>>, NodeId) -> Pin<Box<dyn Future<Output = bool> + Send>>
@@ -505,12 +505,12 @@ impl<E: Env> Fetcher<E> {
             let _ = partition.kept(end).await;
         }
         if must_pause {
-            // Leader and follower hear of their parts at different times.
+            // Leader and follower learn their roles at different times.
             until(all.env.sleep(BACKOFF), self.wake.notified()).await;
         }
     }
 
-    /// Lets the directory's checkpoint say where a log starts now, and the leader know it then: whoever deletes records is told
+    /// Lets the directory's checkpoint say where a log starts now, and the leader know it then: a request that deletes records is answered
     /// once no crash brings them back.
     fn keep_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: PartitionId) {
         let mut moved = self.moved.lock().expect(NO_PANIC);
@@ -592,7 +592,7 @@ impl<E: Env> Fetcher<E> {
             // behind the leader's log.
             ErrorCode::OffsetOutOfRange if at.end.0 <= data.log_start_offset || at.last_epoch.0 < 0 => {
                 let to = Offset(data.log_start_offset.max(0));
-                tracing::info!("{}-{} begins anew at {to}", partition.topic, partition.index);
+                tracing::info!("{}-{} restarts at offset {to}", partition.topic, partition.index);
                 return all.flusher.cut(partition, at.epoch, to, true).await.map(|()| None);
             }
             code => return Err(code),
@@ -608,7 +608,7 @@ impl<E: Env> Fetcher<E> {
         all.env.race("fetched, and not appended").await;
         if let Some(base) = partition.begins_within(&records) {
             // The records before the log's start come with the batch; who asked for the base would be refused.
-            tracing::info!("{}-{} begins anew at {base}", partition.topic, partition.index);
+            tracing::info!("{}-{} restarts at offset {base}", partition.topic, partition.index);
             all.flusher.cut(partition, at.epoch, base, true).await?;
         }
         if let Some(open) = partition.misses_markers(&records) {

@@ -37,7 +37,7 @@ pub(crate) struct InSync<E: Env> {
     wake: Notify,
 }
 
-/// A partition whose proposal the controller is being asked about, with the epochs that the proposal goes by.
+/// A partition whose proposal the controller is being asked about, with the epochs that the proposal uses.
 struct Asked {
     id: PartitionId,
     leader_epoch: LeaderEpoch,
@@ -142,7 +142,7 @@ impl<E: Env> InSync<E> {
         (proposals, asked)
     }
 
-    /// Takes in what the controller has decided; says whether nothing need be asked again at once. What it agreed to
+    /// Applies what the controller has decided; says whether nothing need be asked again at once. What it agreed to
     /// comes with the metadata, in the order in which it was decided.
     fn take_decisions(&self, codes: &[ErrorCode], asked: &[Asked]) -> bool {
         let mut is_settled = true;

@@ -78,8 +78,7 @@ impl<E: Env> Broker<E> {
         let full = self.replicas.room().is_full().then(|| "the disk of log.dirs is full".to_owned());
         let is_unknown =
             self.channel.epoch() != BrokerEpoch::NONE && self.quorum.image().broker(self.node).is_none();
-        let unknown =
-            is_unknown.then(|| "the controller does not know this broker any more: start it again".into());
+        let unknown = is_unknown.then(|| "the controller no longer knows this broker: start it again".into());
         let (groups, transactions) = (self.groups.unmade(), self.transactions.unmade());
         let all = [leaderless, unknown, self.quorum.lost_vote(), full, offline, groups, transactions];
         all.into_iter().flatten().map(|what| format!("but {what}\n")).collect()

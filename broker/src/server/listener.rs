@@ -61,7 +61,7 @@ pub(crate) fn http_address(config: &BrokerConfig) -> Result<Option<(&str, &str)>
     match host {
         _ if at.is_empty() => Ok(None),
         Some(host) => Ok(Some((at, host))),
-        None => Err(StartError::Refused(format!("{HTTP_LISTENER}: «{at}» is not of the form host:port"))),
+        None => Err(StartError::Refused(format!("{HTTP_LISTENER}: '{at}' is not of the form host:port"))),
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A copy of a running broker's directory is of no single moment: its checkpoints may be newer than the logs that they
 //! speak of, and its metadata older than both. The directory's note has the time at which the note's own file was made,
-//! which no copy takes along. The note is made anew while the logs grow, so that a backup differs from its original even
+//! which no copy takes along. The note is made again while the logs grow, so that a backup differs from its original even
 //! where it is copied over it.
 
 use ottla_core::{

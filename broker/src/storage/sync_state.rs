@@ -2,8 +2,8 @@
 //!
 //! After a failed sync the kernel may call pages clean that the medium never got. A process that is started
 //! on the same kernel would read them, take them for durable, and lose them with the power. So a failed sync
-//! is noted in a file, and whoever opens the directory next reads from the medium what it recovers. The note
-//! need not be durable: a kernel that is started anew has an empty cache.
+//! is noted in a file, and the next start reads from the medium what it recovers. The note
+//! need not be durable: a kernel that is restarted has an empty cache.
 
 use std::io;
 

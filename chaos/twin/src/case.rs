@@ -95,14 +95,14 @@ impl Case {
             return Ok(());
         }
         if line.starts_with(' ') {
-            let (name, path) = line.split_once('=').ok_or("a value is taken as «name = path»")?;
+            let (name, path) = line.split_once('=').ok_or("a value is taken as 'name = path'")?;
             let Some(Step { action: Action::Ask { take, .. }, .. }) = self.steps.last_mut() else {
                 return Err("there is no answer to take a value from".into());
             };
             take.push((name.trim().into(), path.trim().into()));
             return Ok(());
         }
-        let (on, rest) = line.split_once(' ').ok_or("a step is «connection action»")?;
+        let (on, rest) = line.split_once(' ').ok_or("a step is 'connection action'")?;
         let action = match rest.split_once(' ') {
             None if rest == "wait" => Action::Wait,
             Some(("raw", bytes)) => match Parser::new(bytes).value()? {
@@ -117,12 +117,12 @@ impl Case {
                     "" => Wait::Now,
                     "&" => Wait::Later,
                     "!" => Wait::Never,
-                    rest => return Err(format!("«{rest}» is left over")),
+                    rest => return Err(format!("'{rest}' is left over")),
                 };
-                let version = version.parse().map_err(|_| format!("«{version}» is no version"))?;
+                let version = version.parse().map_err(|_| format!("'{version}' is no version"))?;
                 Action::Ask { api: api.into(), version, body: value, wait, take: Vec::new() }
             }
-            None => return Err(format!("«{rest}» is no action")),
+            None => return Err(format!("'{rest}' is no action")),
         };
         self.steps.push(Step { on: on.into(), action });
         Ok(())
@@ -162,6 +162,6 @@ mod tests {
     fn a_script_is_printed_as_it_is_read() {
         let text = "# Two lines of a title.\na Fetch 4 {max_wait_ms: 1} &\n  hw = responses[0].high_watermark\nb raw x\"00ff\"\na wait\na Produce 7 {acks: 0} !\n";
         assert_eq!(Case::parse(text).unwrap().to_string(), text);
-        assert_eq!(Case::parse("a Fetch four {}\n").unwrap_err(), "line 1: «four» is no version");
+        assert_eq!(Case::parse("a Fetch four {}\n").unwrap_err(), "line 1: 'four' is no version");
     }
 }

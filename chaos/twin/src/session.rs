@@ -163,7 +163,7 @@ impl<'a> Session<'a> {
         let there = there.map_err(|e| format!("ottla-client with Kafka: {e}"))?;
         let here = here.map_err(|e| format!("ottla-client with Ottla: {e}"))?;
         for (there, here) in there.iter().zip(&here).filter(|(there, here)| there != here) {
-            let line = format!("ottla-client sees «{there}» there and «{here}» here");
+            let line = format!("ottla-client sees '{there}' there and '{here}' here");
             eprintln!("DIFFERENT {line}");
             report.unexplained.push(line);
         }
@@ -198,7 +198,7 @@ impl<'a> Session<'a> {
                 Some(meant) => *report.meant.entry(meant.id).or_default() += 1,
                 None => {
                     let Difference { path, reference, other, .. } = difference;
-                    let line = format!("{path}: «{reference}» there and «{other}» here");
+                    let line = format!("{path}: '{reference}' there and '{other}' here");
                     eprintln!("DIFFERENT {line}");
                     report.unexplained.push(line);
                 }

@@ -189,7 +189,7 @@ impl<'a> Parser<'a> {
         if self.take(token) {
             Ok(())
         } else {
-            Err(format!("«{token}» is missing before «{:.30}»", self.text))
+            Err(format!("'{token}' is missing before '{:.30}'", self.text))
         }
     }
 
@@ -218,8 +218,8 @@ impl<'a> Parser<'a> {
                     Some((_, 'r')) => out.push('\r'),
                     Some((_, '0')) => out.push('\0'),
                     Some((_, '*')) => {
-                        let again = out.chars().next_back().ok_or("«\\*» needs a character before it")?;
-                        let run: usize = braced(&mut chars).parse().map_err(|_| "«\\*» needs a number")?;
+                        let again = out.chars().next_back().ok_or("'\\*' needs a character before it")?;
+                        let run: usize = braced(&mut chars).parse().map_err(|_| "'\\*' needs a number")?;
                         out.extend(std::iter::repeat_n(again, run.saturating_sub(1).min(1 << 20)));
                     }
                     Some((_, 'u')) => {
@@ -241,7 +241,7 @@ impl<'a> Parser<'a> {
         (0..text.len() / 2)
             .map(|at| {
                 u8::from_str_radix(&text[2 * at..2 * at + 2], 16)
-                    .map_err(|_| format!("«{text}» is not hexadecimal"))
+                    .map_err(|_| format!("'{text}' is not hexadecimal"))
             })
             .collect()
     }
@@ -303,7 +303,7 @@ impl<'a> Parser<'a> {
                 .parse()
                 .map(Value::Int)
                 .or_else(|_| number.parse().map(Value::Float))
-                .map_err(|_| format!("«{number}» is no value")),
+                .map_err(|_| format!("'{number}' is no value")),
         }
     }
 }

@@ -91,7 +91,7 @@ impl Setting {
         let fail = |why: String| Err(ConfigError { name: self.name.into(), why });
         let number = match self.kind {
             Kind::Boolean if !matches!(value.to_ascii_lowercase().as_str(), "true" | "false") => {
-                return fail(format!("«{value}» is neither true nor false"));
+                return fail(format!("'{value}' is neither true nor false"));
             }
             Kind::Int => value.parse::<i32>().map(i64::from).map(Some).map_err(|_| "a 32-bit number"),
             Kind::Short => value.parse::<i16>().map(i64::from).map(Some).map_err(|_| "a 16-bit number"),
@@ -105,7 +105,7 @@ impl Setting {
         };
         let number = match number {
             Ok(number) => number,
-            Err(wanted) => return fail(format!("«{value}» is not {wanted}")),
+            Err(wanted) => return fail(format!("'{value}' is not {wanted}")),
         };
         match (self.check, number) {
             (Check::AtLeast(min), Some(n)) if n < min => {
@@ -128,7 +128,7 @@ impl Setting {
                     Kind::List => value.split(',').map(str::trim).find(|v| wrong(v) && !value.is_empty()),
                     _ => Some(value).filter(|v| wrong(v)),
                 };
-                found.map_or(Ok(()), |v| fail(format!("«{v}» is none of {}", allowed.join(", "))))
+                found.map_or(Ok(()), |v| fail(format!("'{v}' is none of {}", allowed.join(", "))))
             }
             _ => Ok(()),
         }
@@ -694,11 +694,11 @@ mod tests {
             mistake("log.retention.hours", "0"),
             "log.retention.hours: 0 would remove every record at once: give 1 or more, or -1 to keep them for ever"
         );
-        assert_eq!(mistake("num.partitions", "x"), "num.partitions: «x» is not a 32-bit number");
-        assert!(mistake("log.retenion.ms", "1").ends_with("did you mean «log.retention.ms»?"));
+        assert_eq!(mistake("num.partitions", "x"), "num.partitions: 'x' is not a 32-bit number");
+        assert!(mistake("log.retenion.ms", "1").ends_with("did you mean 'log.retention.ms'?"));
         assert_eq!(
             mistake("log.cleanup.policy", "delete, burn"),
-            "log.cleanup.policy: «burn» is none of compact, delete"
+            "log.cleanup.policy: 'burn' is none of compact, delete"
         );
     }
 

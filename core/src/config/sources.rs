@@ -248,7 +248,7 @@ mod tests {
         let (_, warnings) = read(file, &[], &[]).expect("it starts");
         let warnings: Vec<&str> = warnings.lines().collect();
         assert_eq!(warnings.len(), 3, "{warnings:?}");
-        assert!(warnings[0].ends_with("did you mean «listeners»?"), "{warnings:?}");
+        assert!(warnings[0].ends_with("did you mean 'listeners'?"), "{warnings:?}");
         assert!(warnings[1].contains("there is no ZooKeeper"), "{warnings:?}");
         assert!(warnings[2].ends_with("no such settings: confluent.license, mine"), "{warnings:?}");
 
@@ -256,7 +256,7 @@ mod tests {
         let mistakes = read("autorizer.class.name=a", &environment, &["mine=d", "mine"]).unwrap_err();
         let culprits = [
             "--config f: autorizer.class.name: ",
-            "OTTLA_LOG_RETENTION_MSX: log.retention.msx: there is no such setting; did you mean «log.retention.ms»?",
+            "OTTLA_LOG_RETENTION_MSX: log.retention.msx: there is no such setting; did you mean 'log.retention.ms'?",
             "OTTLA_PORT: port: Kafka no longer has this setting: give the address in listeners",
             "--set mine: there is no such setting",
             "--set mine: give it as name=value",

@@ -24,11 +24,11 @@ pub(super) fn unknown(name: &str) -> Option<ConfigError> {
         (None, Some(near)) if !name.is_ascii() => {
             let sign = name.chars().find(|sign| !sign.is_ascii()).unwrap_or_default();
             format!(
-                "{NO_SUCH}, as the name has the character U+{:04X}; did you mean «{near}»?",
+                "{NO_SUCH}, as the name has the character U+{:04X}; did you mean '{near}'?",
                 u32::from(sign)
             )
         }
-        (None, Some(near)) => format!("{NO_SUCH}; did you mean «{near}»?"),
+        (None, Some(near)) => format!("{NO_SUCH}; did you mean '{near}'?"),
         (None, None) => NO_SUCH.into(),
     };
     Some(ConfigError { name: name.into(), why })
@@ -104,7 +104,7 @@ mod tests {
     fn a_name_that_is_no_setting_comes_with_the_one_to_give() {
         let said = |name| unknown(name).map(|e| e.to_string()).unwrap_or_default();
         let meant = |name, near| {
-            assert_eq!(said(name), format!("{name}: there is no such setting; did you mean «{near}»?"));
+            assert_eq!(said(name), format!("{name}: there is no such setting; did you mean '{near}'?"));
         };
         meant("listners", "listeners");
         meant("log.retenion.ms", "log.retention.ms");

@@ -249,7 +249,7 @@ fn record_broker(image: &Image, node: Option<NodeId>, values: Values) -> Result<
         config::check_running(name, value).or_else(|e| refuse(ErrorCode::InvalidRequest, e.to_string()))?;
         if let (MIN_IN_SYNC | UNCLEAN, Some(node)) = (name.as_str(), node) {
             let why =
-                format!("{name}: controllers go by it: set it for all brokers, not for broker {node} alone.");
+                format!("{name}: controllers use it: set it for all brokers, not for broker {node} alone.");
             return refuse(ErrorCode::InvalidConfig, why);
         }
     }

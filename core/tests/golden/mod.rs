@@ -53,7 +53,7 @@ pub(crate) struct Line<'a> {
 impl<'a> Line<'a> {
     pub(crate) fn read(line: &'a str) -> Line<'a> {
         let mut words = line.split_whitespace();
-        let mut next = || words.next().unwrap_or_else(|| panic!("«{line}» is too short"));
+        let mut next = || words.next().unwrap_or_else(|| panic!("'{line}' is too short"));
         let (at_ms, who, verb) = (next().parse().expect("a time in ms"), next(), next());
         let given = words.map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
         Line { at_ms, who, verb, given }

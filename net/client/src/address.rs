@@ -42,8 +42,8 @@ pub(crate) fn is_one(address: &str) -> bool {
 /// Why a text is the address of no broker.
 pub(crate) fn refusal(address: &str) -> String {
     match address.split_once("://") {
-        Some((protocol, _)) => format!("«{address}»: this client speaks PLAINTEXT alone, and not {protocol}"),
-        None => format!("«{address}» is no address of a broker: give host:port"),
+        Some((protocol, _)) => format!("'{address}': this client speaks PLAINTEXT alone, and not {protocol}"),
+        None => format!("'{address}' is not the address of a broker: give host:port"),
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
             assert!(!is_one(&with_port(given)), "{given}");
         }
         for given in ["http://127.0.0.1:9092", "http://broker"] {
-            assert!(refusal(&with_port(given)).starts_with(&format!("«{given}»")), "{given}");
+            assert!(refusal(&with_port(given)).starts_with(&format!("'{given}'")), "{given}");
         }
     }
 }

@@ -72,7 +72,7 @@ pub(crate) struct At {
     /// The latest leader epoch that is known of what was read up to there, or -1. A leader of an earlier one is none any
     /// more, and would take the offset for one beyond its end (KIP-320).
     pub(crate) epoch: i32,
-    /// The topic that the epoch is of, if that is known: another of the same name begins anew.
+    /// The topic that the epoch is of, if that is known: another of the same name begins from scratch.
     pub(crate) topic_id: Uuid,
     /// Since when brokers tell of earlier epochs only.
     doubted: Option<Mono>,
@@ -131,7 +131,7 @@ pub struct Consumer<E: Env = TokioEnv> {
     assigned: BTreeMap<Key, At>,
     /// By the leader's id.
     sources: BTreeMap<i32, Source<E>>,
-    /// Connections to leaders that are being opened: a poll that was dropped does not begin them anew.
+    /// Connections to leaders that are being opened: a poll that was dropped does not begin them from scratch.
     opening: BTreeMap<i32, OpeningSoon<E>>,
     ready: VecDeque<ConsumerRecord>,
     /// Partitions that are not read for now.

@@ -88,7 +88,7 @@ pub(crate) struct Coordinator<E: Env> {
     kind: Kind,
     key: String,
     connection: Option<Arc<Connection<E>>>,
-    /// A connection that is being opened, once the coordinator is found: a caller that is dropped does not begin it anew.
+    /// A connection that is being opened, once the coordinator is found: a caller that is dropped does not begin it from scratch.
     opening: Option<OpeningSoon<E>>,
     waiting: Option<Waiting>,
 }
@@ -116,7 +116,7 @@ impl<E: Env> Coordinator<E> {
     }
 
     /// Asks, and waits for at most `within`; `code` reads the answer's error, which the caller judges. The next call looks
-    /// for a coordinator anew if this one has moved or cannot be reached.
+    /// for a coordinator again if this one has moved or cannot be reached.
     pub(crate) async fn ask<Q: Message, A: Message>(
         &mut self,
         api: UpTo,

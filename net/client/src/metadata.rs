@@ -129,7 +129,7 @@ impl<E: Env> Client<E> {
         self.ask_for(&[topic], false).await.is_ok() && is_new()
     }
 
-    /// After a failure that another try may mend, who leads is to be found out anew.
+    /// After a failure that another try may fix, the leaders are looked up again.
     pub(crate) fn doubt<T>(&self, topic: &str, result: Result<T, ClientError>) -> Result<T, ClientError> {
         if result.as_ref().is_err_and(ClientError::is_retriable) {
             self.forget(topic);
@@ -146,7 +146,7 @@ impl<E: Env> Client<E> {
     pub(crate) fn partition_count(&self, topic: &str) -> Option<usize> {
         let (now, mut cluster) = (self.0.env.now(), self.cluster());
         let count = cluster.topics.get(topic).map(|info| info.leaders.len()).filter(|count| 0 < *count);
-        // The topic may have more by now: the next look for a leader asks anew.
+        // The topic may have more by now: the next look for a leader asks again.
         if cluster.heard_at.get(topic).is_some_and(|at| METADATA_MAX_AGE <= now.since(*at)) {
             cluster.doubtful.insert(topic.to_owned());
         }
@@ -210,7 +210,7 @@ impl<E: Env> Client<E> {
             .ok_or_else(|| ClientError::Broker(ErrorCode::UnknownTopicOrPartition, topic.to_owned()))
     }
 
-    /// Asks for topics anew; the broker may create those that do not exist.
+    /// Asks for topics again; the broker may create those that do not exist.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, consumer::{Consumer, Position}};
@@ -273,7 +273,7 @@ impl<E: Env> Client<E> {
         Ok(find(self))
     }
 
-    /// Asks any broker, and takes in what it tells, also if the caller is dropped meanwhile.
+    /// Asks any broker, and applies what it tells, also if the caller is dropped meanwhile.
     pub(crate) async fn ask_metadata(
         &self,
         request: MetadataRequest,

@@ -1,6 +1,6 @@
 //! The schema of one API: request, response, and the structs in them.
 
-/// An inclusive range of versions; `last` is `None` for «and later».
+/// An inclusive range of versions; `last` is `None` for 'and later'.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
     /// The first version.
@@ -116,7 +116,7 @@ pub fn parse(module: &str, text: &str) -> Result<Api, String> {
         }
         let field = field(trimmed).map_err(|why| fail(&why))?;
         let nested = inner_struct(&field.ty).map(str::to_owned);
-        let owner = *open.last().ok_or_else(|| fail("a field outside «request» and «response»"))?;
+        let owner = *open.last().ok_or_else(|| fail("a field outside 'request' and 'response'"))?;
         message.structs[owner].fields.push(field);
         if let Some(name) = nested {
             message.structs.push(Struct { name, fields: Vec::new() });
@@ -144,13 +144,13 @@ fn header(module: &str, line: &str) -> Result<Api, String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let ["api", name, key, "versions", versions, "flexible", flexible, "listeners", listeners] = words[..]
     else {
-        return Err("the first line must begin with «api»".into());
+        return Err("the first line must begin with 'api'".into());
     };
     let versions = range(versions)?;
     Ok(Api {
         module: module.into(),
         name: name.into(),
-        key: key.parse().map_err(|_| format!("«{key}» is no key"))?,
+        key: key.parse().map_err(|_| format!("'{key}' is no key"))?,
         versions: (versions.first, versions.last.unwrap_or(versions.first)),
         flexible: if flexible == "none" { None } else { Some(range(flexible)?.first) },
         listeners: listeners.split(',').map(str::to_owned).collect(),
@@ -161,7 +161,7 @@ fn header(module: &str, line: &str) -> Result<Api, String> {
 
 /// Reads `3`, `3+` or `3-5`.
 fn range(text: &str) -> Result<Versions, String> {
-    let number = |t: &str| t.parse::<i16>().map_err(|_| format!("«{text}» is no range of versions"));
+    let number = |t: &str| t.parse::<i16>().map_err(|_| format!("'{text}' is no range of versions"));
     if let Some(first) = text.strip_suffix('+') {
         return Ok(Versions { first: number(first)?, last: None });
     }
@@ -174,9 +174,9 @@ fn field(line: &str) -> Result<Field, String> {
         Some((line, default)) => (line, Some(default.to_owned())),
         None => (line, None),
     };
-    let (name, rest) = line.split_once(": ").ok_or("a field is «name: type …»")?;
+    let (name, rest) = line.split_once(": ").ok_or("a field is 'name: type …'")?;
     let mut words = rest.split_whitespace();
-    let ty = parse_type(words.next().ok_or("a field is «name: type …»")?);
+    let ty = parse_type(words.next().ok_or("a field is 'name: type …'")?);
     let mut field = Field { name: name.trim().into(), ty, versions: ALL, nullable: None, tag: None, default };
     for word in words {
         match (word.chars().next(), &word[1..]) {
@@ -188,9 +188,9 @@ fn field(line: &str) -> Result<Field, String> {
                     Some((tag, versions)) => (tag, range(versions)?),
                     None => (tag, field.versions),
                 };
-                field.tag = Some((tag.parse().map_err(|_| format!("«{tag}» is no tag"))?, versions));
+                field.tag = Some((tag.parse().map_err(|_| format!("'{tag}' is no tag"))?, versions));
             }
-            _ => return Err(format!("«{word}» is no part of a field")),
+            _ => return Err(format!("'{word}' is no part of a field")),
         }
     }
     Ok(field)

@@ -66,7 +66,7 @@ impl TokioEnv {
         for core in 1..cores.max(1) {
             if !are_threads_left(THREADS_OF_A_CORE + THREADS_BESIDE) {
                 tracing::warn!(
-                    "this process may have no more threads (ulimit -u, TasksMax): it uses {core} cores of {cores}"
+                    "this process is at its limit of threads (ulimit -u, TasksMax): it uses {core} cores of {cores}"
                 );
                 break;
             }

@@ -350,7 +350,7 @@ impl TokioNetwork {
 
     async fn try_to_connect(&self, address: &str) -> io::Result<TokioStream> {
         let mut addresses = self.names.resolve(address).await?.into_iter().peekable();
-        let mut last = io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no address"));
+        let mut last = io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is not an address"));
         // A family that a network drops without a word must not hold up the other one.
         let mut tries = JoinSet::new();
         loop {
@@ -378,7 +378,7 @@ impl Network for TokioNetwork {
     type Listener = TokioListener;
 
     async fn listen(&self, address: &str) -> io::Result<TokioListener> {
-        let mut last = io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no address"));
+        let mut last = io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is not an address"));
         let mut listeners: Vec<TcpListener> = Vec::new();
         // A client takes one family, and not all take the same one.
         for mut address in tokio::net::lookup_host(address).await? {

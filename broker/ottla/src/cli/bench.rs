@@ -188,7 +188,7 @@ async fn write(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Res
 
 type Waiting = std::collections::VecDeque<(Mono, ottla_client::producer::DeliveryReport)>;
 
-/// Takes in the reports that are there, or all of them.
+/// Collects the reports that are there, or all of them.
 async fn settle(
     env: &TokioEnv,
     waiting: &mut Waiting,

@@ -371,7 +371,7 @@ async fn read_in_group(
             let why = match consumer.trouble() {
                 None => "other members have them, and one that was lost keeps its own for 45 s".to_owned(),
                 Some(ClientError::Broker(ErrorCode::RebalanceInProgress, _)) => {
-                    "the group shares them out anew".to_owned()
+                    "the group is rebalancing".to_owned()
                 }
                 Some(trouble) => trouble.to_string(),
             };

@@ -151,5 +151,5 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
             }
         }
     }
-    if bad == 0 { Ok(()) } else { Err(format!("{bad} of {} are to be mended", findings.len()).into()) }
+    if bad == 0 { Ok(()) } else { Err(format!("{bad} of {} checks fail", findings.len()).into()) }
 }

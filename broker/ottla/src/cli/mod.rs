@@ -143,7 +143,7 @@ impl Connect {
             )
             .into()),
             Some(Err(ClientError::Disconnected)) => Err(format!(
-                "{}: whoever has the port ends the connection: give the port for clients, 9092 if nobody has chosen another",
+                "{}: the program on that port closes the connection: give the port for clients, 9092 by default",
                 self.bootstrap
             )
             .into()),

@@ -187,7 +187,7 @@ fn name_hindrance(producer: &Producer<TokioEnv>, env: &TokioEnv) {
     });
 }
 
-/// Takes in what became of the line behind so many that were written.
+/// Notes what became of the line behind so many that were written.
 fn taken<E: Error>(answer: Result<Result<Delivery, ClientError>, E>, written: u64) -> Result<(), Failure> {
     let why = match answer.map_err(|e| unwritten(written, &e))? {
         Ok(_) => return Ok(()),

@@ -110,7 +110,7 @@ async fn directory(client: &Client<Env>, node: i32, is_voter: bool) -> Result<Uu
             list.iter().filter(|s| s.replica_id == node).map(|s| s.replica_directory_id).collect();
         return match of_node[..] {
             [one] => Ok(one),
-            [] if is_voter => Err(format!("node {node} is no voter").into()),
+            [] if is_voter => Err(format!("node {node} is not a voter").into()),
             [] if votes => Err(format!("node {node} votes already: see ottla quorum").into()),
             // A node that was just started takes a moment.
             [] if client.env().now() < deadline => {
@@ -130,7 +130,7 @@ async fn directory(client: &Client<Env>, node: i32, is_voter: bool) -> Result<Uu
 async fn change(client: &Client<Env>, command: QuorumCommand) -> Result<(), Failure> {
     match command {
         QuorumCommand::Add { voter, directory: given, listener } => {
-            let wrong = || format!("«{voter}» is not of the form id@host:port");
+            let wrong = || format!("'{voter}' is not of the form id@host:port");
             let (node, address) = voter.split_once('@').ok_or_else(wrong)?;
             let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
             let (node, port): (i32, u16) =
@@ -148,7 +148,7 @@ async fn change(client: &Client<Env>, command: QuorumCommand) -> Result<(), Fail
                 None => directory(client, node, true).await?,
             };
             client.remove_voter(node, directory).await?;
-            writeln!(stdout(), "node {node} votes no more")?;
+            writeln!(stdout(), "node {node} no longer votes")?;
             if joins_again(client, node).await {
                 let _ = writeln!(
                     stderr(),

@@ -156,7 +156,7 @@ pub(crate) async fn retry_last_batch(client: &Client<TokioEnv>) -> Done {
     let last = records.last().expect("it has records");
     let value = String::from_utf8_lossy(last.value.as_deref().unwrap_or_default()).into_owned();
     let numbers: Vec<i32> = value.split(' ').map(|word| word.parse().expect("a number")).collect();
-    let [id, epoch, sequence] = numbers[..] else { panic!("«{value}» names a batch") };
+    let [id, epoch, sequence] = numbers[..] else { panic!("'{value}' names a batch") };
     assert_eq!(send_batch(client, id.into(), epoch as i16, sequence).await?, last.offset, "it is known");
     assert_eq!(client.list_offset(SEQUENCES, 0, -1).await?, last.offset + 1, "it is not stored twice");
     send_batch(client, id.into(), epoch as i16, sequence + 1).await.map(drop)

@@ -226,7 +226,7 @@ impl<E: Env> Broker<E> {
             && self.throttle.applies_to(partition.id())
     }
 
-    /// A follower has fetched the same records again and again. Its log is far from whoever operates this broker.
+    /// A follower has fetched the same records again and again. This broker's operator may not see that follower's log.
     fn note_refusal(&self, follower: Replica, p: &FetchPartition, times: u32) {
         let Some(partition) = self.partition_of(&p.key) else { return };
         // A follower without room says so itself.
@@ -412,7 +412,7 @@ fn read<E: Env>(
             return read_as_follower(partition, p, max_bytes.max(0) as u64, first, replica);
         }
         Some(_) => {
-            // Refuse a replica id that is not trusted: a client is no replica.
+            // Refuse a replica id that is not trusted: a client is not a replica.
             let knows_epoch = 0 <= p.leader_epoch;
             return Err(if knows_epoch {
                 ErrorCode::UnknownLeaderEpoch

@@ -71,7 +71,7 @@ impl Gaps {
         }
     }
 
-    /// Whether a batch lies behind a refused one. Any other batch shows that the producer has heard of the refusal and has
+    /// Whether a batch lies behind a refused one. Any other batch shows that the producer has received the refusal and has
     /// gone back. Either way the gap is forgotten, unless this batch is refused too.
     pub(super) fn is_behind(&mut self, batch: Numbered) -> bool {
         self.0.remove(&batch.series).is_some_and(|latest| batch.is_after(latest))

@@ -208,7 +208,7 @@ impl<E: Env> Produce<E> {
     /// Reads a request and checks its batches: what can be refused at once is, the rest goes into the drain.
     ///
     /// # Errors
-    /// The frame is no produce request.
+    /// The frame is not a produce request.
     pub(crate) fn read(
         &mut self,
         frame: BytesMut,
@@ -428,7 +428,7 @@ impl<E: Env> Produce<E> {
         Some((first.speaker.clone(), partitions, IMPLICIT_FROM <= first.version))
     }
 
-    /// Takes in what the coordinator has answered: the partitions that do not belong to the transaction.
+    /// Applies what the coordinator has answered: the partitions that do not belong to the transaction.
     pub(crate) fn admitted(&mut self, answer: &Result<Partitions, ErrorCode>) {
         let is_of_one = self.unverified.windows(2).all(|pair| pair[0].speaker == pair[1].speaker);
         for Unverified { partition, incoming, speaker, version } in std::mem::take(&mut self.unverified) {
@@ -479,7 +479,7 @@ impl<E: Env> Produce<E> {
                 let part = &mut self.pending[request - self.answered].parts[part];
                 part.state = match incoming.result {
                     Ok(appended) => State::Waiting(appended),
-                    // The transaction has ended, or this broker leads anew, since the coordinator was asked: it is asked again.
+                    // The transaction has ended, or this broker leads again, since the coordinator was asked: it is asked again.
                     Err(ErrorCode::InvalidTxnState) if incoming.guard.is_some() => {
                         refuse(ErrorCode::NotEnoughReplicas)
                     }
@@ -524,7 +524,7 @@ impl<E: Env> Produce<E> {
         Settled::All
     }
 
-    /// Until when to wait for what was sent with acks=0, if it is not kept yet: whoever asks for something else on
+    /// Until when to wait for what was sent with acks=0, if it is not kept yet: a later request on
     /// the same connection finds it, as in Kafka.
     pub(crate) fn wait_for_unkept(&mut self, now: Mono, signal: &Arc<Notify>) -> Option<Mono> {
         // Told again of each step: what `kept` asks for may have changed since the append.

@@ -152,7 +152,7 @@ impl<E: Env> Flusher<E> {
         self.rewrites.load(Ordering::Relaxed)
     }
 
-    /// Rewrites all checkpoints without partitions that are no more, unless that has begun since so many times; says
+    /// Rewrites all checkpoints without partitions that no longer exist, unless that has begun since so many times; says
     /// whether they are durable.
     pub(crate) async fn rewrite(&self, since: u64) -> bool {
         let _turn = self.turn.lock().await;
@@ -195,7 +195,7 @@ impl<E: Env> Flusher<E> {
     }
 
     /// Writes down where recovery begins, where the logs start, and how far they are compacted: what a log loses by a cut, or by
-    /// beginning anew, must not count as compacted in what follows.
+    /// beginning from scratch, must not count as compacted in what follows.
     pub(super) async fn write_checkpoints(&self) -> io::Result<()> {
         self.write_compacted().await?;
         self.write_recovery_points().await?;
@@ -239,7 +239,7 @@ impl<E: Env> Flusher<E> {
         offset: impl Fn(&Partition<E>) -> Offset,
     ) -> io::Result<Offsets> {
         let mut offsets = self.inherited.lock().expect(NO_PANIC).get(file).cloned().unwrap_or_default();
-        // Of partitions that nobody knows any more nothing could be said: what stands there stays.
+        // Of partitions that are no longer known nothing could be said: what stands there stays.
         let all = self.all().ok_or_else(|| io::Error::other("the broker has ended"))?;
         for partition in all {
             let key = (partition.topic.to_string(), partition.index);

@@ -41,7 +41,7 @@ use crate::{
 /// The pause before files are opened again for which there was no descriptor.
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(10);
 
-/// Gives the partitions of a directory; `None` once its broker is no more.
+/// Gives the partitions of a directory; `None` once its broker no longer exists.
 type Registry<E> = Arc<dyn Fn() -> Option<Vec<Arc<Partition<E>>>> + Send + Sync>;
 
 /// The offsets in the directory's checkpoints, by file.
@@ -67,7 +67,7 @@ pub(crate) struct Flusher<E: Env> {
     compacted: Mutex<Option<Offsets>>,
     unsynced: tokio::sync::Mutex<Noted>,
     pending: PendingSyncs<E>,
-    /// A sync has failed: none proves anything any more until the process starts again.
+    /// A sync has failed: no later sync proves anything until the process starts again.
     pub(crate) failed: CancellationToken,
 }
 
@@ -157,7 +157,7 @@ impl<E: Env> Flusher<E> {
         registry.and_then(|all| all())
     }
 
-    /// Cuts a partition's log at `to`, or begins it anew there, in the steps that `core::log::truncate` names.
+    /// Cuts a partition's log at `to`, or begins it from scratch there, in the steps that `core::log::truncate` names.
     ///
     /// # Errors
     /// The partition does not follow in `epoch`, or the disk fails.

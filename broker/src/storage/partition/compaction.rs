@@ -59,7 +59,7 @@ impl<E: Env> Partition<E> {
         inner.disk_result("renaming replaced segments", retired).unwrap_or_default()
     }
 
-    /// Takes in up to where the log was compacted, unless it was cut since that began.
+    /// Notes up to where the log was compacted, unless it was cut since that began.
     pub(crate) fn compacted(&self, to: Offset, generation: u64) {
         if let Ok(log) = &mut self.lock().log
             && log.generation() == generation
@@ -78,7 +78,7 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().map_or(Offset(0), |log| log.compacted_to())
     }
 
-    /// Takes in that the log cannot be compacted: damage is damage to its readers, too.
+    /// Notes that the log cannot be compacted: damage is damage to its readers, too.
     pub(crate) fn cannot_compact(&self, from: Offset, e: &io::Error) {
         if Trouble::of(e) == Trouble::Damaged {
             self.lock().cannot_read(from, e);

@@ -98,9 +98,9 @@ struct Inner<E: Env> {
     is_cutting: bool,
     /// The directory's checkpoint may name a later recovery point than the log's.
     is_above_checkpoint: bool,
-    /// The node stops: no record is appended any more, since the last checkpoint would not cover it.
+    /// The node stops: no further record is appended, since the last checkpoint would not cover it.
     is_finished: bool,
-    /// Where the log is about to begin anew.
+    /// Where the log is about to begin from scratch.
     begins_at: Option<Offset>,
     /// The directory says that this partition acknowledges what no sync has covered.
     is_noted: bool,
@@ -532,7 +532,7 @@ impl<E: Env> Partition<E> {
         found: Result<Option<FoundRecord>, LookupError>,
     ) -> Result<Option<FoundRecord>, ErrorCode> {
         let mut inner = self.lock();
-        // A log that is no longer led here may have been cut meanwhile: that is no failure of the disk.
+        // A log that is no longer led here may have been cut meanwhile: that is not a failure of the disk.
         inner.led()?;
         inner.looked_up(found)
     }
@@ -588,7 +588,7 @@ impl<E: Env> Partition<E> {
         self.read_between(positions.log_start, positions.high_watermark, visit)
     }
 
-    /// The batches between two offsets, one after the other; they lie there, whoever leads. For logs of our own.
+    /// The batches between two offsets, one after the other; they lie there, whichever node leads. For logs of our own.
     ///
     /// # Errors
     /// The log is offline or lacks them, or the disk cannot read.

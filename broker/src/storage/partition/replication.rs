@@ -116,14 +116,14 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// Lets nothing be appended any more if the part that the controller has decided is another one. Where many partitions
+    /// Stops appends if the role that the controller has decided is another one. Where many partitions
     /// change, all are told before the first is waited for: one sync covers them then.
     pub(crate) fn expect_role(&self, me: NodeId, image: &PartitionImage) {
         let mut inner = self.lock();
         inner.is_changing |= !inner.has_role(image) && !inner.leads_on(me, image);
     }
 
-    /// Lets nothing be appended any more, and waits until what was is kept: its role is about to change, and where a
+    /// Stops appends, and waits until the appended records are kept: its role is about to change, and where a
     /// follower fetches from it says that it has everything below on disk.
     pub(super) async fn quiesce(&self) {
         let signal = Arc::new(Notify::new());
@@ -419,7 +419,7 @@ impl<E: Env> Partition<E> {
     }
 
     /// Where this follower stands; `None` if it does not follow `leader`. A damaged copy stands where no log ends: its
-    /// leader refuses that, so that it is heard of and counts nothing.
+    /// leader refuses that, so that the leader sees the follower and counts none of its records.
     pub(crate) fn follows(&self, leader: NodeId) -> Option<FollowerPosition> {
         let inner = self.lock();
         let is_following = matches!(inner.role, Role::Follower(Some(node)) if node == leader);
@@ -512,7 +512,7 @@ impl<E: Env> Partition<E> {
                         }
                         _ => {
                             "This log and its leader's have different records in one place: was one of the two nodes started \
-                             with an old directory? See «Most controllers are lost» in docs/repair.md"
+                             with an old directory? See 'Most controllers are lost' in docs/repair.md"
                         }
                     };
                     tracing::error!(
@@ -586,7 +586,7 @@ impl<E: Env> Partition<E> {
         }
         let is_quorum = matches!(inner.role, Role::Quorum { .. });
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
-        // The quorum's log begins anew behind a snapshot only where it does not go further already.
+        // The quorum's log begins from scratch behind a snapshot only where it does not go further already.
         if is_quorum && anew && to < log.log_end() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
@@ -599,7 +599,7 @@ impl<E: Env> Partition<E> {
         Ok(inner.is_above_checkpoint || is_anew)
     }
 
-    /// Takes in whether the checkpoint was written that a cut needs. Without room for it nothing is cut, and the copy is as
+    /// Notes whether the checkpoint was written that a cut needs. Without room for it nothing is cut, and the copy is as
     /// good as before.
     ///
     /// # Errors
@@ -611,7 +611,7 @@ impl<E: Env> Partition<E> {
         Ok(())
     }
 
-    /// Cuts the log at `to`, or begins it anew there; returns what must be synced before anything is appended.
+    /// Cuts the log at `to`, or begins it from scratch there; returns what must be synced before anything is appended.
     ///
     /// # Errors
     /// As [`Partition::begin_cut`], or the disk fails.

@@ -40,7 +40,7 @@ impl<E: Env> Partition<E> {
         Some((log.size_bytes(), (inner.high_watermark - log.log_end()).max(0)))
     }
 
-    /// Removes what retention lets go, if this broker leads, and producers that were silent for too long; nothing goes by
+    /// Removes what retention lets go, if this broker leads, and producers that were silent for too long; nothing is removed by
     /// time where no `time` is given. Returns whether segments lie below the log's start now.
     pub(crate) fn retain(&self, time: Option<RetentionTime>, producer_expiration_ms: i64) -> bool {
         let mut inner = self.lock();

@@ -1,4 +1,4 @@
-//! How a replica stands at one moment, for whoever judges it.
+//! How a replica stands at one moment, for the checks of the simulation.
 
 use ottla_core::{
     env::Env,
@@ -32,7 +32,7 @@ pub struct ReplicaState {
     pub high_watermark: Offset,
     /// Of a leader: who counts as in sync.
     pub maximal_in_sync: Vec<i32>,
-    /// Of a leader: the partition's epoch that it goes by, which may be older than what its node has replayed.
+    /// Of a leader: the partition's epoch that it uses, which may be older than what its node has replayed.
     pub partition_epoch: Option<i32>,
 }
 

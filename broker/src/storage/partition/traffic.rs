@@ -44,7 +44,7 @@ impl std::ops::AddAssign for TrafficCounts {
 }
 
 impl TrafficCounts {
-    /// The counts since `before`; all of them if the broker holds the partition anew.
+    /// The counts since `before`; all of them if the broker holds the partition again.
     fn since(self, before: TrafficCounts) -> TrafficCounts {
         let rest = |now: u64, before: u64| now.checked_sub(before);
         let since = || {
@@ -63,7 +63,7 @@ impl TrafficCounts {
 }
 
 /// The traffic of each topic. It never falls, though partitions go to other brokers: a counter that falls counts as one that began
-/// anew, with all that is left of it.
+/// again, with all that is left of it.
 #[derive(Debug, Default)]
 pub(crate) struct TopicTraffic {
     seen: BTreeMap<PartitionId, TrafficCounts>,
@@ -71,7 +71,7 @@ pub(crate) struct TopicTraffic {
 }
 
 impl TopicTraffic {
-    /// Takes in the counts of a partition.
+    /// Adds the counts of a partition.
     pub(crate) fn take_in(&mut self, topic: &str, partition: PartitionId, counts: TrafficCounts) {
         let before = self.seen.insert(partition, counts).unwrap_or_default();
         if !self.topics.contains_key(topic) {
@@ -80,7 +80,7 @@ impl TopicTraffic {
         *self.topics.get_mut(topic).expect("it is there") += counts.since(before);
     }
 
-    /// Forgets topics and partitions that are no more.
+    /// Forgets topics and partitions that no longer exist.
     pub(crate) fn keep(&mut self, is_topic: impl Fn(&str) -> bool, is_held: impl Fn(&PartitionId) -> bool) {
         self.topics.retain(|topic, _| is_topic(topic));
         self.seen.retain(|partition, _| is_held(partition));
@@ -161,7 +161,7 @@ mod tests {
         let [first, second] = [0, 1].map(|index| PartitionId { topic: Default::default(), index });
         traffic.take_in("t", first, all(10));
         traffic.take_in("t", second, all(5));
-        // One goes to another broker, and comes back with counts that begin anew.
+        // One goes to another broker, and comes back with counts that begin from scratch.
         traffic.keep(|_| true, |partition| *partition == second);
         traffic.take_in("t", second, all(7));
         traffic.take_in("t", first, all(1));

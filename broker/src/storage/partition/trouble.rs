@@ -5,7 +5,7 @@
 //! A read that fails is tried again for some seconds first: a disk behind a network fails for a moment, and then for all
 //! copies at once. A write that fails concerns the disk: the partition goes offline as *failing*, and the broker leads
 //! nothing until it is started again. Where somebody has removed the files of one log, only that copy is gone. A full disk, or
-//! a lack of descriptors, is no verdict on either: a log that could not be made, opened or written for that reason is opened
+//! a lack of descriptors, is not a verdict on either: a log that could not be made, opened or written for that reason is opened
 //! once it can be.
 
 use std::{
@@ -59,7 +59,7 @@ impl Troubles {
 
 /// The pause before a read that has failed is tried again.
 pub(crate) const READ_PAUSE: Duration = Duration::from_secs(1);
-/// After how many reads one has its first checksum checked. Whoever meets a wrong one asks for the same batch again and again,
+/// After how many reads one has its first checksum checked. A reader that meets a wrong one asks for the same batch again and again,
 /// and is helped before the next scrub.
 const SUMS_EVERY: u32 = 50;
 /// How often a read that failed is tried again before the copy is given up.
@@ -126,7 +126,7 @@ impl<E: Env> Partition<E> {
         self.lock().fail(why);
     }
 
-    /// Takes the partition out of use: it was deleted, has moved, or is fetched anew. Clients are to look for its leader.
+    /// Takes the partition out of use: it was deleted, has moved, or is fetched again. Clients are to look for its leader.
     pub(crate) fn leave(&self, why: &str) {
         let mut inner = self.lock();
         inner.role = Role::Follower(None);
@@ -142,7 +142,7 @@ impl<E: Env> Partition<E> {
             troubles.log(&format!(
                 "{}-{}: its leader, broker {leader}, lacks the acknowledged records from offset {from} on, as after a change of \
                  its files by hand. This copy keeps them until this broker stops: save its directory, and stop broker {leader} \
-                 until this one leads («When logs differ» in docs/replication.md)",
+                 until this one leads ('When logs differ' in docs/replication.md)",
                 self.topic, self.index
             ));
         }
@@ -160,7 +160,7 @@ impl<E: Env> Partition<E> {
         let Ok(log) = &inner.log else { return };
         let found = log.is_in_place();
         if found.as_ref().is_ok_and(|is_there| !is_there) {
-            inner.has_lost_files("its last segment has no name any more", &io::ErrorKind::NotFound.into());
+            inner.has_lost_files("its last segment was deleted", &io::ErrorKind::NotFound.into());
         } else if let Err(e) = found {
             inner.has_lost_files("opening its last segment failed", &e);
         }
@@ -194,7 +194,7 @@ impl<E: Env> Partition<E> {
         is_for_now.then(|| offline.clone())
     }
 
-    /// Takes in that the log could not be opened once more. A copy that `others` have is given up after some tries: while its disk
+    /// Notes that the log could not be opened once more. A copy that `others` have is given up after some tries: while its disk
     /// counts as failing, this broker leads nothing, and one bad sector would keep it so.
     pub(crate) fn still_unopened(&self, others: bool) {
         let mut inner = self.lock();
@@ -246,7 +246,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Takes in that the disk could not read a part of what a reader was sent. Who asks again gets what lies before it.
+    /// Notes that the disk could not read a part of what a reader was sent. A reader that asks again gets what lies before it.
     pub(crate) fn cannot_send(&self, e: &io::Error) {
         self.careful.store(CAREFUL_READS, Ordering::Relaxed);
         let mut inner = self.lock();
@@ -312,7 +312,7 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().ok()?.scrub(from).ok()?
     }
 
-    /// Takes in that a segment could not be read through.
+    /// Notes that a segment could not be read through.
     pub(crate) fn scrub_failed(&self, scrub: &Scrub<E::Disk>, e: &io::Error) {
         let mut inner = self.lock();
         if !inner.log.as_ref().is_ok_and(|log| log.generation() == scrub.generation) {
@@ -404,7 +404,7 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Gives the copy up if its files are not there any more; says whether that is so. The disk itself is sound.
+    /// Gives the copy up if its files are gone; says whether that is so. The disk itself is sound.
     fn has_lost_files(&mut self, what: &str, e: &io::Error) -> bool {
         let is_lost = e.kind() == io::ErrorKind::NotFound && !matches!(self.role, Role::Quorum { .. });
         if is_lost && self.log.is_ok() {

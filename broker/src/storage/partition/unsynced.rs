@@ -35,7 +35,7 @@ impl<E: Env> Partition<E> {
         inner.log.as_ref().is_ok_and(|log| !inner.is_noted && !log.config().sync_each())
     }
 
-    /// Takes in that the directory notes this partition as unsynced.
+    /// Notes that the directory lists this partition as unsynced.
     pub(crate) fn noted(&self) {
         let mut inner = self.lock();
         inner.is_noted = true;

@@ -46,7 +46,7 @@ pub(crate) const CLEAN_FILE: &str = ".kafka_cleanshutdown";
 /// The marker of earlier releases.
 const CLEAN_ONCE: &[u8] = b"{\"version\":0}";
 
-/// The marker of a clean stop: the epoch that the broker served in, and how much its logs held. A backup that was made anew
+/// The marker of a clean stop: the epoch that the broker served in, and how much its logs held. A backup that was made again
 /// over an older one may still have the older one's marker.
 ///
 /// # Errors
@@ -124,7 +124,7 @@ impl Checkpoints {
             Some(found) => found,
             None => first_segments(disk).map_err(|e| StartError::disk("listing the log directory", e))?,
         };
-        // High watermarks are not synced: a lost one is learned anew.
+        // High watermarks are not synced: a lost one is learned again.
         let (high_watermarks, served) = match offsets(checkpoint::HIGH_WATERMARK_FILE) {
             Ok(found) => {
                 let found = found.unwrap_or_default();

@@ -13,7 +13,7 @@ use ottla_core::{
 /// The difference between two images.
 #[derive(Default)]
 pub(crate) struct Delta {
-    /// Topics that are no more.
+    /// Topics that no longer exist.
     pub(crate) removed: Vec<Uuid>,
     /// Topics that are touched, each with the partitions that are, or `None` for all.
     pub(crate) touched: BTreeMap<Uuid, Option<BTreeSet<i32>>>,

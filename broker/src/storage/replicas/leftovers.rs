@@ -66,7 +66,7 @@ fn unused_index(name: &str, why: &str) -> Option<i32> {
 }
 
 const DELETED: &str = "delete";
-/// A damaged copy whose partition is fetched anew.
+/// A damaged copy whose partition is fetched again.
 const REPLACED: &str = "replaced";
 
 /// Whether a name is that of a deleted partition's directory.
@@ -202,7 +202,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     pub(super) fn discard(&self, partition: &Partition<E>, why: &str) {
-        // A full disk needs the room now: whoever still reads a file keeps it.
+        // A full disk needs the room now: a reader keeps a file that it has open.
         let is_full = self.room().check(0).is_err();
         let delay_ms = partition.config().filter(|_| !is_full).map_or(0, |c| c.file_delete_delay_ms);
         partition.leave(why);
@@ -254,7 +254,7 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Whether a damaged copy may have records that the partition has no more: an unclean election has lost some since. The
+    /// Whether a damaged copy may have records that the partition no longer has: an unclean election has lost some since. The
     /// names of its files tell where it ended, or a little before.
     fn has_more(&self, name: &str, id: Uuid, index: i32) -> bool {
         let files = self.disk.list(name).unwrap_or_default();
@@ -264,7 +264,7 @@ impl<E: Env> ReplicaManager<E> {
         copy.is_some_and(|(_, now)| now < end)
     }
 
-    /// Removes damaged copies whose successors are in sync and have as much, or whose partitions are not held here any more.
+    /// Removes damaged copies whose successors are in sync and have as much, or whose partitions are no longer held here.
     pub(crate) fn remove_replaced(&self) {
         let (names, image) = (self.disk.list("").unwrap_or_default(), self.image());
         let is_needless = |name: &String| {
@@ -295,7 +295,7 @@ impl<E: Env> ReplicaManager<E> {
         let (env, disk, flusher, seen) =
             (self.env.clone(), self.disk.clone(), self.flusher.clone(), self.flusher.rewrites());
         self.env.spawn("remove-deleted", async move {
-            // From now on a start knows that this broker has heard of the deletion: what an operator brings
+            // From now on a start knows that this broker has applied the deletion: what an operator brings
             // back is kept. A full disk takes no checkpoint, and needs the room.
             flusher.rewrite(seen).await;
             env.sleep(Duration::from_millis(delay_ms)).await;

@@ -588,7 +588,7 @@ impl<E: Env> ReplicaManager<E> {
         Some(here)
     }
 
-    /// Begins a damaged copy anew, with nothing in it; returns what is there from now on. The caller lets one change in at
+    /// Begins a damaged copy from scratch, with nothing in it; returns what is there from now on. The caller lets one change in at
     /// a time.
     pub(crate) async fn begin_anew(
         &self,
@@ -598,14 +598,14 @@ impl<E: Env> ReplicaManager<E> {
     ) -> Option<Arc<Partition<E>>> {
         let (name, index) = (topic.name.as_str(), damaged.index);
         self.find(name, index).filter(|here| Arc::ptr_eq(here, damaged) && here.is_damaged())?;
-        tracing::warn!("{name}-{index} is fetched anew from its leader");
+        tracing::warn!("{name}-{index} is fetched again from its leader");
         self.take_out(topic, index).inspect(|partition| self.replace(partition));
         self.create_missing(topic).await;
         self.take_role(image, topic, index, None).await
     }
 
-    /// Takes in what has changed and led to this image; returns the partitions whose part may be another, and those that
-    /// are not here any more.
+    /// Applies what has changed and led to this image; returns the partitions whose part may be another, and those that
+    /// are no longer here.
     /// The caller lets one change in at a time.
     pub(crate) async fn apply(&self, delta: &Delta, image: &Image) -> Vec<Arc<Partition<E>>> {
         let mut changed: Vec<_> = delta.removed.iter().flat_map(|id| self.remove_topic(*id)).collect();
@@ -722,7 +722,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     /// Rewrites the checkpoints if they may speak of earlier partitions with these names: what they say would be taken for the
-    /// new ones' after a crash. Says whether they do not any more.
+    /// new ones' after a crash. Returns whether they are free of them.
     async fn forget_earlier(&self, topic: &str, indexes: &[i32]) -> bool {
         let is_named =
             |index: &i32| self.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), *index));

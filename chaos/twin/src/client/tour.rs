@@ -32,8 +32,8 @@ pub fn tour(address: &str) -> Result<Vec<String>, String> {
             client.delete_topic("tour-out").await
         };
         match tokio::time::timeout(WITHIN, all).await {
-            Err(_) => Err(format!("the client does not come to an end behind «{:?}»", seen.last())),
-            Ok(done) => done.map_err(|e| format!("{e}, behind «{:?}»", seen.last())).map(|()| seen),
+            Err(_) => Err(format!("the client does not come to an end behind '{:?}'", seen.last())),
+            Ok(done) => done.map_err(|e| format!("{e}, behind '{:?}'", seen.last())).map(|()| seen),
         }
     })
 }

@@ -105,7 +105,7 @@ impl Group<'_> {
     }
 
     fn unknown<T>(&self, id: &str) -> Result<T, Refused> {
-        Refused::new(ErrorCode::UnknownMemberId, format!("{id} is no member of group {}.", self.name))
+        Refused::new(ErrorCode::UnknownMemberId, format!("{id} is not a member of group {}.", self.name))
     }
 
     fn check_instance(&self, owner: Option<&str>, instance: &str, id: &str) -> Result<(), Refused> {

@@ -216,7 +216,7 @@ impl<D: Disk> Opening<'_, D> {
     }
 
     fn write_indexes(&mut self, segment: &mut Segment<D>) -> Result<(), OpenError> {
-        step("writing an index anew", segment.persist_indexes(self.disk))?;
+        step("rewriting an index", segment.persist_indexes(self.disk))?;
         self.written.extend([segment.offsets.path(), segment.times.path()].map(str::to_owned));
         Ok(())
     }

@@ -324,7 +324,7 @@ impl<E: Env> Consumer<E> {
         keys.iter().for_each(|key| self.client.forget(&key.0));
     }
 
-    /// A leader cannot be asked: who leads is to be found out anew.
+    /// A leader cannot be asked: who leads is to be found out again.
     fn lose_leader(&mut self, leader: i32) {
         if let Some(source) = self.sources.remove(&leader) {
             source.told.keys().for_each(|key| self.client.forget(&key.0));
@@ -344,7 +344,7 @@ impl<E: Env> Consumer<E> {
         others.into_iter().map(|(_, due)| due).min()
     }
 
-    /// Takes in an answer to what was asked from the positions `told`.
+    /// Applies an answer to what was asked from the positions `told`.
     async fn take_in(
         &mut self,
         response: FetchResponse,
@@ -362,7 +362,7 @@ impl<E: Env> Consumer<E> {
             let topic_id = if topic.topic_id == Uuid::ZERO { known() } else { topic.topic_id };
             for p in topic.partitions {
                 let key = (name.to_string(), p.partition_index);
-                // A partition whose position was moved meanwhile is asked for anew.
+                // A partition whose position was moved meanwhile is asked for again.
                 let asked_from = told.get(&key).map(|(offset, _)| *offset);
                 if self.assigned.get(&key).is_none_or(|at| asked_from != Some(at.offset))
                     || self.paused.contains(&key)
