@@ -78,6 +78,7 @@ fn a_record_that_may_be_stored_fails_with_an_error_that_says_so() {
         NODES.iter().for_each(|node| world.block(node, "client", true));
         let mut receipt = producer.post(record("in doubt")).await;
         client.env().sleep(Duration::from_secs(1)).await;
+        world.reset_connections("client");
         for node in NODES {
             world.crash(node, Crash::Process).await;
             // The machine is back without a broker, and refuses connections.
@@ -91,7 +92,7 @@ fn a_record_that_may_be_stored_fails_with_an_error_that_says_so() {
                 break failed;
             }
         };
-        assert!(matches!(last_try, Some(ClientError::Connect(_))), "{last_try:?}");
+        assert!(matches!(last_try, Some(ClientError::Connect(_))), "{last_try:?}: {failed:?}");
         assert!(matches!(failed, Err(ClientError::Disconnected | ClientError::Timeout)), "{failed:?}");
     });
 }
