@@ -238,5 +238,13 @@ fn a_leader_that_takes_no_connection_holds_up_no_other() {
         world.block("client", NODES[0], true);
         let polled = until(client.env().sleep(SECOND), consumer.poll()).await.expect("the others answer");
         assert!(!polled.expect("nothing is wrong with them").is_empty());
+        // Others lead its partitions soon, long before the connection's time is over.
+        world.hold(NODES[0]);
+        let reads = async {
+            while !consumer.is_at_end() {
+                drop(consumer.poll().await);
+            }
+        };
+        until(client.env().sleep(15 * SECOND), reads).await.expect("all partitions are read");
     });
 }

@@ -16,9 +16,9 @@ use ottla_core::{
     types::{Mono, Uuid},
 };
 
-use self::fetch::Source;
+use self::fetch::{Opening, Source};
 pub use self::record::{ConsumerRecord, Position};
-use crate::{Client, ClientError, TokioEnv, assignor::Partitions, backoff::Backoff, connection::OpeningSoon};
+use crate::{Client, ClientError, TokioEnv, assignor::Partitions, backoff::Backoff};
 
 /// How a consumer behaves. By default an answer has a byte or comes after 500 ms, with at most 1 MiB of each partition and 50 MiB
 /// in all, checksums are verified, and a position that is out of range goes to the start.
@@ -132,7 +132,7 @@ pub struct Consumer<E: Env = TokioEnv> {
     /// By the leader's id.
     sources: BTreeMap<i32, Source<E>>,
     /// Connections to leaders that are being opened: a poll that was dropped does not begin them from scratch.
-    opening: BTreeMap<i32, OpeningSoon<E>>,
+    opening: BTreeMap<i32, Opening<E>>,
     ready: VecDeque<ConsumerRecord>,
     /// Partitions that are not read for now.
     paused: BTreeSet<Key>,
@@ -407,6 +407,7 @@ impl<E: Env> Consumer<E> {
     /// # }
     /// ```
     pub fn unassign(&mut self) {
+        self.opening.clear();
         self.assigned.clear();
         self.paused.clear();
         self.ready.clear();

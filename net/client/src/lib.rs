@@ -524,8 +524,13 @@ impl<E: Env> Client<E> {
         addresses
     }
 
-    /// The error for a caller that waits no longer for any broker: what each address did last.
+    /// The error for a caller that waits no longer for any broker: what each address did last, unless one answers.
     pub(crate) fn silence(&self) -> ClientError {
+        let answers =
+            |connection: &Arc<Connection<E>>| !connection.is_closed() && !connection.is_silent(NEXT_AFTER);
+        if self.0.connections.lock().expect(NO_PANIC).values().any(answers) {
+            return ClientError::Timeout;
+        }
         address::unreachable(&self.addresses(), &self.0.failures.lock().expect(NO_PANIC))
     }
 

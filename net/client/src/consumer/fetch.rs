@@ -1,6 +1,6 @@
 //! How a consumer fetches: its sessions with the leaders, the requests, and what their answers change.
 
-use std::{collections::BTreeMap, future::poll_fn, pin::Pin, sync::Arc, task::Poll};
+use std::{collections::BTreeMap, future::poll_fn, pin::Pin, sync::Arc, task::Poll, time::Duration};
 
 use bytes::Bytes;
 use ottla_core::{
@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{
     ClientError,
-    connection::{Connection, Untaken, decode},
+    connection::{Connection, OpeningSoon, Untaken, decode},
 };
 
 /// A leader that this consumer fetches from: its session there, and the fetch that is under way.
@@ -43,6 +43,16 @@ pub(super) struct Source<E: Env> {
     /// When the fetch was sent.
     asked_at: Mono,
 }
+
+/// A connection to a leader that is not open yet.
+pub(super) struct Opening<E: Env> {
+    connection: OpeningSoon<E>,
+    /// When the consumer asks whether another broker leads by now.
+    look_at: Mono,
+}
+
+/// How often the leaders are looked up while a connection to one hangs.
+const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 /// The partitions to fetch, by the ids of their leaders.
 type ByLeader = BTreeMap<i32, Vec<Key>>;
@@ -76,31 +86,32 @@ impl<E: Env> Consumer<E> {
     }
 
     async fn fetch_now(&mut self) -> Result<(), ClientError> {
-        let by_leader = self.ask_leaders().await?;
+        let (mut by_leader, mut failed) = (self.ask_leaders().await?, None);
         loop {
             let due = self.lose_silent_leaders();
             if due.is_none() && self.opening.is_empty() {
-                return Err(ClientError::Timeout);
+                return Err(failed.unwrap_or(ClientError::Timeout));
             }
-            // A connection that is being opened has a time-out of its own.
-            let silence = due.map(|due| self.client.env().sleep_until(due));
-            let event = match silence {
-                Some(silence) => until(silence, self.next_event()).await,
-                None => Some(self.next_event().await),
-            };
+            let look_at = due.unwrap_or(self.client.env().now() + LOOK_AGAIN);
+            let event = until(self.client.env().sleep_until(look_at), self.next_event()).await;
             match event {
-                Some(Event::Answered(leader, frame)) => return self.take_answer(leader, frame).await,
+                Some(Event::Answered(leader, frame)) => {
+                    failed.inspect(|e| self.client.note_retry(e));
+                    return self.take_answer(leader, frame).await;
+                }
                 Some(Event::Opened(leader, opened)) => {
                     self.opening.remove(&leader);
                     let keys = &by_leader[&leader];
                     if let Err(e) = self.begin_session(leader, opened, keys).await {
                         self.miss_leader(leader, keys);
-                        if self.opening.is_empty()
-                            && self.sources.values().all(|source| source.answer.is_none())
-                        {
-                            return Err(e);
-                        }
-                        self.client.note_retry(&e);
+                        failed.replace(e).inspect(|earlier| self.client.note_retry(earlier));
+                    }
+                }
+                // Only connections that hang are left. Each has a time-out of its own.
+                None if due.is_none() => {
+                    by_leader = match failed {
+                        Some(e) => return Err(e),
+                        None => self.ask_leaders().await?,
                     }
                 }
                 None => {}
@@ -112,7 +123,7 @@ impl<E: Env> Consumer<E> {
     async fn next_event(&mut self) -> Event<E> {
         poll_fn(|cx| {
             for (leader, opening) in &mut self.opening {
-                if let Poll::Ready(opened) = Pin::new(opening).poll(cx) {
+                if let Poll::Ready(opened) = Pin::new(&mut opening.connection).poll(cx) {
                     return Poll::Ready(Event::Opened(
                         *leader,
                         opened.unwrap_or(Err(ClientError::Disconnected)),
@@ -249,8 +260,17 @@ impl<E: Env> Consumer<E> {
 
     async fn ask_leader(&mut self, leader: i32, keys: &[Key]) -> Result<(), ClientError> {
         let Some(source) = self.sources.get(&leader) else {
-            if !self.opening.contains_key(&leader) {
-                self.opening.insert(leader, self.client.open_to(leader)?);
+            let now = self.client.env().now();
+            match self.opening.get_mut(&leader) {
+                None => {
+                    let connection = self.client.open_to(leader)?;
+                    self.opening.insert(leader, Opening { connection, look_at: now + LOOK_AGAIN });
+                }
+                Some(opening) if opening.look_at <= now => {
+                    opening.look_at = now + LOOK_AGAIN;
+                    keys.iter().for_each(|key| self.client.forget(&key.0));
+                }
+                Some(_) => {}
             }
             return Ok(());
         };
@@ -430,6 +450,12 @@ impl<E: Env> Consumer<E> {
     async fn name_of(&self, name: &Str, id: Uuid) -> Result<Option<Str>, ClientError> {
         if id == Uuid::ZERO {
             return Ok(Some(name.clone()));
+        }
+        // A caller that is dropped while it waits for metadata would lose the answer each time.
+        if let Some((topic, _)) =
+            self.assigned.keys().find(|(topic, _)| self.client.topic_id(topic) == Some(id))
+        {
+            return Ok(Some(Str::from(topic.as_str())));
         }
         for (topic, _) in self.assigned.keys() {
             if self.client.look_up(topic).await?.id == id {
