@@ -209,7 +209,8 @@ pub struct ClientConfig {
     pub bootstrap: Vec<String>,
     /// The name that the client gives itself.
     pub client_id: String,
-    /// Longest wait for an answer.
+    /// Longest wait for an answer, 30 s by default. A broker that hangs holds up its requests for so long, even where others
+    /// lead by then, and no shorter time-out ends them.
     pub request_timeout: Duration,
     /// The first wait between two tries.
     pub retry_backoff: Duration,

@@ -64,8 +64,10 @@ use crate::{
 };
 
 /// How a producer behaves. By default records are stored once, in order, on all replicas (acks -1, idempotent), in batches of at
-/// most 64 KiB that wait for 5 ms, uncompressed; a record is tried for 120 s, 10 s of them for a topic that nobody knows, and
-/// 32 MiB wait at most.
+/// most 64 KiB that wait for 5 ms, uncompressed; a record is tried for 120 s, and 32 MiB wait at most.
+///
+/// A record is taken only once its topic's partitions are known. Until then each call waits for up to 10 s, and fails if the
+/// topic is missing or no broker answers. Records of a known topic are taken while brokers are away.
 ///
 /// ```
 /// use std::time::Duration;

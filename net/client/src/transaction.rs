@@ -36,7 +36,8 @@
 //!
 //! If a program dies within a transaction, the partitions whose offsets it has sent wait until that transaction ends: when a
 //! producer of the same id is made, or after its [time-out](TransactionalProducer::create_with_timeout). While no broker answers,
-//! each call tries for [`ProducerConfig::delivery_timeout`].
+//! each call tries for [`ProducerConfig::delivery_timeout`]. A new producer first looks for any broker, for
+//! [`ClientConfig::request_timeout`](crate::ClientConfig::request_timeout).
 
 use std::{
     fmt,
