@@ -15,6 +15,9 @@ const RECEIVE_MIN_BYTES: usize = 16 * 1024;
 /// The largest frame for which room is made before any of it has arrived, because the last one was as large.
 const EXPECTED_FRAME_MAX_BYTES: usize = 4 * 1024 * 1024;
 
+/// From this size on a frame's room is worth one more receive, to use it again.
+const LENT_FRAME_BYTES: usize = 2 * 1024 * 1024;
+
 /// Bytes that have arrived and were not taken. The buffer grows with what arrives, never with what is
 /// claimed. It takes room again when the frames there are no longer in use.
 #[derive(Debug)]
@@ -120,6 +123,30 @@ impl ReceiveBuffer {
             self.bytes.reserve(most.min(RECEIVE_MIN_BYTES));
         }
         self.receive(stream, Room { most, low_water: 1 }).await
+    }
+
+    /// Whether nothing waits, and the last frame was so large that [`receive_start`](Self::receive_start) should come next.
+    pub fn has_lent_much(&self) -> bool {
+        self.bytes.is_empty() && LENT_FRAME_BYTES <= self.last_frame_bytes
+    }
+
+    /// Waits for the first bytes of a frame before it makes room. The last frame may be out of use by then, so that one buffer
+    /// serves for both. Given up half-way, nothing is lost.
+    ///
+    /// # Errors
+    /// As [`Stream::recv`].
+    pub async fn receive_start(&mut self, stream: &impl Stream) -> io::Result<usize> {
+        if std::mem::replace(&mut self.low_water, 1) != 1 {
+            stream.set_low_water(1);
+        }
+        let mut start = BytesMut::with_capacity(4);
+        let count = stream.recv(&mut start, 4).await?;
+        // To ask for more than is left goes back to the front.
+        if !self.bytes.try_reclaim(self.bytes.capacity() + 1) {
+            self.bytes.reserve(self.last_frame_bytes.min(EXPECTED_FRAME_MAX_BYTES));
+        }
+        self.bytes.extend_from_slice(&start);
+        Ok(count)
     }
 
     /// Makes room to receive into, and says how much to receive. No whole frame waits to be taken.
@@ -268,6 +295,21 @@ mod tests {
         *stream.left.lock().expect("nobody panicked") = 1;
         let ahead = ready(&mut pin!(buffer.receive_ahead(&stream))).expect("it is there");
         assert_eq!((ahead.expect("a byte"), stream.low_water.load(Relaxed)), (1, 1));
+    }
+
+    #[test]
+    fn the_room_of_a_large_frame_serves_again_once_it_is_out_of_use() {
+        for is_held in [false, true] {
+            let mut buffer = ReceiveBuffer::new(10_000_000);
+            arrive(&mut buffer, &frame(LENT_FRAME_BYTES));
+            let taken = buffer.take_frame().expect("a legal length").expect("a frame");
+            let (place, _held) = (taken.as_ptr(), is_held.then_some(taken));
+            assert!(buffer.has_lent_much());
+            let stream = Arrived { left: Mutex::new(100), low_water: AtomicUsize::new(1) };
+            let start = ready(&mut pin!(buffer.receive_start(&stream))).expect("it is there");
+            assert_eq!((start.expect("a length"), buffer.len()), (4, 4));
+            assert_eq!(buffer.bytes[4..].as_ptr() == place, !is_held);
+        }
     }
 
     #[test]

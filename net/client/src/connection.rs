@@ -573,15 +573,23 @@ impl<E: Env> Line<E> {
             if self.is_closed() {
                 return;
             }
-            let Ok(mut room) = received.make_room() else { return self.close() };
-            if is_slow {
-                room.low_water = 1;
-            }
-            let patience = async {
-                match room.low_water {
-                    1 => std::future::pending().await,
-                    _ => self.env.sleep(Duration::from_millis(RECEIVE_LOW_WATER_MAX_MS)).await,
+            let arrived = async {
+                if received.has_lent_much() {
+                    return Some(received.receive_start(&*stream).await);
                 }
+                let Ok(mut room) = received.make_room() else {
+                    return Some(Err(io::ErrorKind::InvalidData.into()));
+                };
+                if is_slow {
+                    room.low_water = 1;
+                }
+                let patience = async {
+                    match room.low_water {
+                        1 => std::future::pending().await,
+                        _ => self.env.sleep(Duration::from_millis(RECEIVE_LOW_WATER_MAX_MS)).await,
+                    }
+                };
+                until(patience, received.receive(&*stream, room)).await
             };
             // Woken to look whether it was closed, a lost wake-up would leave it waiting for the peer.
             let closed = async {
@@ -590,7 +598,7 @@ impl<E: Env> Line<E> {
                 }
                 self.closed.notify_one();
             };
-            match until(closed, until(patience, received.receive(&*stream, room))).await {
+            match until(closed, arrived).await {
                 Some(Some(Ok(n))) if 0 < n => self.arrived_at.store(self.env.now().0, Ordering::Relaxed),
                 Some(None) => {
                     is_slow = true;

@@ -528,6 +528,9 @@ impl<E: Env> Consumer<E> {
         if self.ready.is_empty() {
             self.fetch().await?;
         }
-        Ok(self.ready.drain(..max.min(self.ready.len())).collect())
+        if self.ready.len() <= max {
+            return Ok(std::mem::take(&mut self.ready).into());
+        }
+        Ok(self.ready.drain(..max).collect())
     }
 }
