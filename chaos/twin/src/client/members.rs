@@ -97,7 +97,7 @@ pub(super) async fn what_is_done_is_committed_before_partitions_go<E: Env>(
 ) {
     let env = client.env().clone();
     store(&client, name, 0..400).await;
-    // What each member has done, which it says when it is asked, and never else.
+    // Each member commits its work only before a revocation.
     let (mut members, mut read) = (Vec::new(), BTreeMap::<Vec<u8>, usize>::new());
     let began = env.now();
     while read.len() < 400 {

@@ -27,7 +27,7 @@ type Name = &'static str;
 
 /// A test of the client.
 pub struct Test<E: Env> {
-    /// What it shows.
+    /// The behaviour that the test shows.
     pub name: Name,
     body: fn(Client<E>, Name) -> BoxFuture<'static, ()>,
 }

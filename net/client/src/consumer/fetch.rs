@@ -57,7 +57,7 @@ const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// The partitions to fetch, by the ids of their leaders.
 type ByLeader = BTreeMap<i32, Vec<Key>>;
 
-/// What a fetch waits for.
+/// An event that a fetch waits for.
 enum Event<E: Env> {
     /// A connection to a leader was opened, or has failed.
     Opened(i32, Result<Untaken<E>, ClientError>),
@@ -66,10 +66,10 @@ enum Event<E: Env> {
 }
 
 impl<E: Env> Consumer<E> {
-    /// Sees that a fetch is under way at every leader, and takes in the first answer that comes.
+    /// Sees that a fetch is under way at every leader, and applies the first answer that comes.
     pub(super) async fn fetch(&mut self) -> Result<(), ClientError> {
         if self.assigned.keys().all(|key| self.paused.contains(key)) {
-            // Whoever polls again and again leaves the core to others meanwhile.
+            // A program that polls in a loop must not keep a core busy.
             self.client.env().sleep(self.config.max_wait).await;
             return Ok(());
         }

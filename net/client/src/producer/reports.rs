@@ -1,4 +1,4 @@
-//! What tells the senders of a batch what became of their records. A [`Receipt`](super::Receipt) allocates nothing of its own:
+//! The results of a batch's records, on their way to the senders. A [`Receipt`](super::Receipt) allocates nothing of its own:
 //! all receipts of a batch share one outcome.
 
 use std::{
