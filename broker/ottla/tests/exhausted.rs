@@ -131,6 +131,18 @@ fn a_flood_of_clients_keeps_no_node_out() {
         let mut node = TcpStream::connect(&controller).expect("it listens");
         assert!(50 < ask(&mut node, &frame(18, 0, &[])).len());
     }
+    // Brokers share the clients' listener. A client that waits there keeps the last descriptors for some seconds only.
+    let versions = [&[0, 0, 0, 23, 0, 18, 0, 0, 0, 0, 0, 1, 0, 13][..], b"ottla-replica"].concat();
+    let began = Instant::now();
+    let mut broker = loop {
+        let mut broker = TcpStream::connect(&server.address).expect("it listens");
+        if broker.write_all(&versions).is_ok() && broker.peek(&mut [0]).is_ok_and(|count| 0 < count) {
+            break broker;
+        }
+        assert!(began.elapsed() < WITHIN, "no broker is let in");
+    };
+    assert!(50 < ask(&mut broker, &[]).len());
+    assert_accepted(&ask(&mut broker, &produce(0, &batch(100, 100).0)));
 }
 
 /// Whether this process may make namespaces and be another user; where it may not, the test says so.

@@ -43,13 +43,20 @@ impl Connections {
         Connections { settings, metrics, counts: Mutex::default() }
     }
 
-    /// Lets a connection in, unless there are too many: that keeps clients out, and no node.
-    pub(crate) fn admit(&self, host: &str, listener: &str, is_for_nodes: bool) -> Admission {
+    /// Lets a connection in, unless there are too many or descriptors are short: that keeps clients out, and no node.
+    pub(crate) fn admit(
+        &self,
+        host: &str,
+        listener: &str,
+        is_for_nodes: bool,
+        is_on_reserve: bool,
+    ) -> Admission {
         let mut counts = self.counts.lock().expect(NO_PANIC);
         let all: usize = counts.by_host.values().sum();
         let mine = counts.by_host.get(host).copied().unwrap_or_default();
         let limits = self.settings.latest().connections;
-        let is_full = !is_for_nodes && (limits.count_max <= all || limits.count_per_host_max <= mine);
+        let is_full =
+            !is_for_nodes && (is_on_reserve || limits.count_max <= all || limits.count_per_host_max <= mine);
         let admission = match is_full {
             false => Admission::Free,
             true if counts.extra < EXTRA_MAX => Admission::Extra,

@@ -126,7 +126,7 @@ impl<E: Env> Broker<E> {
                 }
             };
             let host = incoming.peer_host();
-            let admission = self.connections.admit(&host, &name, is_for_nodes);
+            let admission = self.connections.admit(&host, &name, is_for_nodes, incoming.is_on_reserve());
             if admission == Admission::Refused {
                 self.refuse(&host, Refusal::TooManyConnections);
                 continue;

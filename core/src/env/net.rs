@@ -158,6 +158,11 @@ pub trait Incoming: Send + 'static {
     /// The peer's host.
     fn peer_host(&self) -> String;
 
+    /// Whether it holds one of the descriptors that are kept for nodes, and may be a client's.
+    fn is_on_reserve(&self) -> bool {
+        false
+    }
+
     /// Binds the connection to the core of the calling task.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use ottla_core::limits::{DESCRIPTORS_OF_NODES, DESCRIPTORS_RESERVED};
 use rustix::process::{Resource, getrlimit};
 
 /// Open descriptors that stand for ones to come. Files take from them when the process has no other left, and connections
-/// between nodes take a part; those of clients are accepted only while all of them are there.
+/// between nodes take a part; those of clients stay only while all of them are there.
 #[derive(Clone, Debug)]
 pub(super) struct Reserve(Arc<Mutex<Held>>);
 
@@ -29,7 +29,21 @@ pub(super) fn is_exhausted(e: &io::Error) -> bool {
         .any(|x| e.raw_os_error() == Some(x.raw_os_error()))
 }
 
+/// Who is at the other end of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Peer {
+    /// A node gets all that is kept for nodes.
+    Node,
+    /// Brokers may share a listener with clients. Those who come there get half: the rest is enough for the quorum.
+    Unknown,
+}
+
 impl Held {
+    /// How many descriptors such peers leave in the reserve.
+    fn left_by(&self, peer: Peer) -> usize {
+        self.wanted - if peer == Peer::Node { self.for_nodes } else { self.for_nodes / 2 }
+    }
+
     /// Fills the reserve up; says whether it is full.
     fn fill(&mut self) -> bool {
         while self.descriptors.len() < self.wanted {
@@ -81,16 +95,16 @@ impl Reserve {
         self.held().fill()
     }
 
-    /// Fills the reserve up; says whether the part is there that nodes leave alone.
-    pub(super) fn has_room_for_nodes(&self) -> bool {
+    /// Fills the reserve up; says whether the part is there that such a peer leaves alone.
+    pub(super) fn has_room_for(&self, peer: Peer) -> bool {
         let mut held = self.held();
-        held.fill() || held.wanted - held.for_nodes <= held.descriptors.len()
+        held.fill() || held.left_by(peer) <= held.descriptors.len()
     }
 
-    /// Gives a descriptor up for a connection between nodes, if there is one for that.
-    pub(super) fn take_for_node(&self) -> bool {
+    /// Gives a descriptor up for a connection with such a peer, if there is one for that.
+    pub(super) fn take_for(&self, peer: Peer) -> bool {
         let mut held = self.held();
-        held.wanted - held.for_nodes < held.descriptors.len() && held.descriptors.pop().is_some()
+        held.left_by(peer) < held.descriptors.len() && held.descriptors.pop().is_some()
     }
 
     /// Gives a descriptor up.

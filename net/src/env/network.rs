@@ -25,7 +25,7 @@ use tokio::{
 
 use super::{
     TokioRegion,
-    descriptors::{Reserve, is_exhausted},
+    descriptors::{Peer, Reserve, is_exhausted},
     names::Names,
 };
 
@@ -59,7 +59,7 @@ pub struct TokioListener {
     /// The socket that is asked first next time: none has to wait while others are busy.
     turn: usize,
     /// Only nodes come here: they may take descriptors that clients may not.
-    is_for_nodes: bool,
+    peer: Peer,
     reserve: Reserve,
 }
 
@@ -68,6 +68,7 @@ pub struct TokioListener {
 pub struct TokioIncoming {
     stream: std::net::TcpStream,
     peer: std::net::IpAddr,
+    is_on_reserve: bool,
 }
 
 /// A connection.
@@ -262,6 +263,10 @@ impl Stream for TokioStream {
 impl Incoming for TokioIncoming {
     type Stream = TokioStream;
 
+    fn is_on_reserve(&self) -> bool {
+        self.is_on_reserve
+    }
+
     fn peer_host(&self) -> String {
         self.peer.to_string()
     }
@@ -288,8 +293,8 @@ impl Listener for TokioListener {
         .await;
         let accepted = match accepted {
             Err(e) if is_exhausted(&e) => {
-                // Accept the waiting connection on a descriptor of the reserve, and close it at once if it is a client's.
-                let is_kept = self.is_for_nodes && self.reserve.take_for_node();
+                // Accept the waiting connection on a descriptor of the reserve, and close it at once if that is one for files.
+                let is_kept = self.reserve.take_for(self.peer);
                 if !is_kept {
                     self.reserve.take();
                 }
@@ -300,19 +305,17 @@ impl Listener for TokioListener {
             }
             accepted => accepted,
         };
-        let is_full = match self.is_for_nodes {
-            true => self.reserve.has_room_for_nodes(),
-            false => self.reserve.is_full(),
-        };
+        let has_room = self.reserve.has_room_for(self.peer);
         let (stream, peer) = accepted?;
-        if !is_full {
+        if !has_room {
             return Err(io::Error::other("the last descriptors are kept for the logs"));
         }
-        Ok(TokioIncoming { stream: stream.into_std()?, peer: peer.ip().to_canonical() })
+        let is_on_reserve = self.peer == Peer::Unknown && !self.reserve.is_full();
+        Ok(TokioIncoming { stream: stream.into_std()?, peer: peer.ip().to_canonical(), is_on_reserve })
     }
 
     fn serves_nodes(&mut self) {
-        self.is_for_nodes = true;
+        self.peer = Peer::Node;
     }
 
     fn port(&self) -> u16 {
@@ -399,14 +402,14 @@ impl Network for TokioNetwork {
         if listeners.is_empty() {
             return Err(last);
         }
-        Ok(TokioListener { listeners, turn: 0, is_for_nodes: false, reserve: self.reserve.clone() })
+        Ok(TokioListener { listeners, turn: 0, peer: Peer::Unknown, reserve: self.reserve.clone() })
     }
 
     async fn connect(&self, address: &str) -> io::Result<TokioStream> {
         loop {
             match self.try_to_connect(address).await {
                 // Clients have the other descriptors.
-                Err(e) if is_exhausted(&e) && self.reserve.take_for_node() => {}
+                Err(e) if is_exhausted(&e) && self.reserve.take_for(Peer::Node) => {}
                 connected => return connected,
             }
         }
