@@ -1,4 +1,14 @@
-//! Admin calls.
+//! Admin calls about topics, their settings and their offsets.
+//!
+//! ```no_run
+//! # use ottla_client::{Client, ClientError};
+//! # async fn example(client: &Client) -> Result<(), ClientError> {
+//! // Orders are kept on three brokers, for a week.
+//! client.create_topic("orders", 6, 3, &[]).await?;
+//! client.alter_topic_config("orders", "retention.ms", Some("604800000")).await?;
+//! # Ok(())
+//! # }
+//! ```
 
 use std::time::Duration;
 

@@ -1,5 +1,13 @@
 //! How the leader of a classic group shares out partitions, and how members say what they want and get: Kafka's
 //! consumer protocol (`ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`, version 1).
+//!
+//! ```
+//! use ottla_client::{assignor::Assignor, group::GroupConfig};
+//!
+//! // Packers keep their partitions while a colleague joins.
+//! let config = GroupConfig { assignor: Assignor::CooperativeSticky, ..GroupConfig::new("packers", &["orders"]) };
+//! assert_eq!(config.assignor.name(), "cooperative-sticky");
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 

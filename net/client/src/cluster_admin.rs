@@ -1,4 +1,15 @@
 //! Admin calls about the cluster: its brokers, its quorum, who leads partitions and where they are.
+//!
+//! ```no_run
+//! # use ottla_client::{Client, ClientError};
+//! # async fn example(client: &Client) -> Result<(), ClientError> {
+//! // A deployment waits while a broker is out of service.
+//! let cluster = client.describe_cluster().await?;
+//! let fenced = cluster.brokers.iter().filter(|broker| broker.is_fenced).count();
+//! println!("{fenced} of {} brokers are fenced", cluster.brokers.len());
+//! # Ok(())
+//! # }
+//! ```
 
 use ottla_core::{env::Env, types::Uuid};
 use ottla_net::{

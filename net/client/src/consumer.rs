@@ -1,5 +1,22 @@
 //! The simple consumer: assigned partitions, positions that the caller may set, fetch sessions. Every leader of what
 //! is assigned has a connection and a fetch of its own, so that none waits for another.
+//!
+//! ```no_run
+//! # use ottla_client::{Client, ClientError};
+//! use ottla_client::consumer::{Consumer, ConsumerConfig, Position};
+//!
+//! # async fn example(client: Client) -> Result<(), ClientError> {
+//! // A report reads all orders that are there, and ends.
+//! let mut orders = Consumer::new(client, ConsumerConfig::default());
+//! orders.subscribe("orders", Position::Earliest).await?;
+//! while !orders.is_at_end() {
+//!     for order in orders.poll().await? {
+//!         println!("{:?}", order.value);
+//!     }
+//! }
+//! # Ok(())
+//! # }
+//! ```
 
 mod fetch;
 mod record;

@@ -1,4 +1,14 @@
 //! Admin calls about groups.
+//!
+//! ```no_run
+//! # use ottla_client::{Client, ClientError};
+//! # async fn example(client: &Client) -> Result<(), ClientError> {
+//! // An alert tells how many orders wait for the packers.
+//! let waiting: i64 = client.lag("packers").await?.values().sum();
+//! println!("{waiting} orders wait");
+//! # Ok(())
+//! # }
+//! ```
 
 use std::collections::BTreeMap;
 

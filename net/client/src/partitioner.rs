@@ -1,5 +1,13 @@
 //! The partition that a record goes to: by the hash of its key as Java's client computes it, or, without a
 //! key, one partition until its batch is full (KIP-480).
+//!
+//! ```
+//! use ottla_client::partitioner::partition_of;
+//!
+//! // All orders of one customer are in one partition, whichever client has written them.
+//! let partition = partition_of(b"customer-7", 6);
+//! assert!((0..6).contains(&partition));
+//! ```
 
 /// MurmurHash2 with Java client's seed.
 ///

@@ -1,4 +1,15 @@
 //! Transactions as an operator sees them: which are there, and what holds up readers (KIP-664).
+//!
+//! ```no_run
+//! # use ottla_client::{Client, ClientError};
+//! # async fn example(client: &Client) -> Result<(), ClientError> {
+//! // Readers of bills stand still: an operator looks for a transaction that no coordinator knows.
+//! for hanging in client.hanging_transactions("bills", 0).await? {
+//!     client.abort_hanging(&hanging).await?;
+//! }
+//! # Ok(())
+//! # }
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 
