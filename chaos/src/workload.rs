@@ -196,6 +196,7 @@ pub(crate) async fn produce<E: Env>(
         buffer_bytes: (20 * to.oversized_bytes).max(1 << 20),
         ..ProducerConfig::default()
     };
+    #[expect(deprecated, reason = "a plan may ask what idempotence is worth without all acknowledgements")]
     let producer = Producer::new(client, config);
     let mut number = 0usize;
     while !stop.load(Ordering::Relaxed) {
@@ -220,19 +221,18 @@ pub(crate) async fn produce<E: Env>(
             value: Some(value),
             ..ProducerRecord::default()
         };
-        let taken = maybe_dropped(&env, to.drops_futures, producer.send(record)).await;
+        let taken = maybe_dropped(&env, to.drops_futures, producer.post(record)).await;
         if taken.is_none() {
             histories[at].lock().expect(NO_PANIC).records[number].outcome = Outcome::Refused;
         }
-        if let Some(Ok(report)) = taken {
+        if let Some(receipt) = taken {
             let (histories, index, elapsed) = (histories.clone(), number, elapsed.clone());
             let is_never_taken = is_oversized && to.never_takes_oversized;
             env.spawn("report", async move {
-                if let Ok(report) = report.await {
-                    let sent = &mut histories[at].lock().expect(NO_PANIC).records[index];
-                    sent.outcome = outcome(&report, is_never_taken);
-                    sent.told = Some(elapsed());
-                }
+                let report = receipt.await;
+                let sent = &mut histories[at].lock().expect(NO_PANIC).records[index];
+                sent.outcome = outcome(&report, is_never_taken);
+                sent.told = Some(elapsed());
             });
         }
         number += 1;

@@ -79,10 +79,11 @@ async fn never_reads(env: SimEnv) -> Duration {
 }
 
 async fn produce_honestly(env: SimEnv, slowest: Arc<Mutex<Duration>>) {
-    let producer = Producer::new(
+    let producer = Producer::create(
         Client::new(env.clone(), ClientConfig::new("b1:9092")),
         ProducerConfig { linger: Duration::ZERO, ..ProducerConfig::default() },
-    );
+    )
+    .expect("it can be");
     loop {
         let began = env.now();
         let record = ProducerRecord {
@@ -91,8 +92,7 @@ async fn produce_honestly(env: SimEnv, slowest: Arc<Mutex<Duration>>) {
             value: Some(Bytes::from_static(b"value")),
             ..ProducerRecord::default()
         };
-        let report = producer.send(record).await.expect("the topic is made");
-        report.await.expect("the producer lives").expect("it is stored");
+        producer.deliver(record).await.expect("it is stored");
         let took = env.now().since(began);
         // The first one makes the topic.
         if Duration::from_secs(5) < Duration::from_nanos(began.0) {

@@ -84,11 +84,10 @@ async fn gap(env: &TokioEnv, signal: Signal) -> f64 {
     client.create_topic("bench", 1, 3, &[]).await.expect("it is made");
     until_so(&client, |told| is_whole(told, 1)).await;
     let config = ProducerConfig { linger: Duration::ZERO, ..ProducerConfig::default() };
-    let producer = Producer::new(cluster.client(env), config);
+    let producer = Producer::create(cluster.client(env), config).expect("it can be");
     let send = || async {
         let record = ProducerRecord { topic: "bench".into(), value: Some("x".into()), ..Default::default() };
-        let report = producer.send(record).await.expect("it is taken");
-        report.await.expect("it is told").expect("it is acknowledged in the end");
+        producer.deliver(record).await.expect("it is acknowledged in the end");
         Instant::now()
     };
     let mut last = send().await;

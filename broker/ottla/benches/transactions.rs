@@ -95,7 +95,7 @@ async fn throughput(client: &Client) {
     let set = RECORDS * PARTITIONS as usize;
     for round in 0..=ROUNDS {
         let plain = in_a_second(PRODUCERS, |_, end| {
-            let producer = Producer::new(client.clone(), config());
+            let producer = Producer::create(client.clone(), config()).expect("it can be");
             async move {
                 let mut sent = 0;
                 while Instant::now() < end {
@@ -160,7 +160,7 @@ async fn small(client: &Client) -> f64 {
 /// The time of a commit, and of one acknowledged record, where each append is synced.
 async fn latency(client: &Client) {
     let config = ProducerConfig { linger: Duration::ZERO, ..ProducerConfig::default() };
-    let plain = Producer::new(client.clone(), config);
+    let plain = Producer::create(client.clone(), config).expect("it can be");
     let mut producer = TransactionalProducer::create(client.clone(), "latency", config)
         .await
         .expect("there is a coordinator");

@@ -24,7 +24,7 @@ async fn write(client: &Client<TokioEnv>) {
     let configs = [("cleanup.policy", "compact"), ("segment.bytes", "1048576")]
         .map(|(n, v)| (n.to_owned(), v.to_owned()));
     client.create_topic("accounts", 1, 1, &configs).await.expect("it is made");
-    let producer = Producer::new(client.clone(), ProducerConfig::default());
+    let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
     for n in 0..RECORDS + KEYS / 10 {
         let (key, is_deleted) = if n < RECORDS { (n % KEYS, false) } else { ((n - RECORDS) * 10, true) };
         let mut record = ProducerRecord::new("accounts", format!("{n:0200}")).with_key(key.to_string());
@@ -93,7 +93,7 @@ fn the_last_record_of_each_key_is_there_and_few_others() {
         let client = client(&env);
         client.delete_topic("accounts").await.expect("it is there");
         client.create_topic("accounts", 1, 1, &[]).await.expect("its name is free");
-        let producer = Producer::new(client, ProducerConfig::default());
+        let producer = Producer::create(client, ProducerConfig::default()).expect("it can be");
         producer.deliver(ProducerRecord::new("accounts", "1")).await.expect("it is stored");
     });
     assert!(!marks().contains("accounts"), "nothing of the next topic is compacted: {}", marks());

@@ -99,7 +99,7 @@ impl Cluster {
     async fn written_to(&self, env: &TokioEnv, replicas: i16) -> (Client<TokioEnv>, Producer<TokioEnv>) {
         let client = self.client(env);
         client.create_topic(TOPIC, 1, replicas, &[]).await.expect("it is made");
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         for n in 0..100 {
             send(&producer, n).await;
         }
@@ -140,7 +140,7 @@ async fn until_so(
 async fn send(producer: &Producer<TokioEnv>, n: usize) {
     let value = Some(format!("{n}-{}", "x".repeat(500)).into());
     let record = ProducerRecord { topic: TOPIC.into(), value, ..ProducerRecord::default() };
-    producer.send(record).await.expect("it is taken").await.expect("it is told").expect("it is kept");
+    producer.deliver(record).await.expect("it is kept");
 }
 
 fn is_whole(p: &MetadataResponsePartition) -> bool {
@@ -208,7 +208,7 @@ fn where_every_copy_is_damaged_an_operator_takes_the_loss() {
         let left = cluster.log(1).len() as u64;
         assert!(sizes[0] / 3 < left && left <= sizes[0] / 2, "{left} of {} bytes are kept", sizes[0]);
         // The first producer counts on what is lost.
-        send(&Producer::new(client.clone(), ProducerConfig::default()), 100).await;
+        send(&Producer::create(client.clone(), ProducerConfig::default()).expect("it can be"), 100).await;
         until_so(&env, &client, is_whole).await;
         let logs = [1, 2, 3].map(|node| cluster.log(node));
         assert!(logs[0] == logs[1] && logs[0] == logs[2] && left < logs[0].len() as u64);
@@ -307,7 +307,7 @@ fn the_rest_stays_where_every_copy_lacks_its_beginning() {
         let client = cluster.client(&env);
         let segments = [("segment.bytes".to_owned(), (1 << 20).to_string())];
         client.create_topic(TOPIC, 1, 3, &segments).await.expect("it is made");
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         for _ in 0..COUNT {
             producer.deliver(ProducerRecord::new(TOPIC, vec![7; 100_000])).await.expect("it is kept");
         }

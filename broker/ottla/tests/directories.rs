@@ -419,8 +419,7 @@ fn acknowledges(at: u16, value: &'static str) -> bool {
             ProducerConfig { delivery_timeout: Duration::from_millis(500), ..ProducerConfig::default() };
         let record =
             ProducerRecord { topic: "orders".into(), value: Some(value.into()), ..ProducerRecord::default() };
-        let Ok(sent) = Producer::new(client, config).send(record).await else { return false };
-        matches!(sent.await, Ok(Ok(_)))
+        Producer::create(client, config).expect("it can be").deliver(record).await.is_ok()
     })
 }
 
@@ -501,8 +500,8 @@ fn a_controller_that_loses_its_directory_is_fenced() {
             value: Some("kept by two".into()),
             ..ProducerRecord::default()
         };
-        let sent = Producer::new(client, ProducerConfig::default()).send(record).await.expect("it is taken");
-        sent.await.expect("it is told").expect("two others are in sync");
+        let producer = Producer::create(client, ProducerConfig::default()).expect("it can be");
+        producer.deliver(record).await.expect("two others are in sync");
         controller
     });
     assert!(!dir(controller).exists(), "nothing was written to its place");

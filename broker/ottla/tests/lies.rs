@@ -193,10 +193,9 @@ fn who_lies_about_epochs_and_ids_is_fenced() {
         // goes on: what is written after the lie commits.
         let late = Says { broker_epoch: epoch_of(follower) + 1_000, ..honest };
         assert_eq!(scene.fetch(late, 0).await, ErrorCode::None);
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         let record = ProducerRecord { topic: "facts".into(), value: Some("x".into()), ..Default::default() };
-        let report = producer.send(record).await.expect("it is taken");
-        report.await.expect("it is told").expect("all in sync have it");
+        producer.deliver(record).await.expect("all in sync have it");
 
         let of = |nodes: &[i32]| nodes.iter().map(|node| (*node, epoch_of(*node))).collect::<Vec<_>>();
         let mut honest = Proposes {

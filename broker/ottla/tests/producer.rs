@@ -21,7 +21,7 @@ async fn send(producer: &Producer<TokioEnv>, count: usize) {
     for n in 0..count {
         let (partition, value) = (Some(n as i32 % PARTITIONS), Some(vec![b'x'; 1_000].into()));
         let record = ProducerRecord { topic: "facts".into(), partition, value, ..Default::default() };
-        drop(producer.send(record).await.expect("it is taken"));
+        assert_eq!(producer.post(record).await.refusal(), None);
     }
 }
 
@@ -45,14 +45,14 @@ fn flush_returns_once_everything_is_stored() {
     TokioEnv::run(1, async |env| {
         let client = Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
         client.create_topic("facts", PARTITIONS, 1, &[]).await.expect("it is made");
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         send(&producer, 5_000).await;
         until(env.sleep(Duration::from_secs(60)), producer.flush()).await.expect("it returns");
         assert_eq!(stored(&client).await, 5_000);
 
         // With acks=0 flush waits until the records have left this process, however long the broker does not read.
         let config = ProducerConfig { acks: 0, idempotent: false, ..ProducerConfig::default() };
-        let producer = Producer::new(client.clone(), config);
+        let producer = Producer::create(client.clone(), config).expect("it can be");
         send(&producer, 1).await;
         producer.flush().await;
         kill_process(pid, Signal::STOP).expect("it is there");
@@ -102,7 +102,7 @@ fn sockets_end_with_their_clients() {
         env.sleep(Duration::from_millis(200)).await;
         let before = open_files();
         for _ in 0..1_000 {
-            let producer = Producer::new(connect(), ProducerConfig::default());
+            let producer = Producer::create(connect(), ProducerConfig::default()).expect("it can be");
             producer.deliver(ProducerRecord::new("facts", "x")).await.expect("it is stored");
         }
         closes(before).await;

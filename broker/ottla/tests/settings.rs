@@ -28,7 +28,7 @@ const SETTING: &str = "message.max.bytes";
 
 /// Whether the broker takes a record of two megabytes.
 async fn takes_long_records(client: &Client<TokioEnv>) -> bool {
-    let producer = Producer::new(client.clone(), ProducerConfig::default());
+    let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
     producer.deliver(ProducerRecord::new("long", vec![0; 2 << 20])).await.is_ok()
 }
 
@@ -121,7 +121,7 @@ fn a_logger_is_silent_until_it_may_speak_again() {
     node.serves();
     TokioEnv::run(1, async |env| {
         let client = Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         for (topic, level) in [("unheard", Some("ERROR")), ("heard", None)] {
             log(&client, "ottla::retention", level).await;
             producer.deliver(ProducerRecord::new(topic, "gone soon")).await.expect("it is written");

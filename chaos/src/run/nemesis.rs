@@ -402,7 +402,7 @@ async fn side_topic<E: Env>(
     let (name, env) = (format!("side-{number}"), client.env().clone());
     client.create_topic(&name, 2, replicas, &[]).await?;
     let config = ProducerConfig { delivery_timeout: Duration::from_secs(2), ..ProducerConfig::default() };
-    let producer = Producer::new(client.clone(), config);
+    let producer = Producer::create(client.clone(), config)?;
     for partition in [0, 1] {
         let value = Some(Bytes::from_static(b"beside"));
         let record = ProducerRecord {
@@ -412,7 +412,7 @@ async fn side_topic<E: Env>(
             ..ProducerRecord::default()
         };
         // Whether it comes through is not what is judged.
-        drop(producer.send(record).await);
+        drop(producer.post(record).await);
     }
     env.sleep(pause).await;
     let grown = client.create_partitions(&name, 4).await;

@@ -51,7 +51,7 @@ fn member(client: &Client<SimEnv>, protocol: Protocol) -> GroupConsumer<SimEnv> 
 fn records_are_taken_while_brokers_are_away() {
     program(25, |world, client| async move {
         let env = client.env().clone();
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         producer.deliver(ProducerRecord::new("t", "before")).await.expect("it is stored");
         for node in NODES {
             world.hold(node);
@@ -154,7 +154,7 @@ fn records_that_nobody_acknowledges_wait_for_room_too() {
         let mut taken = 0;
         let sending = async {
             loop {
-                drop(producer.send(ProducerRecord::new("t", vec![b'x'; 10_000])).await.expect("it is taken"));
+                assert_eq!(producer.post(ProducerRecord::new("t", vec![b'x'; 10_000])).await.refusal(), None);
                 taken += 1;
             }
         };
@@ -170,7 +170,7 @@ fn records_that_nobody_acknowledges_wait_for_room_too() {
 fn a_producer_tells_why_its_records_wait() {
     program(27, |world, client| async move {
         let env = client.env().clone();
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         producer.deliver(ProducerRecord::new("t", "before")).await.expect("it is stored");
         client.alter_topic_config("t", "min.insync.replicas", Some("3")).await.expect("it changes");
         world.crash(NODES[2], Crash::Process).await;
@@ -225,7 +225,7 @@ fn all_callers_hear_soon_that_no_broker_answers() {
             world.hold(node);
         }
         let (env, client) = (client.env().clone(), fresh(&client, WITHIN));
-        let producer = Producer::new(client, ProducerConfig::default());
+        let producer = Producer::create(client, ProducerConfig::default()).expect("it can be");
         let began = env.now();
         let calls = (0..20).map(|_| producer.deliver(ProducerRecord::new("t", "a")));
         for called in futures_util::future::join_all(calls).await {
@@ -264,6 +264,27 @@ fn partitions_of_a_silent_leader_are_read_from_the_next() {
                 let polled = until(env.sleep(cut), consumer.poll()).await;
                 read += polled.map_or(0, |polled| polled.map_or(0, |records| records.len()));
             }
+        });
+    }
+}
+
+#[test]
+fn a_member_tells_of_one_missing_topic_among_several() {
+    for protocol in [Protocol::Classic, Protocol::Consumer] {
+        program(75, move |_, client| async move {
+            let config = GroupConfig { protocol, ..GroupConfig::new("g", &["t", "misspelt"]) };
+            let mut member = GroupConsumer::with(client, config);
+            while member.assignment().is_empty() {
+                member.poll().await.expect("it joins");
+            }
+            for _ in 0..3 {
+                member.poll().await.expect("the other topic is read");
+            }
+            assert!(
+                member.trouble().is_some_and(|why| why.to_string().contains("misspelt")),
+                "{:?}",
+                member.trouble()
+            );
         });
     }
 }

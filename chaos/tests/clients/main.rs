@@ -1,5 +1,6 @@
 //! Answers to clients while a part of the cluster is missing: codes that clients know, and leaders in reach.
 
+mod frozen;
 mod library;
 mod mishaps;
 mod nodes;
@@ -388,7 +389,7 @@ fn a_member_that_works_for_long_stays_in_its_group() {
     for protocol in [Protocol::Classic, Protocol::Consumer] {
         run(1, 0, move |world| async move {
             let client = cluster(&world, 2).await;
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
             for value in ["one", "two"] {
                 write(&world, &producer, "t", 0, value).await;
             }

@@ -105,7 +105,7 @@ fn a_refused_login_is_told_at_once() {
         world.spawn("odd", doorman(world.boot("odd")));
         env.sleep(SECOND).await;
         let (client, began) = (Client::new(env.clone(), ClientConfig::new("odd:9092")), env.now());
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         let mut member = GroupConsumer::join(client.clone(), "g", &["t"]);
         let polled = loop {
             if let Err(why) = member.poll().await {
@@ -210,7 +210,7 @@ fn the_last_failure_of_each_address_is_told() {
         world.boot(NODES[0]);
         world.hold(NODES[1]);
         let client = Client::new(client.env().clone(), ClientConfig::new("b1:9092,b2:9092"));
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         let delivered = producer.deliver(to_first("a")).await.expect_err("no broker answers");
         let mut member = GroupConsumer::join(client.clone(), "g", &["t"]);
         member.poll().await.expect("the next poll tries again");

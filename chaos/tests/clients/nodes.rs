@@ -141,8 +141,7 @@ pub(crate) async fn write(
         ..ProducerRecord::default()
     };
     world.spawn("client", async move {
-        let report = producer.send(record).await.expect("there is such a partition");
-        let _ = written.send(report.await.expect("the producer lives"));
+        let _ = written.send(producer.deliver(record).await);
     });
     is_written.await.expect("the client lives").expect("it is acknowledged");
 }

@@ -43,7 +43,7 @@ fn records_of_an_only_copy_are_there_again_once_their_disk_is() {
         let env = client.env().clone();
         let deadline = env.now() + Duration::from_secs(20);
         client.retry(deadline, || client.create_topic("alone", 3, 1, &[])).await.expect("it is made");
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         let [_, node, _] = roles(&client).await;
         let are_led = || async {
             let leaders = leaders(&client, "alone").await;
@@ -89,7 +89,7 @@ fn writes_go_on_while_one_disk_of_three_is_full() {
             let env = client.env().clone();
             let deadline = env.now() + Duration::from_secs(20);
             client.retry(deadline, || client.create_topic("alone", 3, 1, &[])).await.expect("it is made");
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
             let node = roles(&client).await[role];
             let led = leaders(&client, "alone").await.iter().position(|(leader, _)| *leader == node);
             let partition = led.expect("each node leads one") as i32;
@@ -134,7 +134,7 @@ fn writes_go_on_while_one_disk_of_three_is_full() {
 fn a_start_without_any_room_waits_for_some() {
     run(8, 0, |world| async move {
         let client = cluster(&world, 2).await;
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         // More than the simulated disk keeps back.
         for at in 0..6 {
             write(&world, &producer, "t", at, &"x".repeat(300_000)).await;
@@ -176,7 +176,14 @@ fn a_node_takes_no_metadata_from_another_cluster_with_its_id() {
                     .retry_for(15 * SESSION, || client.create_topic(topic, 1, 3, &[]))
                     .await
                     .expect("it is made");
-                write(&world, &Producer::new(client.clone(), ProducerConfig::default()), topic, 0, "a").await;
+                write(
+                    &world,
+                    &Producer::create(client.clone(), ProducerConfig::default()).expect("it can be"),
+                    topic,
+                    0,
+                    "a",
+                )
+                .await;
             }
             if disks.is_empty() {
                 for name in NODES {
@@ -213,7 +220,7 @@ fn others_lead_while_a_disk_hangs() {
         run(8, 0, move |world| async move {
             let client = cluster(&world, 2).await;
             let env = client.env().clone();
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
             let node = roles(&client).await[role];
             let name = NODES[node as usize - 1];
             let hangs_until = world.elapsed() + Duration::from_secs(90);
@@ -226,7 +233,7 @@ fn others_lead_while_a_disk_hangs() {
                     let (topic, partition) = ("t".to_owned(), Some(partition));
                     let value = Some(Bytes::from_static(b"x"));
                     let record = ProducerRecord { topic, partition, value, ..ProducerRecord::default() };
-                    waiting.send(record).await.expect("there is such a partition");
+                    drop(waiting.post(record).await);
                 }
             });
             let others_lead = || async {
@@ -271,7 +278,7 @@ fn controllers_find_each_other_after_all_of_them_have_moved() {
 fn disks_are_replaced_in_turn() {
     run(3, 0, |world| async move {
         let client = cluster(&world, 2).await;
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         all_are_in_sync(&client).await;
         for (node, name) in (1..).zip(NODES) {
             write(&world, &producer, "t", 0, name).await;
@@ -294,7 +301,7 @@ fn what_is_deleted_stays_deleted_when_its_leader_is_lost() {
     for seed in 0..5 {
         run(seed, 0, |world| async move {
             let client = cluster(&world, 2).await;
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
             all_are_in_sync(&client).await;
             for value in ["a", "b", "c", "d"] {
                 write(&world, &producer, "t", 0, value).await;
@@ -322,7 +329,7 @@ fn a_young_log_whose_directory_is_gone_does_not_pass_for_new() {
         let client = cluster(&world, 2).await;
         let deadline = client.env().now() + Duration::from_secs(20);
         client.retry(deadline, || client.create_topic("alone", 1, 1, &[])).await.expect("it is made");
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         write(&world, &producer, "alone", 0, "a").await;
         let node = leaders(&client, "alone").await[0].0;
         let name = NODES[node as usize - 1];
@@ -443,7 +450,7 @@ fn a_record_waits_for_its_sync_no_longer_than_the_topic_says() {
         let late =
             [("flush.messages", "1000000"), ("flush.ms", "500")].map(|(n, v)| (n.to_owned(), v.to_owned()));
         client.retry(deadline, || client.create_topic("late", 1, 1, &late)).await.expect("it is made");
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         write(&world, &producer, "late", 0, "a").await;
         // The checkpoint that names a new log syncs it.
         client.env().sleep(Duration::from_secs(5)).await;
@@ -471,7 +478,7 @@ fn a_bad_sector_stops_no_reader() {
             let small = [("segment.bytes".to_owned(), "1048576".to_owned())];
             let make = || client.create_topic("old", 1, replicas, &small);
             client.retry(deadline, make).await.expect("it is made");
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
             let value = |at: usize| format!("{at} {}", "x".repeat(30_000));
             for at in 0..VALUES {
                 write(&world, &producer, "old", 0, &value(at)).await;
@@ -518,7 +525,7 @@ fn a_copy_that_may_lack_its_start_is_fetched_again() {
         let deadline = client.env().now() + Duration::from_secs(20);
         let small = [("segment.bytes".to_owned(), "1048576".to_owned())];
         client.retry(deadline, || client.create_topic("old", 1, 3, &small)).await.expect("it is made");
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         for _ in 0..60 {
             write(&world, &producer, "old", 0, &"x".repeat(30_000)).await;
         }
@@ -555,8 +562,10 @@ fn a_throttled_move_takes_its_time_and_holds_up_no_producer() {
                 move_to(nodes).await;
                 until_so(&env, Duration::from_secs(30), "it has moved", has_moved).await;
             }
-            let (producer, value) =
-                (Producer::new(client.clone(), ProducerConfig::default()), "x".repeat(500_000));
+            let (producer, value) = (
+                Producer::create(client.clone(), ProducerConfig::default()).expect("it can be"),
+                "x".repeat(500_000),
+            );
             for _ in 0..20 {
                 write(&world, &producer, "moved", 0, &value).await;
             }
@@ -620,7 +629,7 @@ fn settings_of_one_request_count_together_for_eligible_replicas() {
 fn damage_is_reported_though_the_disk_reads_nothing_else() {
     run(9, 0, |world| async move {
         let client = cluster(&world, 2).await;
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         write(&world, &producer, "t", 0, "a").await;
         let leader = leaders(&client, "t").await[0].0;
         for path in ["t-0/00000000000000000000.log", "broker-epoch"] {
@@ -640,7 +649,7 @@ fn a_log_that_has_lost_its_id_passes_for_no_later_topic() {
     run(1, 0, |world| async move {
         let client = cluster(&world, 2).await;
         let write_all = async |values: &[&str]| {
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
             for value in values {
                 write(&world, &producer, "t", 0, value).await;
             }
@@ -676,7 +685,7 @@ fn is_led_by_an_emptied_node(seed: u64) -> bool {
     run(seed, 0, move |world| async move {
         let client = cluster(&world, 2).await;
         let env = client.env().clone();
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         write(&world, &producer, "t", 0, "kept").await;
         world.crash("b1", Crash::Process).await;
         // The others note their high watermarks meanwhile.

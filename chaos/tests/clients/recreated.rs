@@ -48,7 +48,7 @@ fn a_topic_that_is_created_again_has_no_offsets_of_the_old_one() {
 fn a_topic_that_is_created_again_is_read_from_its_start() {
     run(1, 0, |world| async move {
         let client = cluster(&world, 2).await;
-        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         write(&world, &producer, "t", 0, "old").await;
         let mut consumer = Consumer::new(
             Client::new(client.env().clone(), ClientConfig::new(ALL)),
@@ -94,7 +94,7 @@ fn a_topic_that_is_created_again_keeps_its_records_through_a_crash() {
             if chosen(0) {
                 restart(Crash::Process).await;
             }
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
             let written = async |count: usize| {
                 for _ in 0..count {
                     write(&world, &producer, "t", 0, "kept").await;

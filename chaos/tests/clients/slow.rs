@@ -104,10 +104,11 @@ fn a_link_may_be_slow_but_not_silent() {
             client.retry_for(WITHIN, || client.create_topic("t", 3, 1, &[])).await.expect("it is made");
             // All records take a minute: the time-out counts from the last progress.
             let (delivery_timeout, batch_bytes) = (Duration::from_secs(30), 100_000);
-            let producer = Producer::new(
+            let producer = Producer::create(
                 client.clone(),
                 ProducerConfig { delivery_timeout, batch_bytes, ..ProducerConfig::default() },
-            );
+            )
+            .expect("it can be");
             let mut receipts = Vec::new();
             for number in 0..300 {
                 let record = ProducerRecord {

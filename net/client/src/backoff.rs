@@ -1,4 +1,12 @@
 //! Pauses between tries.
+//!
+//! ```
+//! use ottla_client::{ClientConfig, backoff::Backoff};
+//!
+//! // A service calls its bank with the pauses that its client takes between two tries.
+//! let mut backoff = Backoff::new(&ClientConfig::new("broker-1"));
+//! assert!(backoff.pause(0) < backoff.pause(0));
+//! ```
 
 use std::time::Duration;
 
@@ -39,7 +47,9 @@ impl Backoff {
     /// assert_eq!(Backoff::new(&config).pause(20), Duration::from_secs(30));
     /// ```
     pub fn new(config: &ClientConfig) -> Backoff {
-        let (first, longest) = (config.retry_backoff, config.retry_backoff_max);
+        // No loop goes without a pause.
+        let [first, longest] =
+            [config.retry_backoff, config.retry_backoff_max].map(|time| time.max(Duration::from_millis(1)));
         Backoff { first, next: first, longest }
     }
 
@@ -109,6 +119,11 @@ impl Backoff {
     pub fn reset(&mut self) {
         self.next = self.first;
     }
+}
+
+/// When a try ends that begins now. The last one before the deadline gets a second too: its failure says more than a time-out.
+pub(crate) fn end_of_try<E: Env>(env: &E, deadline: Mono) -> Mono {
+    deadline.max(env.now() + Duration::from_secs(1))
 }
 
 #[cfg(test)]

@@ -1,10 +1,22 @@
 //! One connection to a broker: requests are sent as they come, answers are matched by correlation id.
+//!
+//! ```no_run
+//! # use ottla_client::{Client, ClientError};
+//! use ottla_client::{connection::Connection, messages::ApiKey};
+//!
+//! # async fn example(client: &Client) -> Result<(), ClientError> {
+//! // A probe asks one broker, and no other in its place.
+//! let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+//! println!("broker 2 takes Produce up to version {}", broker.version(ApiKey::Produce)?);
+//! # Ok(())
+//! # }
+//! ```
 
 use std::{
     collections::BTreeMap,
     io,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex, MutexGuard, OnceLock, Weak,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -28,8 +40,9 @@ use ottla_net::{
 use tokio::sync::{Notify, oneshot};
 
 use crate::{
-    ClientConfig, ClientError, TokioEnv,
-    soon::{Soon, soon},
+    ClientConfig, ClientError, Inner, TokioEnv,
+    soon::Soon,
+    watch::{LOOK_EVERY, SUSPECT_AFTER, given_up},
 };
 
 /// A connection to a broker. It lives until either side closes it, or nobody has it and all answers have come.
@@ -52,6 +65,7 @@ struct Line<E: Env> {
     env: E,
     config: ClientConfig,
     address: String,
+    client: OnceLock<Weak<Inner<E>>>,
     versions: Mutex<BTreeMap<i16, (i16, i16)>>,
     /// The cluster's features and their levels (KIP-584).
     features: Mutex<BTreeMap<String, i16>>,
@@ -97,6 +111,8 @@ struct State {
     waiting: BTreeMap<i32, oneshot::Sender<Bytes>>,
     /// Since when the broker owes the next answer, if it owes one.
     owes_since: Mono,
+    /// A task asks other brokers about this one.
+    is_watched: bool,
     /// Nobody has the connection any more: it is closed once all answers have come.
     is_left: bool,
     /// Once everything was sent, the connection is closed.
@@ -142,6 +158,7 @@ impl<E: Env> Connection<E> {
             taken_at: env.now(),
             waiting: BTreeMap::new(),
             owes_since: Mono(0),
+            is_watched: false,
             is_left: false,
             is_finishing: false,
             is_closed: false,
@@ -150,6 +167,7 @@ impl<E: Env> Connection<E> {
             env: env.clone(),
             config: config.clone(),
             address: address.to_owned(),
+            client: OnceLock::new(),
             versions: Mutex::default(),
             features: Mutex::default(),
             state: Mutex::new(state),
@@ -166,12 +184,36 @@ impl<E: Env> Connection<E> {
         Ok(opened.take())
     }
 
-    /// Opens one in a task of its own: a caller that is dropped meanwhile finds it later.
-    pub(crate) fn open_soon(env: &E, address: String, config: &ClientConfig) -> OpeningSoon<E> {
-        let (own, config) = (env.clone(), config.clone());
-        soon(env, "client-connect", async move {
-            Connection::open(&own, &address, &config).await.map(Untaken::new)
-        })
+    /// Names the client that can ask other brokers whether this one is given up.
+    pub(crate) fn belongs_to(&self, client: Weak<Inner<E>>) {
+        self.0.client.get_or_init(|| client);
+    }
+
+    /// Begins to watch a broker that has been silent for too long, beyond the `wait` that it was asked for. Returns when to call
+    /// this again. The watch closes the connection if the cluster gives the broker up.
+    pub(crate) fn watch(&self, wait: Duration) -> Mono {
+        let (line, mut state) = (&self.0, self.0.state());
+        let (Some(client), Some(since)) = (line.client.get(), line.silent_since(&state)) else {
+            return Mono::NEVER;
+        };
+        let (due, now) = (since + wait + SUSPECT_AFTER, line.env.now());
+        if now < due {
+            return due;
+        }
+        if !std::mem::replace(&mut state.is_watched, true) {
+            line.env.spawn("client-watch", line.clone().watch_loop(client.clone(), since));
+        }
+        now + SUSPECT_AFTER
+    }
+
+    /// Waits for something from the broker until `due`, and watches the broker meanwhile.
+    pub(crate) async fn wait<T>(&self, due: Mono, work: impl Future<Output = T>) -> Option<T> {
+        let alarm = async {
+            while self.0.env.now() < due {
+                self.0.env.sleep_until(due.min(self.watch(Duration::ZERO))).await;
+            }
+        };
+        until(alarm, work).await
     }
 
     /// The broker's address.
@@ -358,7 +400,7 @@ impl<E: Env> Connection<E> {
                 self.close();
                 return Err(ClientError::Timeout);
             }
-            if let Some(answer) = until(self.0.env.sleep_until(due), &mut waiting).await {
+            if let Some(answer) = self.wait(due, &mut waiting).await {
                 return decode(key, version, answer.map_err(|_| ClientError::Disconnected)?);
             }
         }
@@ -391,15 +433,36 @@ impl<E: Env> Connection<E> {
         silence: Duration,
         within: Duration,
     ) -> Result<A, ClientError> {
+        self.call_until((key, version), request, |asked_at| self.due_while_heard(asked_at, silence, within))
+            .await
+    }
+
+    /// The end of the wait of [`call_while_heard`](Self::call_while_heard), as things stand.
+    pub(crate) fn due_while_heard(&self, asked_at: Mono, silence: Duration, within: Duration) -> Mono {
+        (self.heard_at().max(asked_at) + silence).min(asked_at + within)
+    }
+
+    /// The first time from `end` on at which no byte has moved for a second, as things stand.
+    pub(crate) fn due_at_rest(&self, end: Mono) -> Mono {
+        end.max(self.heard_at().max(self.0.state().taken_at) + Duration::from_secs(1))
+    }
+
+    /// Asks, and waits until the time that `due` makes of the time of asking; then the connection is closed.
+    pub(crate) async fn call_until<Q: Message, A: Message>(
+        &self,
+        (key, version): (ApiKey, i16),
+        request: &Q,
+        due: impl Fn(Mono) -> Mono,
+    ) -> Result<A, ClientError> {
         let mut waiting = self.post(key, version, request, true)?.expect("an answer is expected");
         let asked_at = self.0.env.now();
         loop {
-            let due = (self.heard_at().max(asked_at) + silence).min(asked_at + within);
+            let due = due(asked_at);
             if due <= self.0.env.now() {
                 self.close();
                 return Err(ClientError::Timeout);
             }
-            if let Some(answer) = until(self.0.env.sleep_until(due), &mut waiting).await {
+            if let Some(answer) = self.wait(due, &mut waiting).await {
                 return decode(key, version, answer.map_err(|_| ClientError::Disconnected)?);
             }
         }
@@ -450,12 +513,12 @@ impl<E: Env> Connection<E> {
         request.encode(&mut w, version);
         let length = (state.out.len() - start - 4) as i32;
         state.out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+        if state.waiting.is_empty() && (answered || state.taken == state.given) {
+            state.owes_since = self.0.env.now();
+        }
         state.given += length as u64 + 4;
         let waiting = answered.then(|| {
             let (sender, receiver) = oneshot::channel();
-            if state.waiting.is_empty() {
-                state.owes_since = self.0.env.now();
-            }
             state.waiting.insert(correlation_id, sender);
             receiver
         });
@@ -532,6 +595,34 @@ impl<E: Env> Line<E> {
     fn finish(&self) {
         self.state().is_finishing = true;
         self.wake.notify_one();
+    }
+
+    /// Since when the broker has owed an answer and sent nothing, or has taken none of the bytes that wait for it.
+    fn silent_since(&self, state: &State) -> Option<Mono> {
+        let heard_at = Mono(self.arrived_at.load(Ordering::Relaxed));
+        match state.waiting.is_empty() {
+            _ if state.is_closed => None,
+            true => (state.taken < state.given).then_some(state.taken_at.max(state.owes_since)),
+            false => Some(heard_at.max(state.owes_since)),
+        }
+    }
+
+    async fn watch_loop(self: Arc<Self>, client: Weak<Inner<E>>, since: Mono) {
+        let is_over = async {
+            while self.silent_since(&self.state()) == Some(since) {
+                // A caller that was dropped has left its time-out to this task.
+                let is_left =
+                    self.state().waiting.first_key_value().is_some_and(|(_, caller)| caller.is_closed());
+                if is_left && self.config.request_timeout <= self.env.now().since(since) {
+                    return self.close();
+                }
+                self.env.sleep(LOOK_EVERY).await;
+            }
+        };
+        if until(is_over, given_up(&self.env, &client, &self.address, |_| true)).await.is_some() {
+            self.close();
+        }
+        self.state().is_watched = false;
     }
 
     async fn send_loop(self: Arc<Self>, stream: Arc<StreamOf<E>>) {

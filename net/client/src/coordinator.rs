@@ -3,11 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use ottla_core::{
-    env::{Env, until},
-    errors::ErrorCode,
-    types::Mono,
-};
+use ottla_core::{env::Env, errors::ErrorCode, types::Mono};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -20,7 +16,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     Client, ClientError, check,
-    connection::{Connection, OpeningSoon, Untaken, decode},
+    connection::{Connection, OpeningSoon, decode},
     soon::{answer, soon},
 };
 
@@ -34,6 +30,13 @@ pub(crate) enum Kind {
 /// An API, and the last version of it that this client uses.
 #[derive(Clone, Copy)]
 pub(crate) struct UpTo(pub(crate) ApiKey, pub(crate) i16);
+
+impl UpTo {
+    /// Any version that both sides know.
+    pub(crate) fn latest(key: ApiKey) -> UpTo {
+        UpTo(key, i16::MAX)
+    }
+}
 
 /// The last version of FindCoordinator that asks for one key.
 const ONE_KEY: i16 = 3;
@@ -57,10 +60,8 @@ impl<E: Env> Client<E> {
     async fn find_coordinator_of(&self, kind: Kind, key: &str) -> Result<String, ClientError> {
         let request =
             FindCoordinatorRequest { key: Str::from(key), key_type: kind as i8, ..Default::default() };
-        let connection = self.any().await?;
-        let version = connection.version(ApiKey::FindCoordinator)?.min(ONE_KEY);
-        let found = connection.call_version(ApiKey::FindCoordinator, version, &request).await;
-        let found: FindCoordinatorResponse = self.explained(&connection, found).await?;
+        let found: FindCoordinatorResponse =
+            self.ask_any(UpTo(ApiKey::FindCoordinator, ONE_KEY), &request).await?;
         check(found.error_code, found.error_message.as_ref())?;
         Ok(format!("{}:{}", found.host, found.port))
     }
@@ -128,7 +129,20 @@ impl<E: Env> Coordinator<E> {
         self.judge(result, code)
     }
 
-    /// The same. If a call of this API was dropped before its answer came, this one waits for that answer instead of asking
+    /// The same, but the search for the coordinator and the answer together end by `end`.
+    pub(crate) async fn ask_before<Q: Message, A: Message>(
+        &mut self,
+        api: UpTo,
+        request: &Q,
+        end: Mono,
+        code: impl Fn(&A) -> i16,
+    ) -> Result<A, ClientError> {
+        let (client, within) = (self.client.clone(), self.within());
+        let result = client.before(end, self.try_ask(api, request, within)).await;
+        self.judge(result, code)
+    }
+
+    /// As [`ask`](Self::ask). If a call of this API was dropped before its answer came, this one waits for that answer instead of asking
     /// again: the coordinator would take a second join for another change of the group.
     pub(crate) async fn ask_once<Q: Message, A: Message>(
         &mut self,
@@ -192,7 +206,8 @@ impl<E: Env> Coordinator<E> {
             self.waiting = Some(Waiting { key: api.0, version, deadline, answer });
         }
         let waiting = self.waiting.as_mut().expect("it was just made");
-        let answered = until(self.client.env().sleep_until(waiting.deadline), &mut waiting.answer).await;
+        let connection = self.connection.as_ref().ok_or(ClientError::Disconnected)?;
+        let answered = connection.wait(waiting.deadline, &mut waiting.answer).await;
         let frame = answered.ok_or(ClientError::Timeout)?.map_err(|_| ClientError::Disconnected)?;
         decode(waiting.key, waiting.version, frame)
     }
@@ -217,7 +232,7 @@ impl<E: Env> Coordinator<E> {
                     let (client, kind, key) = (self.client.clone(), self.kind, self.key.clone());
                     soon(self.client.env(), "client-coordinator", async move {
                         let address = client.find_coordinator_of(kind, &key).await?;
-                        Connection::open(client.env(), &address, client.config()).await.map(Untaken::new)
+                        answer(&mut client.open(address)).await
                     })
                 });
                 let opened = answer(opening).await;

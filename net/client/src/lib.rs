@@ -30,25 +30,25 @@ mod login;
 mod metadata;
 pub mod partitioner;
 pub mod producer;
+mod reach;
 mod soon;
 mod sticky;
 pub mod transaction;
 pub mod transaction_admin;
+mod watch;
 
 use std::{
     collections::BTreeMap,
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, Weak,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 pub use bytes::Bytes;
-use futures_util::future::select_all;
 pub use futures_util::stream::{Stream, StreamExt, TryStreamExt};
-use ottla_core::env::until;
 use ottla_core::types::Mono;
 pub use ottla_core::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
 /// The requests and answers of Kafka's protocol, for [`connection::Connection`] and [`Client::call`].
@@ -65,10 +65,10 @@ use ottla_net::{
 pub use metadata::TopicInfo;
 
 use backoff::Backoff;
-use connection::{Connection, OpeningSoon, Untaken};
-use metadata::{Cluster, about};
+use connection::Connection;
+use metadata::Cluster;
+use reach::Waiter;
 use soon::Left;
-use tokio::sync::oneshot;
 
 /// Why a call failed.
 ///
@@ -119,6 +119,31 @@ impl ClientError {
             ClientError::Decode | ClientError::Unsupported(_) | ClientError::Misuse(_) => false,
         }
     }
+
+    /// Whether a record that was given up with this error may be stored all the same.
+    ///
+    /// ```
+    /// # use ottla_client::ClientError;
+    /// let advice = |why: &ClientError| if why.may_be_stored() { "look at your orders first" } else { "please order again" };
+    /// assert_eq!(advice(&ClientError::Timeout), "look at your orders first");
+    /// assert_eq!(advice(&ClientError::Connect("broker-1:9092: connection refused".into())), "please order again");
+    /// ```
+    pub fn may_be_stored(&self) -> bool {
+        use ErrorCode::{
+            KafkaStorageError, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RequestTimedOut,
+        };
+        match self {
+            ClientError::Disconnected | ClientError::Timeout | ClientError::Decode => true,
+            // A broker that leads no more may have appended the record before.
+            ClientError::Broker(code, _) => {
+                matches!(
+                    code,
+                    RequestTimedOut | NotEnoughReplicasAfterAppend | KafkaStorageError | NotLeaderOrFollower
+                )
+            }
+            ClientError::Connect(_) | ClientError::Unsupported(_) | ClientError::Misuse(_) => false,
+        }
+    }
 }
 
 impl fmt::Display for ClientError {
@@ -158,6 +183,21 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
             "the group's coordinator is still reading its log, or too few replicas of that are in sync: try again soon"
         }
         ErrorCode::CoordinatorNotAvailable => "the group has no coordinator now: try again soon",
+        ErrorCode::NotCoordinator => "another broker coordinates by now: try again",
+        ErrorCode::NotLeaderOrFollower => "another broker leads the partition by now: try again",
+        ErrorCode::RebalanceInProgress => "the group shares out its partitions anew: poll again",
+        ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => {
+            "the member has lost its place in the group: the next poll joins again"
+        }
+        ErrorCode::FencedInstanceId | ErrorCode::UnreleasedInstanceId => {
+            "another member of the group has the same instance id"
+        }
+        ErrorCode::InconsistentGroupProtocol => {
+            "the other members of the group use another protocol or assignor"
+        }
+        ErrorCode::InvalidSessionTimeout => {
+            "session_timeout is not between the brokers' group.min.session.timeout.ms and group.max.session.timeout.ms"
+        }
         _ => return None,
     })
 }
@@ -209,8 +249,8 @@ pub struct ClientConfig {
     pub bootstrap: Vec<String>,
     /// The name that the client gives itself.
     pub client_id: String,
-    /// Longest wait for an answer, 30 s by default. A broker that hangs holds up its requests for so long, even where others
-    /// lead by then, and no shorter time-out ends them.
+    /// Longest wait for an answer, 30 s by default. Nobody waits that long for a broker that hangs: its connections end
+    /// once the cluster has fenced it, which takes about 10 s.
     pub request_timeout: Duration,
     /// The first wait between two tries.
     pub retry_backoff: Duration,
@@ -238,6 +278,26 @@ impl ClientConfig {
             request_timeout: Duration::from_secs(30),
             retry_backoff: Duration::from_millis(10),
             retry_backoff_max: Duration::from_secs(1),
+        }
+    }
+
+    /// Checks the addresses, as [`Client::to`] and [`Client::with`] do. A program with another environment calls this before
+    /// [`Client::new`].
+    ///
+    /// ```
+    /// # use ottla_client::ClientConfig;
+    /// assert!(ClientConfig::new("broker-1;broker-2").check().is_err());
+    /// ```
+    ///
+    /// # Errors
+    /// No address is given, or one is none.
+    pub fn check(&self) -> Result<(), ClientError> {
+        match self.bootstrap.iter().find(|given| !address::is_one(given)) {
+            _ if self.bootstrap.is_empty() => {
+                Err(ClientError::Misuse("no address of a broker is given: host:port".into()))
+            }
+            Some(wrong) => Err(ClientError::Misuse(address::refusal(wrong))),
+            None => Ok(()),
         }
     }
 }
@@ -305,12 +365,7 @@ impl Client<TokioEnv> {
     /// # Errors
     /// An address is none, or the program does not run on tokio.
     pub fn with(config: ClientConfig) -> Result<Client, ClientError> {
-        if config.bootstrap.is_empty() {
-            return Err(ClientError::Misuse("no address of a broker is given: host:port".into()));
-        }
-        if let Some(wrong) = config.bootstrap.iter().find(|given| !address::is_one(given)) {
-            return Err(ClientError::Misuse(address::refusal(wrong)));
-        }
+        config.check()?;
         let env = TokioEnv::current().ok_or_else(|| {
             ClientError::Misuse("a client needs tokio's runtime: call it below #[tokio::main]".into())
         })?;
@@ -334,9 +389,6 @@ struct Inner<E: Env> {
     offsets: Left<(String, i32, i64), i64>,
 }
 
-/// Somebody who waits for a connection.
-type Waiter<E> = oneshot::Sender<Result<Arc<Connection<E>>, ClientError>>;
-
 impl<E: Env> Drop for Inner<E> {
     fn drop(&mut self) {
         let connections = std::mem::take(&mut *self.connections.lock().expect(NO_PANIC));
@@ -345,27 +397,6 @@ impl<E: Env> Drop for Inner<E> {
 }
 
 const NO_PANIC: &str = "no task panics under the lock";
-/// How long a broker has for a connection before another one is tried beside it.
-const NEXT_AFTER: Duration = Duration::from_secs(2);
-
-/// Tells those who wait for a connection what became of it, unless their client is gone.
-async fn tell<E: Env>(client: Weak<Inner<E>>, address: String, opening: OpeningSoon<E>) {
-    let opened = opening.await.unwrap_or(Err(ClientError::Disconnected));
-    let Some(client) = client.upgrade() else { return };
-    let opened = opened.map(Untaken::take);
-    match &opened {
-        Ok(connection) => {
-            client.connections.lock().expect(NO_PANIC).insert(address.clone(), connection.clone());
-            client.failures.lock().expect(NO_PANIC).clear();
-        }
-        Err(e) => drop(client.failures.lock().expect(NO_PANIC).insert(address.clone(), e.clone())),
-    }
-    let waiting = client.waiting.lock().expect(NO_PANIC).remove(&address);
-    for waiter in waiting.into_iter().flatten() {
-        // Who was dropped finds the connection later.
-        let _ = waiter.send(opened.clone());
-    }
-}
 
 impl<E: Env> Client<E> {
     /// A client; it connects when it is first used.
@@ -455,86 +486,6 @@ impl<E: Env> Client<E> {
         self.0.cluster.lock().expect(NO_PANIC)
     }
 
-    /// The connection to an address, made if there is none that lives. All who ask meanwhile share the outcome of one try, which
-    /// goes on if they are dropped.
-    async fn connect(&self, address: &str) -> Result<Arc<Connection<E>>, ClientError> {
-        let known = self.0.connections.lock().expect(NO_PANIC).get(address).cloned();
-        if let Some(connection) = known.filter(|connection| !connection.is_closed()) {
-            return Ok(connection);
-        }
-        let (waiter, connected) = oneshot::channel();
-        let is_first = {
-            let mut waiting = self.0.waiting.lock().expect(NO_PANIC);
-            let waiters = waiting.entry(address.to_owned()).or_default();
-            waiters.push(waiter);
-            waiters.len() == 1
-        };
-        if is_first {
-            let opening = Connection::open_soon(&self.0.env, address.to_owned(), &self.0.config);
-            self.0.env.spawn("client-connected", tell(Arc::downgrade(&self.0), address.to_owned(), opening));
-        }
-        connected.await.unwrap_or(Err(ClientError::Disconnected))
-    }
-
-    /// Lets go of the connection to an address if that was closed; says whether there was such a one.
-    fn takes_closed(&self, address: &str) -> bool {
-        let mut connections = self.0.connections.lock().expect(NO_PANIC);
-        let is_closed = connections.get(address).is_some_and(|connection| connection.is_closed());
-        is_closed && connections.remove(address).is_some()
-    }
-
-    /// A connection to any broker that can be reached.
-    async fn any(&self) -> Result<Arc<Connection<E>>, ClientError> {
-        let mut addresses = self.addresses();
-        // Any will do, and not always the same: one that is cut off from the others knows nothing new. Those that are
-        // connected come first.
-        let start = (self.0.env.random_u64() % addresses.len().max(1) as u64) as usize;
-        addresses.rotate_left(start);
-        {
-            let connections = self.0.connections.lock().expect(NO_PANIC);
-            // A broker that hangs comes last, connected or not.
-            addresses.sort_by_key(|address| match connections.get(address) {
-                Some(c) if !c.is_closed() => 2 * u8::from(c.is_silent(NEXT_AFTER)),
-                _ => 1,
-            });
-        }
-        let (mut failed, mut late) = (BTreeMap::new(), Vec::new());
-        for address in &addresses {
-            // A broker that hangs takes connections, and answers nothing.
-            match until(self.0.env.sleep(NEXT_AFTER), self.connect(address)).await {
-                Some(Ok(connection)) => return Ok(connection),
-                Some(Err(e)) => drop(failed.insert(address.clone(), e)),
-                None => late.push(Box::pin(async move { (address, self.connect(address).await) })),
-            }
-        }
-        while !late.is_empty() {
-            let ((address, connected), _, rest) = select_all(late).await;
-            match connected {
-                Ok(connection) => return Ok(connection),
-                Err(e) => drop(failed.insert(address.clone(), e)),
-            }
-            late = rest;
-        }
-        Err(address::unreachable(&addresses, &failed))
-    }
-
-    /// The addresses of the brokers that are known, and those that were given.
-    fn addresses(&self) -> Vec<String> {
-        let mut addresses: Vec<String> = self.cluster().brokers.values().cloned().collect();
-        addresses.extend(self.0.config.bootstrap.iter().cloned());
-        addresses
-    }
-
-    /// The error for a caller that waits no longer for any broker: what each address did last, unless one answers.
-    pub(crate) fn silence(&self) -> ClientError {
-        let answers =
-            |connection: &Arc<Connection<E>>| !connection.is_closed() && !connection.is_silent(NEXT_AFTER);
-        if self.0.connections.lock().expect(NO_PANIC).values().any(answers) {
-            return ClientError::Timeout;
-        }
-        address::unreachable(&self.addresses(), &self.0.failures.lock().expect(NO_PANIC))
-    }
-
     /// Asks any broker.
     ///
     /// ```no_run
@@ -558,24 +509,6 @@ impl<E: Env> Client<E> {
         self.explained(&connection, connection.call(key, request).await).await
     }
 
-    /// Names a refused login where that has ended a call.
-    async fn explained<A>(
-        &self,
-        connection: &Connection<E>,
-        called: Result<A, ClientError>,
-    ) -> Result<A, ClientError> {
-        match called {
-            Err(e) => Err(Box::pin(login::explain(self.env(), self.config(), connection, e)).await),
-            answer => answer,
-        }
-    }
-
-    /// The level of a feature of the cluster.
-    pub(crate) async fn feature(&self, name: &str) -> Result<i16, ClientError> {
-        let deadline = self.env().now() + self.config().request_timeout;
-        Ok(self.retry(deadline, || self.any()).await?.feature(name))
-    }
-
     /// Aborts the open transaction of a transactional id, and ends its producer: it can write no more.
     ///
     /// ```no_run
@@ -594,65 +527,6 @@ impl<E: Env> Client<E> {
     /// The coordinator does not answer in time. An id that nobody has used is no error: it is made.
     pub async fn terminate_transaction(&self, id: &str) -> Result<(), ClientError> {
         transaction::terminate(self, id).await
-    }
-
-    /// The connection to the leader of a partition, with what is known of its topic.
-    pub(crate) async fn leader(
-        &self,
-        topic: &str,
-        partition: i32,
-    ) -> Result<(Arc<Connection<E>>, TopicInfo), ClientError> {
-        let mut leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
-        // A broker that closes a connection may lead no more; with acks=0 that is all that it says.
-        if self.address_of(leader).is_ok_and(|address| self.takes_closed(&address)) {
-            self.forget(topic);
-            leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
-        }
-        let info = self.look_up(topic).await?;
-        let connected = match self.address_of(leader) {
-            Ok(address) => self.connect_told(&address).await,
-            Err(e) => Err(e),
-        };
-        if connected.is_err() {
-            self.forget(topic);
-        }
-        Ok((connected?, info))
-    }
-
-    /// Connects to an address that brokers have told. Where that is none of those that were given, the message says so.
-    async fn connect_told(&self, address: &str) -> Result<Arc<Connection<E>>, ClientError> {
-        let is_given = self.0.config.bootstrap.iter().any(|given| given == address);
-        self.connect(address).await.map_err(|e| match e {
-            ClientError::Connect(why) if !is_given => ClientError::Connect(format!(
-                "{why} (the brokers tell this address: see advertised.listeners there)"
-            )),
-            e => e,
-        })
-    }
-
-    fn address_of(&self, broker: i32) -> Result<String, ClientError> {
-        let unknown = || ClientError::Connect(format!("broker {broker} is not known"));
-        self.cluster().brokers.get(&broker).cloned().ok_or_else(unknown)
-    }
-
-    /// Begins to open a connection of its own to a broker.
-    pub(crate) fn open_to(&self, broker: i32) -> Result<OpeningSoon<E>, ClientError> {
-        Ok(Connection::open_soon(&self.0.env, self.address_of(broker)?, &self.0.config))
-    }
-
-    /// Asks every broker of the cluster, one after the other.
-    pub(crate) async fn call_all<Q: Message, A: Message>(
-        &self,
-        key: ApiKey,
-        request: &Q,
-    ) -> Result<Vec<A>, ClientError> {
-        let metadata = self.ask_metadata(about([].into_iter(), false)).await?;
-        let mut answers = Vec::new();
-        for broker in &metadata.brokers {
-            let address = format!("{}:{}", broker.host, broker.port);
-            answers.push(self.connect(&address).await?.call(key, request).await?);
-        }
-        Ok(answers)
     }
 
     /// Tries a call again while it fails with what may pass, for so long.

@@ -18,7 +18,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::{Client, ClientError, check};
+use crate::{Client, ClientError, check, coordinator::UpTo};
 
 /// A topic as the cluster described it last.
 ///
@@ -40,12 +40,24 @@ pub struct TopicInfo {
 #[derive(Default)]
 pub(crate) struct Cluster {
     pub(crate) brokers: BTreeMap<i32, String>,
+    /// The address at which each broker was listed before it was fenced, stopped or moved.
+    former: BTreeMap<i32, String>,
+    /// When a watch may ask for the brokers again.
+    pub(crate) next_look: Mono,
     topics: BTreeMap<String, TopicInfo>,
     /// Topics of which something is not so any more: they are asked for before they are used, and what is known of
     /// them is what an answer must not go back behind.
     doubtful: BTreeSet<String>,
     /// When brokers told of each topic last.
     heard_at: BTreeMap<String, Mono>,
+}
+
+impl Cluster {
+    /// Whether a broker was listed at this address, and none is now.
+    pub(crate) fn has_given_up(&self, address: &str) -> bool {
+        let lists = |brokers: &BTreeMap<i32, String>| brokers.values().any(|listed| listed == address);
+        lists(&self.former) && !lists(&self.brokers)
+    }
 }
 
 /// Metadata of a topic is asked for again after so long (`metadata.max.age.ms`).
@@ -279,18 +291,24 @@ impl<E: Env> Client<E> {
         request: MetadataRequest,
     ) -> Result<MetadataResponse, ClientError> {
         let (client, asked) = (self.clone(), request.clone());
-        let call = || async move {
-            let response = client.call(ApiKey::Metadata, &asked).await?;
-            client.take_in(&response);
-            Ok(response)
-        };
-        self.0.metadata.ask(&self.0.env, request, call).await
+        self.0.metadata.ask(&self.0.env, request, || async move { client.ask_now(&asked).await }).await
+    }
+
+    /// The same within the caller's own task.
+    pub(crate) async fn ask_now(&self, request: &MetadataRequest) -> Result<MetadataResponse, ClientError> {
+        let response = self.ask_any(UpTo::latest(ApiKey::Metadata), request).await?;
+        self.take_in(&response);
+        Ok(response)
     }
 
     fn take_in(&self, response: &MetadataResponse) {
         let (now, mut cluster) = (self.0.env.now(), self.cluster());
-        cluster.brokers =
-            response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect();
+        let listed = response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect();
+        for (broker, address) in std::mem::replace(&mut cluster.brokers, listed) {
+            if cluster.brokers.get(&broker) != Some(&address) {
+                cluster.former.insert(broker, address);
+            }
+        }
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
             cluster.doubtful.remove(&**name);

@@ -36,8 +36,7 @@
 //!
 //! If a program dies within a transaction, the partitions whose offsets it has sent wait until that transaction ends: when a
 //! producer of the same id is made, or after its [time-out](TransactionalProducer::create_with_timeout). While no broker answers,
-//! each call tries for [`ProducerConfig::delivery_timeout`]. A new producer first looks for any broker, for
-//! [`ClientConfig::request_timeout`](crate::ClientConfig::request_timeout).
+//! each call tries for [`ProducerConfig::delivery_timeout`].
 
 use std::{
     fmt,
@@ -66,7 +65,7 @@ use ottla_net::{
 
 use crate::{
     Client, ClientError, TokioEnv,
-    backoff::Backoff,
+    backoff::{Backoff, end_of_try},
     check,
     coordinator::{Coordinator, Kind, UpTo},
     group::{Commits, Membership},
@@ -276,14 +275,16 @@ impl<E: Env> TransactionalProducer<E> {
                     .into(),
             ));
         }
-        let level = client.feature("transaction.version").await?;
+        let deadline = client.env().now() + config.delivery_timeout;
+        let level = client.feature("transaction.version", deadline).await?;
         if level < 2 {
             return Err(ClientError::Misuse(format!(
                 "the cluster's transaction.version is {level}, and this client needs 2 (kafka-features upgrade)"
             )));
         }
         let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
-        let producer = begin(&client, &mut coordinator, id, timeout, config.delivery_timeout).await?;
+        let producer =
+            begin(&client, &mut coordinator, id, timeout, deadline.since(client.env().now())).await?;
         let (state, is_used) = (Mutex::new(Identity { producer, failed: None }), AtomicBool::new(false));
         let identified = Arc::new(Identified { id: id.to_owned(), state, is_used });
         let producer = Producer::within(client.clone(), config, identified.clone());
@@ -340,7 +341,7 @@ impl<E: Env> TransactionalProducer<E> {
     }
 
     /// Takes a record of the open transaction. Nobody needs to wait until it is stored: a transaction of which a record was given up
-    /// cannot be committed.
+    /// cannot be committed. The first record of a topic waits until a broker has told that the topic is there.
     ///
     /// ```no_run
     /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
@@ -356,14 +357,20 @@ impl<E: Env> TransactionalProducer<E> {
     /// # Errors
     /// The record is refused, or no transaction is open.
     pub async fn send(&self, record: ProducerRecord) -> Result<(), TransactionError> {
+        self.needs_transaction(None).map_err(judged)?;
+        self.producer
+            .find_place(&record)
+            .await
+            .inspect_err(|why| self.identified.fails(why))
+            .map_err(judged)?;
         match self.post(record).await.refusal() {
             Some(why) => Err(judged(why)),
             None => Ok(()),
         }
     }
 
-    /// The same with a receipt, which tells where the record is stored. A transaction of which a record was refused cannot be
-    /// committed either.
+    /// The same with a receipt, which tells where the record is stored; it waits for no broker. A transaction of which a record
+    /// was refused cannot be committed either.
     ///
     /// ```no_run
     /// # use futures_util::future::try_join_all;
@@ -598,9 +605,10 @@ where
 {
     let (deadline, mut backoff) = (client.env().now() + within, Backoff::new(client.config()));
     loop {
-        let asked = coordinator.ask(api, request, coordinator.within(), &code).await;
+        let asked = coordinator.ask_before(api, request, end_of_try(client.env(), deadline), &code).await;
         match asked.and_then(|answer| check(code(&answer), None).map(|()| answer)) {
             Err(e) if e.is_retriable() && client.env().now() < deadline => {
+                client.note_retry(&e);
                 backoff.wait(client.env(), deadline).await;
             }
             answered => return answered,

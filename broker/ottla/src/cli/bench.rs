@@ -157,7 +157,7 @@ async fn write(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Res
     };
     let client = arguments.connect.client(&env).await?;
     name_unreachable(&client);
-    let producer = Producer::new(client, config);
+    let producer = Producer::create(client, config)?;
     let value = Bytes::from(vec![b'x'; arguments.size]);
     let mut tally = Tally::new(env.now())?;
     let mut waiting = std::collections::VecDeque::new();
@@ -176,7 +176,7 @@ async fn write(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Res
             value: Some(value.clone()),
             ..ProducerRecord::default()
         };
-        waiting.push_back((due, producer.send(record).await?));
+        waiting.push_back((due, producer.post(record).await));
         if number % 256 == 0 {
             settle(&env, &mut waiting, &mut tally, arguments.size, false).await?;
         }
@@ -186,7 +186,7 @@ async fn write(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Res
     Ok(())
 }
 
-type Waiting = std::collections::VecDeque<(Mono, ottla_client::producer::DeliveryReport)>;
+type Waiting = std::collections::VecDeque<(Mono, ottla_client::producer::Receipt)>;
 
 /// Collects the reports that are there, or all of them.
 async fn settle(
@@ -197,14 +197,8 @@ async fn settle(
     all: bool,
 ) -> Result<(), Failure> {
     while let Some((due, report)) = waiting.front_mut() {
-        let result = if all {
-            report.await?
-        } else {
-            match report.try_recv() {
-                Ok(result) => result,
-                Err(_) => break,
-            }
-        };
+        let result = if all { Some(report.await) } else { ottla_core::env::ready(report) };
+        let Some(result) = result else { break };
         result?;
         let now = env.now();
         tally.add(now, size as u64, Some(now.since(*due)));

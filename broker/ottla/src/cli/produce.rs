@@ -2,7 +2,6 @@
 
 use std::{
     collections::VecDeque,
-    error::Error,
     fmt::Display,
     io::{self, BufRead, Write, stdout},
     thread,
@@ -96,7 +95,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
         let count = partitions(&client, &arguments.topic).await?;
         check_partition(&arguments.topic, partition, count)?;
     }
-    let producer = Producer::new(client.clone(), config);
+    let producer = Producer::create(client.clone(), config)?;
     name_hindrance(&producer, &env);
     let mut lines = lines()?;
     let (mut reports, mut count, mut wrong) = (VecDeque::new(), 0u64, None);
@@ -122,22 +121,17 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
         if count == 0 && reports.is_empty() {
             partitions(&client, &arguments.topic).await?;
         }
-        match record(line?, &arguments) {
-            Ok(record) => match producer.send(record).await {
-                Ok(report) => reports.push_back(report),
-                // The oldest that waits tells how far it came.
-                Err(e) => {
-                    for report in reports {
-                        taken(report.await, count)?;
-                        count += 1;
-                    }
-                    return Err(unwritten(count, &e).into());
-                }
-            },
+        let receipt = match record(line?, &arguments) {
+            Ok(record) => producer.post(record).await,
             Err(why) => {
                 wrong = Some(why);
                 break;
             }
+        };
+        let is_refused = receipt.refusal().is_some();
+        reports.push_back(receipt);
+        if is_refused {
+            break;
         }
         while let Some(answer) = reports.front_mut().and_then(ready) {
             taken(answer, count)?;
@@ -188,30 +182,13 @@ fn name_hindrance(producer: &Producer<TokioEnv>, env: &TokioEnv) {
 }
 
 /// Notes what became of the line behind so many that were written.
-fn taken<E: Error>(answer: Result<Result<Delivery, ClientError>, E>, written: u64) -> Result<(), Failure> {
-    let why = match answer.map_err(|e| unwritten(written, &e))? {
-        Ok(_) => return Ok(()),
-        Err(why) => why,
-    };
+fn taken(answer: Result<Delivery, ClientError>, written: u64) -> Result<(), Failure> {
+    let Err(why) = answer else { return Ok(()) };
     let line = written + 1;
-    Err(match may_be_written(&why) {
+    Err(match why.may_be_stored() {
         false => unwritten(written, &why).into(),
         true => format!("line {line} may have been written or not: {why}. The lines before it were").into(),
     })
-}
-
-/// Whether a record may be in the log though it was not acknowledged.
-fn may_be_written(why: &ClientError) -> bool {
-    match why {
-        ClientError::Disconnected | ClientError::Timeout | ClientError::Decode => true,
-        ClientError::Broker(code, _) => matches!(
-            code,
-            ErrorCode::RequestTimedOut
-                | ErrorCode::NotEnoughReplicasAfterAppend
-                | ErrorCode::KafkaStorageError
-        ),
-        ClientError::Connect(_) | ClientError::Unsupported(_) | ClientError::Misuse(_) => false,
-    }
 }
 
 fn unwritten(written: u64, why: &dyn Display) -> String {

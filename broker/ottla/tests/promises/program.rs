@@ -1,7 +1,7 @@
 //! A program of the day of storage format 1: it uses every public item of `ottla-client` with the types that each had, and
 //! is never changed, except that new items are added. That it compiles is half of the promise.
 // A later release may add variants, which `_` stands for; and what reads worse today was right that day.
-#![allow(unreachable_patterns, clippy::all)]
+#![allow(unreachable_patterns, deprecated, clippy::all)]
 
 use std::{
     collections::{BTreeMap, BTreeSet},

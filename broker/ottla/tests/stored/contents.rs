@@ -65,7 +65,7 @@ pub(crate) async fn write(client: &Client<TokioEnv>, round: &str, replicas: i16)
         // The first partition has several segments.
         let (count, size) = if partition == 0 { (80, 30_000) } else { (6, 100) };
         let config = ProducerConfig { codec, linger: Duration::ZERO, ..ProducerConfig::default() };
-        let producer = Producer::new(client.clone(), config);
+        let producer = Producer::create(client.clone(), config).expect("it can be");
         let mut reports = Vec::new();
         for n in 0..count {
             let value = (n != 1).then(|| format!("{n}-{}", "x".repeat(size)).into());
@@ -77,10 +77,10 @@ pub(crate) async fn write(client: &Client<TokioEnv>, round: &str, replicas: i16)
                 value,
                 headers: vec![("codec".into(), Some(format!("{codec:?}").into())), ("none".into(), None)],
             };
-            reports.push(producer.send(record).await?);
+            reports.push(producer.post(record).await);
         }
         for report in reports {
-            report.await.expect("it is told")?;
+            report.await?;
         }
     }
     produce_sequences(client).await?;
@@ -166,22 +166,22 @@ pub(crate) async fn retry_last_batch(client: &Client<TokioEnv>) -> Done {
 /// of those that were acknowledged.
 pub(crate) async fn load(client: &Client<TokioEnv>, kill: impl FnOnce()) -> BTreeSet<String> {
     let config = ProducerConfig { linger: Duration::ZERO, batch_bytes: 1, ..ProducerConfig::default() };
-    let producer = Producer::new(client.clone(), config);
+    let producer = Producer::create(client.clone(), config).expect("it can be");
     let mut sent = Vec::new();
     for n in 0..400 {
         let (key, value) = (Some(LOAD.into()), Some(format!("{n}").into()));
         let (topic, timestamp) = (CODECS.to_owned(), Some(TIMESTAMP));
         let record = ProducerRecord { topic, partition: Some(2), timestamp, key, value, headers: Vec::new() };
-        sent.push((n, producer.send(record).await.expect("the topic is there")));
+        sent.push((n, producer.post(record).await));
     }
     let mut facts = BTreeSet::new();
     let fact = |n: i32, offset: i64| format!("{CODECS}-2 {offset:03} at {TIMESTAMP}: {LOAD}={n}");
     for (n, report) in sent.drain(..100) {
-        facts.insert(fact(n, report.await.expect("it is told").expect("it is stored").offset));
+        facts.insert(fact(n, report.await.expect("it is stored").offset));
     }
     kill();
     for (n, mut report) in sent {
-        if let Ok(Ok(delivery)) = report.try_recv() {
+        if let Some(Ok(delivery)) = ottla_core::env::ready(&mut report) {
             facts.insert(fact(n, delivery.offset));
         }
     }

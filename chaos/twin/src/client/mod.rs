@@ -108,7 +108,7 @@ async fn create<E: Env>(client: &Client<E>, topic: &str) {
 /// # Panics
 /// One is not stored.
 pub async fn store<E: Env>(client: &Client<E>, topic: &str, numbers: Range<usize>) {
-    let producer = Producer::new(client.clone(), ProducerConfig::default());
+    let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
     let mut receipts = Vec::new();
     for number in numbers {
         let record = ProducerRecord::new(topic, number.to_string()).with_key(number.to_string());

@@ -144,8 +144,8 @@ pub(super) async fn dropped_futures_lose_nothing_that_was_taken_and_repeat_nothi
     let mut number = 0;
     while taken.len() < 100 || number < taken.len() + 100 {
         number += 1;
-        if let Some(sent) = until(soon(), producer.send(to_first(name, number))).await {
-            drop(sent.expect("it is taken"));
+        if let Some(receipt) = until(soon(), producer.post(to_first(name, number))).await {
+            assert_eq!(receipt.refusal(), None);
             taken.push(number.to_string());
         }
         if number % 10 == 0 {

@@ -236,8 +236,10 @@ impl<E: Env> Consumer<E> {
             // The sessions know the earlier topic.
             self.sources.clear();
         }
-        self.sources
-            .retain(|leader, source| by_leader.contains_key(leader) && !source.connection.is_closed());
+        // A fetch that is under way tells the end of its connection itself.
+        self.sources.retain(|leader, source| {
+            by_leader.contains_key(leader) && (source.answer.is_some() || !source.connection.is_closed())
+        });
         self.opening.retain(|leader, _| by_leader.contains_key(leader));
         let mut asked = 0;
         for (leader, keys) in &by_leader {
@@ -358,8 +360,9 @@ impl<E: Env> Consumer<E> {
         let due = |source: &Source<E>| source.asked_at.max(source.connection.heard_at()) + silence;
         let now = self.client.env().now();
         let asked = self.sources.iter().filter(|(_, source)| source.answer.is_some());
+        let look_at = |source: &Source<E>| due(source).min(source.connection.watch(self.config.max_wait));
         let (silent, others): (Vec<_>, Vec<_>) =
-            asked.map(|(leader, source)| (*leader, due(source))).partition(|(_, due)| *due <= now);
+            asked.map(|(leader, source)| (*leader, look_at(source))).partition(|(_, due)| *due <= now);
         silent.into_iter().for_each(|(leader, _)| self.lose_leader(leader));
         others.into_iter().map(|(_, due)| due).min()
     }

@@ -9,6 +9,21 @@
 //!
 //! [`GroupConsumer::poll`] does all the work: rebalances, automatic commits, heartbeats. Between two polls a task of its own
 //! keeps the member's place, for as long as a rebalance may take.
+//!
+//! ```no_run
+//! # use ottla_client::{Client, ClientError};
+//! use ottla_client::group::GroupConsumer;
+//!
+//! # async fn example(client: Client) -> Result<(), ClientError> {
+//! // Each order goes to one of the packers. What a poll has given is committed within a later poll, or by `leave`.
+//! let mut orders = GroupConsumer::join(client, "packers", &["orders"]);
+//! for order in orders.poll().await? {
+//!     println!("pack {:?}", order.value);
+//! }
+//! orders.leave().await?;
+//! # Ok(())
+//! # }
+//! ```
 
 mod classic;
 mod committing;
@@ -103,6 +118,8 @@ pub struct GroupConsumer<E: Env = TokioEnv> {
     backoff: Backoff,
     /// When it looks for its topics again, if it has no partition.
     look_at: Mono,
+    /// The result of that look.
+    missing: Option<ClientError>,
     /// The last failure that is tried again.
     trouble: Option<ClientError>,
     /// Since when there is trouble, and when that is logged next.
@@ -170,6 +187,7 @@ impl<E: Env> GroupConsumer<E> {
             ids: BTreeMap::new(),
             backoff,
             look_at: Mono(0),
+            missing: None,
             trouble: None,
             troubled: None,
             rests_until: Mono(0),
@@ -360,14 +378,14 @@ impl<E: Env> GroupConsumer<E> {
                 return (since, next);
             }
             let (group, seconds) = (&self.config.group, now.since(since).as_secs());
-            tracing::warn!("group {group}: no records for {seconds} s: {e}");
+            tracing::warn!("group {group}: not all records can be read, for {seconds} s by now: {e}");
             (since, now + LOGGED_EVERY)
         });
         self.trouble = trouble;
     }
 
-    /// Why its last poll gave nothing, if something failed that the next one tries again: no broker answers, say, or a topic is
-    /// missing.
+    /// What has failed in its last poll, and is tried again: no broker answers, say, or one of its topics is missing. Such
+    /// trouble is no error of `poll` or of the stream; after 10 s it is also logged as a warning.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
@@ -451,12 +469,19 @@ impl<E: Env> GroupConsumer<E> {
         let is_counted = kept_up.is_ok();
         let result = match kept_up {
             Ok(()) if self.assigned.is_empty() => {
-                let missing = self.missing_topic().await;
-                self.is_troubled_by(missing);
+                self.look_for_topics(LOOK_AGAIN).await;
+                self.is_troubled_by(self.missing.clone());
                 self.client.env().sleep(self.config.fetch.max_wait).await;
                 return Ok(Vec::new());
             }
-            Ok(()) => self.consumer.poll_up_to(max).await,
+            Ok(()) => {
+                // One topic of several may be misspelt.
+                match self.config.topics.iter().all(|topic| self.client.topic_id(topic).is_some()) {
+                    true => self.missing = None,
+                    false => self.look_for_topics(10 * LOOK_AGAIN).await,
+                }
+                self.consumer.poll_up_to(max).await
+            }
             Err(e) => Err(e),
         };
         match result {
@@ -474,7 +499,7 @@ impl<E: Env> GroupConsumer<E> {
                 Ok(Vec::new())
             }
             Ok(records) => {
-                self.is_troubled_by(self.unset.as_ref().map(|(e, _)| e.clone()));
+                self.is_troubled_by(self.unset.as_ref().map(|(e, _)| e).or(self.missing.as_ref()).cloned());
                 self.backoff.reset();
                 Ok(records)
             }
@@ -485,21 +510,22 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// Why it has no partition, if that is because a topic is missing or no broker tells of it. Looked for once a second.
-    async fn missing_topic(&mut self) -> Option<ClientError> {
-        let now = self.client.env().now();
-        if now < self.look_at {
-            return self.trouble.take();
+    /// Asks whether a topic is missing, and again after `pause` at the earliest.
+    async fn look_for_topics(&mut self, pause: Duration) {
+        let env = self.client.env();
+        if env.now() < self.look_at {
+            return;
         }
         let asked = about(self.config.topics.iter().map(String::as_str), false);
-        let told = self.client.ask_metadata(asked).await;
-        self.look_at = now + LOOK_AGAIN;
-        match told {
-            Err(e) => Some(e),
-            Ok(told) => {
+        let told = until(env.sleep(STEP_MAX), self.client.ask_metadata(asked)).await;
+        self.look_at = env.now() + pause;
+        self.missing = match told {
+            None => return,
+            Some(Err(e)) => Some(e),
+            Some(Ok(told)) => {
                 told.topics.iter().find_map(|topic| check(topic.error_code, topic.name.as_ref()).err())
             }
-        }
+        };
     }
 
     /// Keeps its place in the group while the records of the last poll are worked on for longer than a rebalance may take.

@@ -8,7 +8,7 @@ use std::{
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
-use super::reports::Ticket;
+use super::{placing::Handed, reports::Ticket};
 use crate::ClientError;
 
 /// A record to send.
@@ -151,7 +151,7 @@ pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
 /// # }
 /// ```
 #[must_use = "it says whether the record was stored"]
-pub struct Receipt(pub(super) Result<Ticket, ClientError>);
+pub struct Receipt(pub(super) Result<Handed<Ticket>, ClientError>);
 
 impl Receipt {
     /// Of a record that was not taken.
@@ -159,8 +159,18 @@ impl Receipt {
         Receipt(Err(why))
     }
 
-    /// Why the record was not taken, if it was not.
-    pub(crate) fn refusal(&self) -> Option<ClientError> {
+    /// Why the record was refused at once, if it was: it is too large, or the producer is closed.
+    ///
+    /// ```no_run
+    /// # use ottla_client::producer::{Producer, ProducerRecord};
+    /// # async fn upload(producer: &Producer, photo: Vec<u8>) {
+    /// // The visitor does not wait for a broker, but hears of a photo that can never be sent.
+    /// if let Some(why) = producer.post(ProducerRecord::new("photos", photo)).await.refusal() {
+    ///     println!("Please choose a smaller photo: {why}");
+    /// }
+    /// # }
+    /// ```
+    pub fn refusal(&self) -> Option<ClientError> {
         self.0.as_ref().err().cloned()
     }
 }
@@ -169,8 +179,11 @@ impl Future for Receipt {
     type Output = Result<Delivery, ClientError>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        match &self.0 {
-            Ok(ticket) => ticket.poll(cx),
+        match &mut self.get_mut().0 {
+            Ok(Handed::Placed(ticket)) => ticket.poll(cx),
+            Ok(Handed::Later(report)) => {
+                Pin::new(report).poll(cx).map(|told| told.unwrap_or(Err(ClientError::Disconnected)))
+            }
             Err(e) => Poll::Ready(Err(e.clone())),
         }
     }

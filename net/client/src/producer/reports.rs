@@ -13,7 +13,7 @@ use super::{Delivery, DeliveryReport};
 use crate::ClientError;
 
 /// The result of each record, as its sender gets it.
-type Told = Result<Delivery, ClientError>;
+pub(super) type Told = Result<Delivery, ClientError>;
 
 /// The outcome of a batch, as far as it is known. Records are counted from the batch's first.
 #[derive(Default)]
@@ -66,9 +66,20 @@ impl Reports {
     /// Adds a record whose sender gets a channel.
     pub(super) fn channel(&mut self) -> DeliveryReport {
         let (sender, report) = oneshot::channel();
+        self.attach(sender);
+        report
+    }
+
+    /// Adds a record whose sender has a channel already.
+    pub(super) fn attach(&mut self, sender: oneshot::Sender<Told>) {
         self.channels.push_back((self.count, sender));
         self.count += 1;
-        report
+    }
+
+    /// How many of the next `count` records have certainly nobody who waits for them.
+    pub(super) fn unheard(&self, count: usize) -> usize {
+        let channels = self.channels.iter().filter(|(_, sender)| !sender.is_closed()).count();
+        count.saturating_sub(Arc::strong_count(&self.outcome) - 1 + channels)
     }
 
     /// Tells the result of the next `count` records, by that of the first of them.
@@ -130,6 +141,8 @@ mod tests {
         let mut reports = Reports::default();
         let (first, mut second) = (reports.ticket(), reports.channel());
         let [third, fourth, fifth] = [(); 3].map(|()| reports.ticket());
+        drop(reports.ticket());
+        assert_eq!(reports.unheard(6), 1);
         reports.tell(2, &stored(10));
         assert_eq!((offset(&first), offset(&third)), (Poll::Ready(Some(10)), Poll::Pending));
         assert_eq!(second.try_recv().unwrap().unwrap().offset, 11);

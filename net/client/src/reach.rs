@@ -1,0 +1,289 @@
+//! How a client reaches brokers: the connections that all its users share, and which broker is asked when any will do.
+
+use std::{
+    collections::BTreeMap,
+    future::pending,
+    pin::pin,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use futures_util::future::{select, select_all};
+use ottla_core::{
+    env::{Env, until},
+    types::{Mono, Uuid},
+};
+use ottla_net::{messages::ApiKey, wire::Message};
+use tokio::sync::oneshot;
+
+use crate::{
+    Client, ClientError, Inner, NO_PANIC, TopicInfo, address,
+    backoff::end_of_try,
+    connection::{Connection, OpeningSoon, Untaken},
+    coordinator::UpTo,
+    login,
+    metadata::about,
+    soon::soon,
+    watch::{SUSPECT_AFTER, given_up},
+};
+
+/// Somebody who waits for a connection.
+pub(crate) type Waiter<E> = oneshot::Sender<Result<Arc<Connection<E>>, ClientError>>;
+
+/// How long a broker has for a connection or an answer before another one is tried beside it.
+const NEXT_AFTER: Duration = Duration::from_secs(2);
+
+/// Tells those who wait for a connection what became of it, unless their client is gone.
+async fn tell<E: Env>(client: Weak<Inner<E>>, address: String, opening: OpeningSoon<E>) {
+    let opened = opening.await.unwrap_or(Err(ClientError::Disconnected));
+    let Some(client) = client.upgrade() else { return };
+    let opened = opened.map(Untaken::take);
+    if let Ok(connection) = &opened {
+        client.connections.lock().expect(NO_PANIC).insert(address.clone(), connection.clone());
+    }
+    let waiting = client.waiting.lock().expect(NO_PANIC).remove(&address);
+    for waiter in waiting.into_iter().flatten() {
+        // Who was dropped finds the connection later.
+        let _ = waiter.send(opened.clone());
+    }
+}
+
+impl<E: Env> Client<E> {
+    /// The connection to an address, made if there is none that lives. All who ask meanwhile share the outcome of one try, which
+    /// goes on if they are dropped.
+    pub(crate) async fn connect(&self, address: &str) -> Result<Arc<Connection<E>>, ClientError> {
+        let known = self.0.connections.lock().expect(NO_PANIC).get(address).cloned();
+        if let Some(connection) = known.filter(|connection| !connection.is_closed()) {
+            return Ok(connection);
+        }
+        let (waiter, connected) = oneshot::channel();
+        let is_first = {
+            let mut waiting = self.0.waiting.lock().expect(NO_PANIC);
+            let waiters = waiting.entry(address.to_owned()).or_default();
+            let is_first = waiters.is_empty();
+            waiters.retain(|waiter| !waiter.is_closed());
+            waiters.push(waiter);
+            is_first
+        };
+        if is_first {
+            let opening = self.open_while(address.to_owned(), Client::is_awaited);
+            self.0.env.spawn("client-connected", tell(Arc::downgrade(&self.0), address.to_owned(), opening));
+        }
+        connected.await.unwrap_or(Err(ClientError::Disconnected))
+    }
+
+    /// Opens a connection in a task of its own: a caller that is dropped meanwhile finds it later.
+    pub(crate) fn open(&self, address: String) -> OpeningSoon<E> {
+        self.open_while(address, |_, _| true)
+    }
+
+    /// The same; other brokers are asked about one that hangs only while `is_wanted`.
+    fn open_while(&self, address: String, is_wanted: fn(&Client<E>, &str) -> bool) -> OpeningSoon<E> {
+        let (client, env, config) = (Arc::downgrade(&self.0), self.env().clone(), self.config().clone());
+        soon(self.env(), "client-connect", async move {
+            let is_given_up = async {
+                env.sleep(SUSPECT_AFTER).await;
+                given_up(&env, &client, &address, |client| is_wanted(client, &address)).await;
+            };
+            let opened = until(is_given_up, Connection::open(&env, &address, &config)).await;
+            let gone =
+                || ClientError::Connect(format!("{address}: no answer, and the cluster has given it up"));
+            let opened = opened.unwrap_or_else(|| Err(gone()));
+            if let Some(client) = client.upgrade() {
+                let mut failures = client.failures.lock().expect(NO_PANIC);
+                match &opened {
+                    Ok(_) => failures.clear(),
+                    Err(e) => drop(failures.insert(address, e.clone())),
+                }
+            }
+            let connection = opened?;
+            connection.belongs_to(client);
+            Ok(Untaken::new(connection))
+        })
+    }
+
+    /// Whether a caller still waits for the shared connection to an address.
+    fn is_awaited(&self, address: &str) -> bool {
+        let waiting = self.0.waiting.lock().expect(NO_PANIC);
+        waiting.get(address).into_iter().flatten().any(|waiter| !waiter.is_closed())
+    }
+
+    /// Lets go of the connection to an address if that was closed; says whether there was such a one.
+    fn takes_closed(&self, address: &str) -> bool {
+        let mut connections = self.0.connections.lock().expect(NO_PANIC);
+        let is_closed = connections.get(address).is_some_and(|connection| connection.is_closed());
+        is_closed && connections.remove(address).is_some()
+    }
+
+    /// A connection to any broker that can be reached.
+    pub(crate) async fn any(&self) -> Result<Arc<Connection<E>>, ClientError> {
+        let mut addresses = self.addresses();
+        // Any will do, and not always the same: one that is cut off from the others knows nothing new. Those that are
+        // connected come first.
+        let start = (self.0.env.random_u64() % addresses.len().max(1) as u64) as usize;
+        addresses.rotate_left(start);
+        {
+            let (cluster, connections) = (self.cluster(), self.0.connections.lock().expect(NO_PANIC));
+            // A broker that hangs comes last, connected or not.
+            addresses.sort_by_key(|address| match connections.get(address) {
+                _ if cluster.has_given_up(address) => 2,
+                Some(c) if !c.is_closed() => 2 * u8::from(c.is_silent(NEXT_AFTER)),
+                _ => 1,
+            });
+        }
+        let (mut failed, mut late) = (BTreeMap::new(), Vec::new());
+        for address in &addresses {
+            // A broker that hangs takes connections, and answers nothing.
+            match until(self.0.env.sleep(NEXT_AFTER), self.connect(address)).await {
+                Some(Ok(connection)) => return Ok(connection),
+                Some(Err(e)) => drop(failed.insert(address.clone(), e)),
+                None => late.push(Box::pin(async move { (address, self.connect(address).await) })),
+            }
+        }
+        while !late.is_empty() {
+            let ((address, connected), _, rest) = select_all(late).await;
+            match connected {
+                Ok(connection) => return Ok(connection),
+                Err(e) => drop(failed.insert(address.clone(), e)),
+            }
+            late = rest;
+        }
+        Err(address::unreachable(&addresses, &failed))
+    }
+
+    /// Asks any broker what may be asked twice. If that one is slow, another one is asked beside it.
+    pub(crate) async fn ask_any<Q: Message, A: Message>(
+        &self,
+        api: UpTo,
+        request: &Q,
+    ) -> Result<A, ClientError> {
+        let first = self.any().await?;
+        let beside = async {
+            self.env().sleep(NEXT_AFTER).await;
+            if let Ok(other) = self.any().await
+                && !Arc::ptr_eq(&first, &other)
+                && let Ok(answer) = self.ask_at(&other, api, request).await
+            {
+                return Ok(answer);
+            }
+            pending().await
+        };
+        select(pin!(self.ask_at(&first, api, request)), Box::pin(beside)).await.factor_first().0
+    }
+
+    async fn ask_at<Q: Message, A: Message>(
+        &self,
+        connection: &Connection<E>,
+        api: UpTo,
+        request: &Q,
+    ) -> Result<A, ClientError> {
+        let UpTo(key, last) = api;
+        let answer = connection.call_version(key, connection.version(key)?.min(last), request).await;
+        self.explained(connection, answer).await
+    }
+
+    /// Waits for a call until `end`.
+    pub(crate) async fn before<T>(
+        &self,
+        end: Mono,
+        call: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
+        until(self.env().sleep_until(end), call).await.unwrap_or_else(|| Err(self.silence()))
+    }
+
+    /// The addresses of the brokers that are known, and those that were given.
+    fn addresses(&self) -> Vec<String> {
+        let mut addresses: Vec<String> = self.cluster().brokers.values().cloned().collect();
+        addresses.extend(self.0.config.bootstrap.iter().cloned());
+        addresses
+    }
+
+    /// The error for a caller that waits no longer for any broker: what each address did last, unless one answers.
+    pub(crate) fn silence(&self) -> ClientError {
+        let answers =
+            |connection: &Arc<Connection<E>>| !connection.is_closed() && !connection.is_silent(NEXT_AFTER);
+        if self.0.connections.lock().expect(NO_PANIC).values().any(answers) {
+            return ClientError::Timeout;
+        }
+        address::unreachable(&self.addresses(), &self.0.failures.lock().expect(NO_PANIC))
+    }
+
+    /// Names a refused login where that has ended a call.
+    pub(crate) async fn explained<A>(
+        &self,
+        connection: &Connection<E>,
+        called: Result<A, ClientError>,
+    ) -> Result<A, ClientError> {
+        match called {
+            Err(e) if !self.cluster().has_given_up(connection.address()) => {
+                Err(Box::pin(login::explain(self.env(), self.config(), connection, e)).await)
+            }
+            answer => answer,
+        }
+    }
+
+    /// The level of a feature of the cluster.
+    pub(crate) async fn feature(&self, name: &str, deadline: Mono) -> Result<i16, ClientError> {
+        let any = || self.before(end_of_try(self.env(), deadline), self.any());
+        Ok(self.retry(deadline, any).await?.feature(name))
+    }
+
+    /// The connection to the leader of a partition, with what is known of its topic.
+    pub(crate) async fn leader(
+        &self,
+        topic: &str,
+        partition: i32,
+    ) -> Result<(Arc<Connection<E>>, TopicInfo), ClientError> {
+        let mut leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
+        // A broker that closes a connection may lead no more; with acks=0 that is all that it says.
+        if self.address_of(leader).is_ok_and(|address| self.takes_closed(&address)) {
+            self.forget(topic);
+            leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
+        }
+        let info = self.look_up(topic).await?;
+        let connected = match self.address_of(leader) {
+            Ok(address) => self.connect_told(&address).await,
+            Err(e) => Err(e),
+        };
+        if connected.is_err() {
+            self.forget(topic);
+        }
+        Ok((connected?, info))
+    }
+
+    /// Connects to an address that brokers have told. Where that is none of those that were given, the message says so.
+    async fn connect_told(&self, address: &str) -> Result<Arc<Connection<E>>, ClientError> {
+        let is_given = self.0.config.bootstrap.iter().any(|given| given == address);
+        self.connect(address).await.map_err(|e| match e {
+            ClientError::Connect(why) if !is_given => ClientError::Connect(format!(
+                "{why} (the brokers tell this address: see advertised.listeners there)"
+            )),
+            e => e,
+        })
+    }
+
+    fn address_of(&self, broker: i32) -> Result<String, ClientError> {
+        let unknown = || ClientError::Connect(format!("broker {broker} is not known"));
+        self.cluster().brokers.get(&broker).cloned().ok_or_else(unknown)
+    }
+
+    /// Begins to open a connection of its own to a broker.
+    pub(crate) fn open_to(&self, broker: i32) -> Result<OpeningSoon<E>, ClientError> {
+        Ok(self.open(self.address_of(broker)?))
+    }
+
+    /// Asks every broker of the cluster, one after the other.
+    pub(crate) async fn call_all<Q: Message, A: Message>(
+        &self,
+        key: ApiKey,
+        request: &Q,
+    ) -> Result<Vec<A>, ClientError> {
+        let metadata = self.ask_metadata(about([].into_iter(), false)).await?;
+        let mut answers = Vec::new();
+        for broker in &metadata.brokers {
+            let address = format!("{}:{}", broker.host, broker.port);
+            answers.push(self.connect(&address).await?.call(key, request).await?);
+        }
+        Ok(answers)
+    }
+}
