@@ -136,3 +136,27 @@ fn the_epochs_of_a_copy_are_those_of_its_batches() {
         );
     }
 }
+
+/// A second pass of `cp -a` left a segment of an earlier topic. The log's end went back, and later records were never read.
+#[test]
+fn a_segment_of_another_log_is_damage() {
+    let (disk, _) = original();
+    let stray = path(DIR, Offset(BATCHES - 1), "log");
+    let mut log = Log::create(disk.clone(), "other", CONFIG.into(), Offset(BATCHES - 1), NOW).unwrap();
+    let mut builder = BatchBuilder::new(Codec::None);
+    builder.push(0, None, Some(b"earlier"), &[]);
+    for _ in 0..3 {
+        log.stage(BytesMut::from(&builder.build()[..]), LeaderEpoch(0), NOW).unwrap();
+        log.submit().unwrap();
+        assert!(matches!(log.poll_writes(&mut Context::from_waker(Waker::noop())), Poll::Ready(Ok(()))));
+    }
+    assert!(disk.open(&stray, OpenMode::Existing).is_err(), "the last segment has several batches");
+    disk.rename(&path("other", Offset(BATCHES - 1), "log"), &stray).unwrap();
+    let before = bases(&disk);
+    let known =
+        Known { recovery_point: Offset(BATCHES), log_start: Offset(0), clean: true, cache_in_doubt: false };
+    let why =
+        Log::open(disk.clone(), DIR, CONFIG.into(), known, NOW).err().expect("it is refused").to_string();
+    assert!(why.contains("files of two logs"), "{why}");
+    assert_eq!(bases(&disk), before);
+}

@@ -106,6 +106,11 @@ impl<D: Disk> Opening<'_, D> {
                 Err(e) => return Err(e),
                 Ok(None) => self.scan(&mut segment, size, next.copied())? == size,
             };
+            if self.overlaps(segment.end, &bases[at + 1..]) {
+                let why =
+                    "the next segment begins within it: files of two logs were copied into one directory";
+                return Err(self.damaged(*base, size, why));
+            }
             let is_merged = believed && next.is_some_and(|next| *next < segment.end);
             if is_merged {
                 covered_to = Some(segment.end);
@@ -209,10 +214,16 @@ impl<D: Disk> Opening<'_, D> {
         }
         // A compacted segment may go on to where a later one begins: those between are covered by it.
         let is_merged = later.contains(&end);
-        segment.end = if is_merged { end } else { next.unwrap_or(end) };
+        segment.end = if is_merged || self.overlaps(end, later) { end } else { next.unwrap_or(end) };
         segment.max_timestamp = max;
         let lacks_entries = entry.is_none() && self.config.index_interval_bytes < last_at;
         Ok(if lacks_entries { Indexed::No } else { Indexed::Yes })
+    }
+
+    /// Whether a segment ends amid a later one. No clean stop leaves that: a compacted segment covers whole segments.
+    fn overlaps(&self, end: Offset, later: &[Offset]) -> bool {
+        let is_passed = |next: &Offset| self.known.log_start < *next && *next < end;
+        self.known.clean && later.first().is_some_and(is_passed) && !later.contains(&end)
     }
 
     fn write_indexes(&mut self, segment: &mut Segment<D>) -> Result<(), OpenError> {
