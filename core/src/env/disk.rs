@@ -239,7 +239,7 @@ pub enum Trouble {
     Full,
     /// The disk returns other data than were written: one copy is damaged, and the rest may be sound.
     Damaged,
-    /// The file system does not take such a name, or no more names in one directory: nothing else is concerned.
+    /// The file system does not give such a name, or no more names in one directory: nothing else is concerned.
     Refused,
     /// The disk itself fails.
     Failing,
@@ -261,6 +261,8 @@ impl Trouble {
             }
             io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => Trouble::Damaged,
             io::ErrorKind::InvalidFilename | io::ErrorKind::TooManyLinks => Trouble::Refused,
+            // A file or a mount point has the name.
+            io::ErrorKind::NotADirectory | io::ErrorKind::ResourceBusy => Trouble::Refused,
             _ => Trouble::Failing,
         }
     }

@@ -135,12 +135,18 @@ impl<E: Env> ReplicaManager<E> {
                 needless.deleted.contains(&id) || needless.moved.contains(&PartitionId { topic: id, index });
             // An operator's copy of a partition has its topic's id, too, under another name.
             let is_named = || self.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), index));
-            if is_needless && (needless.given.contains(&name) || is_named()) {
-                let renamed = self.rename_unused(topic, index, id, DELETED);
-                strays.discarded.push(renamed.map_err(|e| StartError::disk(&format!("renaming {name}"), e))?);
+            let moved = if is_needless && (needless.given.contains(&name) || is_named()) {
+                self.rename_unused(topic, index, id, DELETED).map(|renamed| strays.discarded.push(renamed))
             } else {
-                let moved = self.move_aside(topic, index);
-                strays.moved.push(moved.map_err(|e| StartError::disk(&format!("moving {name} aside"), e))?);
+                self.move_aside(topic, index).map(|moved| strays.moved.push(moved))
+            };
+            match moved {
+                Err(e) if Trouble::of(&e) == Trouble::Refused => {
+                    tracing::warn!(
+                        "{name} is left as it is, and no partition can have its name: it cannot be renamed: {e}"
+                    );
+                }
+                moved => moved.map_err(|e| StartError::disk(&format!("moving {name} aside"), e))?,
             }
         }
         Ok(strays)
