@@ -109,7 +109,9 @@ impl<E: Env> Broker<E> {
             );
             return Err((ErrorCode::VoterNotFound, why));
         }
-        self.change(members.voters.without(gone.node)).await
+        // A voter that was stopped just now must not count for the majority of those that stay.
+        self.quorum.outwait_fetches().await;
+        self.change(self.quorum.members().voters.without(gone.node)).await
     }
 
     /// A voter tells that it is reached elsewhere now.

@@ -709,3 +709,34 @@ fn is_led_by_an_emptied_node(seed: u64) -> bool {
         is_led
     })
 }
+
+/// A voter that had stopped a moment ago counted for the new majority, and the quorum had no leader until it came back.
+#[test]
+fn no_voter_is_removed_right_after_another_has_stopped() {
+    run(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let [leader, stopped, other] = crate::nodes::roles(&client).await;
+        let client = Client::new(client.env().clone(), ClientConfig::new(&format!("b{leader}:9092")));
+        let voters = async || {
+            client
+                .describe_quorum()
+                .await
+                .expect("it has a leader")
+                .topics
+                .remove(0)
+                .partitions
+                .remove(0)
+                .current_voters
+        };
+        let directory = voters()
+            .await
+            .iter()
+            .find(|voter| voter.replica_id == other)
+            .expect("it votes")
+            .replica_directory_id;
+        world.crash(NODES[stopped as usize - 1], Crash::Process).await;
+        world.boot(NODES[stopped as usize - 1]);
+        client.remove_voter(other, directory).await.expect_err("one of two is no majority");
+        assert_eq!(voters().await.len(), 3);
+    });
+}

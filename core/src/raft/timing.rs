@@ -44,7 +44,7 @@ impl Timing {
     }
 
     /// Returns the time within which every working voter fetches: a fetch waits for half a second at most.
-    pub(super) fn recent(&self) -> Duration {
+    pub fn recent(&self) -> Duration {
         self.fetch_timeout / 2
     }
 
