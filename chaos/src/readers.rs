@@ -37,6 +37,7 @@ pub(crate) async fn read<E: Env>(env: E, bootstrap: String, partitions: i32, at:
     let client = Client::new(env.clone(), config);
     wait_for_topic(&client).await;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    consumer.set_patience(Duration::ZERO);
     for partition in 0..partitions {
         while consumer.assign(TOPIC, partition, Position::Earliest).await.is_err() {
             env.sleep(Duration::from_millis(100)).await;

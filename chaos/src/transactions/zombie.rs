@@ -263,6 +263,7 @@ impl<E: Env> Zombie<E> {
     async fn read(&self, record: &Record, offset: i64, number: usize) -> Result<(), ClientError> {
         let config = ConsumerConfig { max_wait: Duration::from_millis(20), ..ConsumerConfig::default() };
         let mut consumer = Consumer::new(self.wire.client.clone(), config);
+        consumer.set_patience(Duration::ZERO);
         consumer.read_committed();
         consumer.assign(TOPICS[0], record.partition, Position::Offset(offset)).await?;
         if consumer.poll().await?.iter().any(|read| read.offset == offset) {

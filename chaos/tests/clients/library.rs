@@ -193,6 +193,7 @@ fn polls_that_have_nothing_to_do_wait() {
     program(26, |world, client| async move {
         let env = client.env().clone();
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        consumer.set_patience(Duration::ZERO);
         let mut polls = 0;
         let began = env.now();
         while env.now().since(began) < Duration::from_secs(5) {
@@ -285,6 +286,100 @@ fn a_member_tells_of_one_missing_topic_among_several() {
                 "{:?}",
                 member.trouble()
             );
+        });
+    }
+}
+
+/// The answers of the first two leaders were always there, and the third one's partitions were never read.
+#[test]
+fn a_busy_consumer_gives_each_leader_its_turn() {
+    program(76, |_, client| async move {
+        let env = client.env().clone();
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
+        let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        client.retry_for(WITHIN, || client.topic("t")).await.expect("it is there");
+        consumer.subscribe("t", Position::Earliest).await.expect("it is there");
+        let mut read_in = [0; 6];
+        for round in 0..30 {
+            for partition in 0..6 {
+                let record = ProducerRecord { partition: Some(partition), ..ProducerRecord::new("t", "x") };
+                producer.deliver(record).await.expect("it is stored");
+            }
+            env.sleep(Duration::from_millis(200)).await;
+            for record in consumer.poll().await.expect("it is read") {
+                read_in[record.partition as usize] = round;
+            }
+        }
+        assert!(read_in.iter().all(|round| 27 <= *round), "last read in the rounds {read_in:?}");
+    });
+}
+
+#[test]
+fn a_consumer_outlasts_the_restarts_of_its_leaders() {
+    program(77, |world, client| async move {
+        let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        store(&client, "t", 0..30).await;
+        for (at, node) in NODES.iter().enumerate() {
+            world.crash(node, Crash::Process).await;
+            world.boot(node);
+            for partition in 0..6 {
+                consumer.assign("t", partition, Position::Earliest).await.expect("another one leads");
+            }
+            let mut read = 0;
+            while read < 30 {
+                read += consumer.poll().await.expect("another one leads").len();
+            }
+            world.crash(node, Crash::Process).await;
+            start(&world, at + 1, 2);
+            crate::nodes::all_are_in_sync(&client).await;
+        }
+    });
+}
+
+/// A member that left amid its first heartbeat stayed in the group, and its successor read nothing for 45 s.
+#[test]
+fn a_member_that_ends_amid_a_heartbeat_has_left() {
+    program(78, |_, client| async move {
+        let env = client.env().clone();
+        let mut first = member(&client, Protocol::Consumer);
+        while !first.is_in() {
+            first.poll().await.expect("it joins");
+        }
+        first.leave().await.expect("it leaves");
+        for step in 0..120 {
+            let mut brief = member(&client, Protocol::Consumer);
+            until(env.sleep(Duration::from_micros(250 * (step / 2))), brief.poll()).await;
+            match step % 2 {
+                0 => brief.leave().await.expect("it leaves"),
+                _ => drop(brief),
+            }
+            env.sleep(Duration::from_millis(200)).await;
+            assert_eq!(
+                client.describe_group("g").await.expect("it is there").members.len(),
+                0,
+                "step {step}"
+            );
+        }
+    });
+}
+
+/// A member that left right after its coordinator had moved failed at once, and its group stood still for a session.
+#[test]
+fn a_member_that_leaves_follows_its_coordinator() {
+    for protocol in [Protocol::Classic, Protocol::Consumer] {
+        program(79, move |_, client| async move {
+            store(&client, "t", 0..30).await;
+            let config = GroupConfig { protocol, ..GroupConfig::new("g", &["t"]) };
+            let mut member = GroupConsumer::with(client.clone(), config);
+            ottla_twin::client::take(&mut member, client.env(), 30).await;
+            let old: i32 =
+                client.find_coordinator("g").await.expect("there is one")[1..2].parse().expect("b1");
+            let others = (1..=3).filter(|node| *node != old).collect();
+            client.reassign(&[(("__consumer_offsets".into(), 0), Some(others))]).await.expect("it moves");
+            client.env().sleep(Duration::from_millis(500)).await;
+            member.leave().await.expect("it finds the next one");
+            assert_eq!(client.describe_group("g").await.expect("it is there").members.len(), 0);
+            assert_eq!(client.committed("g").await.expect("it is there").values().sum::<i64>(), 30);
         });
     }
 }

@@ -10,7 +10,10 @@ use ottla_client::{
     producer::{Producer, ProducerConfig, ProducerRecord},
     transaction::TransactionalProducer,
 };
-use ottla_core::env::{Env, Incoming, Listener, Network, Stream, until};
+use ottla_core::{
+    env::{Env, Incoming, Listener, Network, Stream, until},
+    types::Mono,
+};
 use ottla_sim::{Crash, SimEnv};
 use ottla_twin::client::{store, take};
 
@@ -246,5 +249,42 @@ fn a_leader_that_takes_no_connection_holds_up_no_other() {
             }
         };
         until(client.env().sleep(15 * SECOND), reads).await.expect("all partitions are read");
+    });
+}
+
+/// Passes requests on to a broker, until the time `forgets_at` comes: then the connections that are open swallow everything.
+async fn firewall(env: SimEnv, forgets_at: Mono) {
+    let mut listener = env.network().listen("odd:9092").await.expect("the port is free");
+    loop {
+        let client = listener.accept().await.and_then(Incoming::open).expect("a client comes");
+        let broker = env.network().connect("b1:9092").await.expect("it listens");
+        let (own, is_early) = (env.clone(), env.now() < forgets_at);
+        env.spawn("pass", async move {
+            let (mut up, mut down) = (BytesMut::new(), BytesMut::new());
+            while let Some(request) = frame(&client, &mut up).await {
+                if !is_early || own.now() < forgets_at {
+                    send(&broker, request).await.expect("it reads");
+                    drop(send(&client, frame(&broker, &mut down).await.expect("it answers")).await);
+                }
+            }
+        });
+    }
+}
+
+/// A member waited for one time-out at its coordinator and for another in its search, and lost its place.
+#[test]
+fn a_question_goes_round_the_only_connection_where_that_is_dead() {
+    program(62, |world, client| async move {
+        all_are_in_sync(&client).await;
+        let env = client.env().clone();
+        world.spawn("odd", firewall(world.boot("odd"), env.now() + 20 * SECOND));
+        env.sleep(SECOND).await;
+        let client = Client::new(env.clone(), ClientConfig::new("odd:9092"));
+        client.retry_for(10 * SECOND, || client.find_coordinator("g")).await.expect("there is one");
+        env.sleep(20 * SECOND).await;
+        until(env.sleep(5 * SECOND), client.find_coordinator("g"))
+            .await
+            .expect("it asks again")
+            .expect("there is one");
     });
 }

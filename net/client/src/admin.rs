@@ -345,11 +345,27 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The partition does not exist, or its leader cannot be reached.
     pub async fn list_offset(&self, topic: &str, partition: i32, timestamp: i64) -> Result<i64, ClientError> {
+        self.ask_for_offset(topic, partition, timestamp, false).await
+    }
+
+    /// For a reader of what `is_committed`, a partition ends where its first open transaction begins.
+    async fn ask_for_offset(
+        &self,
+        topic: &str,
+        partition: i32,
+        timestamp: i64,
+        is_committed: bool,
+    ) -> Result<i64, ClientError> {
         let (connection, _) = self.leader(topic, partition).await?;
         let current_leader_epoch = self.leadership(topic, partition).map_or(-1, |(_, epoch)| epoch);
         let asked = ListOffsetsPartition { partition_index: partition, timestamp, current_leader_epoch };
         let topics = vec![ListOffsetsTopic { name: Str::from(topic), partitions: vec![asked] }];
-        let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
+        let request = ListOffsetsRequest {
+            replica_id: -1,
+            isolation_level: is_committed.into(),
+            topics,
+            ..Default::default()
+        };
         let asked = connection.call(ApiKey::ListOffsets, &request).await;
         let answered = asked.and_then(|response: ListOffsetsResponse| {
             let answer =
@@ -366,10 +382,11 @@ impl<E: Env> Client<E> {
         topic: &str,
         partition: i32,
         timestamp: i64,
+        is_committed: bool,
     ) -> Result<i64, ClientError> {
         let (client, asked) = (self.clone(), topic.to_owned());
-        let call = || async move { client.list_offset(&asked, partition, timestamp).await };
-        self.0.offsets.ask(self.env(), (topic.to_owned(), partition, timestamp), call).await
+        let call = || async move { client.ask_for_offset(&asked, partition, timestamp, is_committed).await };
+        self.0.offsets.ask(self.env(), (topic.to_owned(), partition, timestamp, is_committed), call).await
     }
 
     /// Deletes the records below `offset`, or below the high watermark where that is -1; returns where the

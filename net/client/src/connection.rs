@@ -87,6 +87,10 @@ impl<E: Env> Untaken<E> {
         Untaken(Some(connection))
     }
 
+    pub(crate) fn connection(&self) -> &Connection<E> {
+        self.0.as_ref().expect("it is not taken yet")
+    }
+
     pub(crate) fn take(mut self) -> Arc<Connection<E>> {
         self.0.take().expect("it is taken once")
     }
@@ -204,6 +208,23 @@ impl<E: Env> Connection<E> {
             line.env.spawn("client-watch", line.clone().watch_loop(client.clone(), since));
         }
         now + SUSPECT_AFTER
+    }
+
+    /// Returns at the first time from `end` on at which no byte has moved for a second. Bytes that the network has not taken by
+    /// then would pile up, so the connection is closed if there are some.
+    pub(crate) async fn rest_after(&self, end: Mono) {
+        let mut due = end.max(self.0.env.now() + Duration::from_millis(1));
+        while self.0.env.now() < due {
+            self.0.env.sleep_until(due).await;
+            due = self.heard_at().max(self.0.state().taken_at) + Duration::from_secs(1);
+        }
+        let is_stuck = {
+            let state = self.0.state();
+            state.taken < state.given
+        };
+        if is_stuck {
+            self.close();
+        }
     }
 
     /// Waits for something from the broker until `due`, and watches the broker meanwhile.
@@ -433,31 +454,10 @@ impl<E: Env> Connection<E> {
         silence: Duration,
         within: Duration,
     ) -> Result<A, ClientError> {
-        self.call_until((key, version), request, |asked_at| self.due_while_heard(asked_at, silence, within))
-            .await
-    }
-
-    /// The end of the wait of [`call_while_heard`](Self::call_while_heard), as things stand.
-    pub(crate) fn due_while_heard(&self, asked_at: Mono, silence: Duration, within: Duration) -> Mono {
-        (self.heard_at().max(asked_at) + silence).min(asked_at + within)
-    }
-
-    /// The first time from `end` on at which no byte has moved for a second, as things stand.
-    pub(crate) fn due_at_rest(&self, end: Mono) -> Mono {
-        end.max(self.heard_at().max(self.0.state().taken_at) + Duration::from_secs(1))
-    }
-
-    /// Asks, and waits until the time that `due` makes of the time of asking; then the connection is closed.
-    pub(crate) async fn call_until<Q: Message, A: Message>(
-        &self,
-        (key, version): (ApiKey, i16),
-        request: &Q,
-        due: impl Fn(Mono) -> Mono,
-    ) -> Result<A, ClientError> {
         let mut waiting = self.post(key, version, request, true)?.expect("an answer is expected");
         let asked_at = self.0.env.now();
         loop {
-            let due = due(asked_at);
+            let due = (self.heard_at().max(asked_at) + silence).min(asked_at + within);
             if due <= self.0.env.now() {
                 self.close();
                 return Err(ClientError::Timeout);

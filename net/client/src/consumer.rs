@@ -30,6 +30,7 @@ use std::{
 use futures_util::stream::{Stream, unfold};
 use ottla_core::{
     env::Env,
+    errors::ErrorCode,
     types::{Mono, Uuid},
 };
 
@@ -99,6 +100,32 @@ pub(crate) struct At {
 /// brokers tell of earlier ones only.
 const DOUBT_MAX: Duration = Duration::from_secs(30);
 
+/// A cluster has another leader by then, also for a broker that hangs.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Whether a failure comes with each restart of a leader.
+fn is_leader_away(e: &ClientError) -> bool {
+    use ErrorCode::{
+        FencedLeaderEpoch, LeaderNotAvailable, NotLeaderOrFollower, OffsetNotAvailable, UnknownLeaderEpoch,
+    };
+    match e {
+        ClientError::Connect(_) | ClientError::Disconnected => true,
+        ClientError::Broker(code, _) => {
+            matches!(
+                code,
+                NotLeaderOrFollower
+                    | LeaderNotAvailable
+                    | FencedLeaderEpoch
+                    | UnknownLeaderEpoch
+                    | OffsetNotAvailable
+            )
+        }
+        ClientError::Timeout | ClientError::Decode | ClientError::Unsupported(_) | ClientError::Misuse(_) => {
+            false
+        }
+    }
+}
+
 impl At {
     /// An offset, with the leader epoch of what is there or before it; -1 if that is not known.
     pub(crate) fn new(offset: i64, epoch: i32) -> At {
@@ -157,6 +184,9 @@ pub struct Consumer<E: Env = TokioEnv> {
     ends: BTreeMap<Key, i64>,
     /// Pauses after failures.
     backoff: Backoff,
+    /// How long a leader may be away before the program is told, and since when fetches fail.
+    patience: Duration,
+    failing_since: Option<Mono>,
     /// Why the last answer brought nothing, if the next fetch may do better and the program need not be told.
     setback: Option<ClientError>,
     /// Records of open and aborted transactions are left out.
@@ -190,6 +220,8 @@ impl<E: Env> Consumer<E> {
     pub fn new(client: Client<E>, config: ConsumerConfig) -> Consumer<E> {
         Consumer {
             backoff: Backoff::new(client.config()),
+            patience: PATIENCE,
+            failing_since: None,
             client,
             config,
             assigned: BTreeMap::new(),
@@ -274,14 +306,12 @@ impl<E: Env> Consumer<E> {
                 return Err(ClientError::Misuse(format!("{topic}-{partition} has no offset {offset}")));
             }
             Position::Offset(offset) => offset,
-            Position::Earliest => self.client.find_offset(topic, partition, -2).await?,
-            Position::Latest => self.client.find_offset(topic, partition, -1).await?,
-            Position::Timestamp(timestamp) => {
-                match self.client.find_offset(topic, partition, timestamp).await? {
-                    -1 => self.client.find_offset(topic, partition, -1).await?,
-                    offset => offset,
-                }
-            }
+            Position::Earliest => self.find_offset(topic, partition, -2).await?,
+            Position::Latest => self.find_offset(topic, partition, -1).await?,
+            Position::Timestamp(timestamp) => match self.find_offset(topic, partition, timestamp).await? {
+                -1 => self.find_offset(topic, partition, -1).await?,
+                offset => offset,
+            },
         };
         self.assign_at(topic, partition, At::new(position, -1));
         Ok(())
@@ -406,6 +436,34 @@ impl<E: Env> Consumer<E> {
         })
     }
 
+    /// Asks a leader for an offset, and tries again for a while if that has gone.
+    async fn find_offset(&self, topic: &str, partition: i32, timestamp: i64) -> Result<i64, ClientError> {
+        let (env, mut backoff) = (self.client.env(), Backoff::new(self.client.config()));
+        let deadline = env.now() + self.patience;
+        loop {
+            match self.client.find_offset(topic, partition, timestamp, self.is_committed).await {
+                Err(e) if is_leader_away(&e) && env.now() < deadline => self.client.note_retry(&e),
+                found => return found,
+            }
+            backoff.wait(env, deadline).await;
+        }
+    }
+
+    /// Sets how long its calls try again while a leader is away, before they fail. The default of 10 s outlasts the restart of a
+    /// broker.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ottla_client::consumer::Consumer;
+    /// # fn probe(consumer: &mut Consumer) {
+    /// // A monitor counts each failure, however short.
+    /// consumer.set_patience(Duration::ZERO);
+    /// # }
+    /// ```
+    pub fn set_patience(&mut self, patience: Duration) {
+        self.patience = patience;
+    }
+
     /// Adds a partition, or moves in it, to where somebody has been.
     pub(crate) fn assign_at(&mut self, topic: &str, partition: i32, at: At) {
         self.ready.retain(|r| r.partition != partition || *r.topic != *topic);
@@ -424,9 +482,14 @@ impl<E: Env> Consumer<E> {
     /// # }
     /// ```
     pub fn unassign(&mut self) {
+        self.paused.clear();
+        self.forget_positions();
+    }
+
+    /// Reads nothing until it is given positions again. Partitions that are paused stay so.
+    pub(crate) fn forget_positions(&mut self) {
         self.opening.clear();
         self.assigned.clear();
-        self.paused.clear();
         self.ready.clear();
         self.sources.clear();
         self.ends.clear();
@@ -489,7 +552,7 @@ impl<E: Env> Consumer<E> {
     /// The next record; `None` if none came within the configured wait.
     ///
     /// # Errors
-    /// The broker cannot be reached, or a partition cannot be read.
+    /// A partition cannot be read, or its leader has been away for [10 s](Consumer::set_patience). The next call tries again.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};

@@ -98,6 +98,7 @@ pub(crate) struct Coordinator<E: Env> {
 struct Waiting {
     key: ApiKey,
     version: i16,
+    asked_at: Mono,
     deadline: Mono,
     answer: oneshot::Receiver<Bytes>,
 }
@@ -161,6 +162,20 @@ impl<E: Env> Coordinator<E> {
         self.connection.is_some()
     }
 
+    /// Why a call that was dropped has not ended, if that is more than the usual wait for other members.
+    pub(crate) fn delay(&self) -> Option<ClientError> {
+        const USUAL: Duration = Duration::from_secs(15);
+        let Some(connection) = &self.connection else { return Some(self.client.silence()) };
+        let waiting = self.waiting.as_ref()?;
+        let waited = self.client.env().now().since(waiting.asked_at);
+        (USUAL < waited).then(|| {
+            let (address, request) = (connection.address(), waiting.key.spec().name);
+            let why =
+                format!("the coordinator at {address} has not answered {request} for {} s", waited.as_secs());
+            ClientError::Broker(ErrorCode::RequestTimedOut, why)
+        })
+    }
+
     /// Forgets the answer that a dropped call has left: the next one asks for something else.
     pub(crate) fn forget_answer(&mut self) {
         self.waiting = None;
@@ -202,8 +217,9 @@ impl<E: Env> Coordinator<E> {
         if self.waiting.as_ref().is_none_or(|waiting| waiting.key != api.0) {
             let (connection, version) = self.connect(api).await?;
             let answer = connection.post(api.0, version, request, true)?.expect("an answer is expected");
-            let deadline = self.client.env().now() + within;
-            self.waiting = Some(Waiting { key: api.0, version, deadline, answer });
+            let asked_at = self.client.env().now();
+            self.waiting =
+                Some(Waiting { key: api.0, version, asked_at, deadline: asked_at + within, answer });
         }
         let waiting = self.waiting.as_mut().expect("it was just made");
         let connection = self.connection.as_ref().ok_or(ClientError::Disconnected)?;

@@ -268,7 +268,8 @@ impl<E: Env> Client<E> {
     }
 
     /// Returns how many records of each partition follow what a group has committed there. Partitions without a commit are left
-    /// out. [`GroupConsumer::lag`] tells a member the same of what it reads, without asking a broker.
+    /// out, and the end of a transaction counts as a record. [`GroupConsumer::lag`] tells a member the same of what it reads, without
+    /// asking a broker.
     ///
     /// [`GroupConsumer::lag`]: crate::group::GroupConsumer::lag
     ///
@@ -285,7 +286,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// A partition has no leader, or a broker cannot be reached.
+    /// A partition has no leader, or a broker cannot be reached. Admin calls try once: [`Client::retry_for`] outlasts a restart.
     pub async fn lag(&self, group: &str) -> Result<Offsets, ClientError> {
         let mut lag = self.committed(group).await?;
         for ((topic, partition), offset) in &mut lag {

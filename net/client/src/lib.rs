@@ -384,9 +384,9 @@ struct Inner<E: Env> {
     waiting: Mutex<BTreeMap<String, Vec<Waiter<E>>>>,
     /// How often something was tried again.
     retries: AtomicU64,
-    /// Questions for metadata, and for offsets by topic, partition and timestamp.
+    /// Questions for metadata, and for offsets by topic, partition, timestamp and isolation.
     metadata: Left<MetadataRequest, MetadataResponse>,
-    offsets: Left<(String, i32, i64), i64>,
+    offsets: Left<(String, i32, i64, bool), i64>,
 }
 
 impl<E: Env> Drop for Inner<E> {

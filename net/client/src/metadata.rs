@@ -95,8 +95,11 @@ impl<E: Env> Client<E> {
             self.ask_for(&[topic], false).await?;
         }
         let failed = |code| ClientError::Broker(code, format!("{topic}-{partition}"));
-        let found = find(self).ok_or_else(|| failed(ErrorCode::UnknownTopicOrPartition))?;
-        found.ok_or_else(|| failed(ErrorCode::LeaderNotAvailable))
+        // Another task may doubt the topic again by now: its partitions are still there.
+        find(self).flatten().ok_or_else(|| match self.leadership(topic, partition) {
+            Some(_) => failed(ErrorCode::LeaderNotAvailable),
+            None => failed(ErrorCode::UnknownTopicOrPartition),
+        })
     }
 
     /// Marks the metadata of a topic as outdated: a leader has refused or is gone, or the topic was changed.

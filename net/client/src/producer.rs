@@ -44,7 +44,7 @@ use crate::{Client, ClientError, TokioEnv, transaction::Identified};
 /// most 64 KiB that wait for 5 ms, uncompressed; a record is tried for 120 s, and 32 MiB wait at most.
 ///
 /// Records are taken while brokers are away. Until a broker has told of a topic, each of its records fails after 10 s: the topic is
-/// missing, or no broker answers.
+/// missing, or no broker answers. Partitions that are added later are found within 5 minutes.
 ///
 /// ```
 /// use std::time::Duration;
@@ -117,7 +117,8 @@ struct Handle<E: Env>(Arc<Inner<E>>);
 impl<E: Env> Drop for Handle<E> {
     fn drop(&mut self) {
         let bytes = room_of(&self.0.config) - self.0.room.available_permits();
-        if 0 < bytes {
+        // Records of a transaction that is left open never count.
+        if 0 < bytes && self.0.within.is_none() {
             tracing::warn!(
                 "a producer was dropped with {bytes} bytes of records that are not stored yet: they are still sent. `close` waits for them"
             );

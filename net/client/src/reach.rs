@@ -11,6 +11,7 @@ use std::{
 use futures_util::future::{select, select_all};
 use ottla_core::{
     env::{Env, until},
+    errors::ErrorCode,
     types::{Mono, Uuid},
 };
 use ottla_net::{messages::ApiKey, wire::Message};
@@ -23,7 +24,7 @@ use crate::{
     coordinator::UpTo,
     login,
     metadata::about,
-    soon::soon,
+    soon::{answer, soon},
     watch::{SUSPECT_AFTER, given_up},
 };
 
@@ -151,7 +152,7 @@ impl<E: Env> Client<E> {
         Err(address::unreachable(&addresses, &failed))
     }
 
-    /// Asks any broker what may be asked twice. If that one is slow, another one is asked beside it.
+    /// Asks any broker what may be asked twice. If the answer is slow, another connection is asked beside it.
     pub(crate) async fn ask_any<Q: Message, A: Message>(
         &self,
         api: UpTo,
@@ -160,15 +161,31 @@ impl<E: Env> Client<E> {
         let first = self.any().await?;
         let beside = async {
             self.env().sleep(NEXT_AFTER).await;
-            if let Ok(other) = self.any().await
-                && !Arc::ptr_eq(&first, &other)
-                && let Ok(answer) = self.ask_at(&other, api, request).await
-            {
-                return Ok(answer);
-            }
-            pending().await
+            let other = match self.any().await {
+                // A firewall may have forgotten the connection to the only broker.
+                Ok(same) if Arc::ptr_eq(&first, &same) => {
+                    answer(&mut self.open(first.address().to_owned())).await
+                }
+                other => return self.ask_beside(other.ok().as_deref(), api, request).await,
+            };
+            self.ask_beside(other.as_ref().ok().map(Untaken::connection), api, request).await
         };
         select(pin!(self.ask_at(&first, api, request)), Box::pin(beside)).await.factor_first().0
+    }
+
+    /// Returns nothing but a success: the failure of the first connection is the one to be told.
+    async fn ask_beside<Q: Message, A: Message>(
+        &self,
+        connection: Option<&Connection<E>>,
+        api: UpTo,
+        request: &Q,
+    ) -> Result<A, ClientError> {
+        if let Some(connection) = connection
+            && let Ok(answer) = self.ask_at(connection, api, request).await
+        {
+            return Ok(answer);
+        }
+        pending().await
     }
 
     async fn ask_at<Q: Message, A: Message>(
@@ -235,8 +252,8 @@ impl<E: Env> Client<E> {
         partition: i32,
     ) -> Result<(Arc<Connection<E>>, TopicInfo), ClientError> {
         let mut leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
-        // A broker that closes a connection may lead no more; with acks=0 that is all that it says.
-        if self.address_of(leader).is_ok_and(|address| self.takes_closed(&address)) {
+        // A broker that is not listed or closes a connection may lead no more; with acks=0 that is all that it says.
+        if self.address_of(leader).map_or(true, |address| self.takes_closed(&address)) {
             self.forget(topic);
             leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
         }
@@ -263,7 +280,8 @@ impl<E: Env> Client<E> {
     }
 
     fn address_of(&self, broker: i32) -> Result<String, ClientError> {
-        let unknown = || ClientError::Connect(format!("broker {broker} is not known"));
+        let unknown =
+            || ClientError::Broker(ErrorCode::LeaderNotAvailable, format!("broker {broker} has left"));
         self.cluster().brokers.get(&broker).cloned().ok_or_else(unknown)
     }
 

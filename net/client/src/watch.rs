@@ -2,7 +2,10 @@
 
 use std::{sync::Weak, time::Duration};
 
-use ottla_core::env::{Env, until};
+use ottla_core::{
+    env::{Env, until},
+    types::Mono,
+};
 
 use crate::{Client, Inner, metadata::about};
 
@@ -44,9 +47,18 @@ async fn look<E: Env>(client: &Client<E>) {
         if env.now() < cluster.next_look {
             return;
         }
-        cluster.next_look = env.now() + LOOK_WITHIN + LOOK_EVERY;
+        cluster.next_look = Mono::NEVER;
     }
+    let _looking = Looking(client);
     // A failure says nothing about any broker.
     until(env.sleep(LOOK_WITHIN), client.ask_now(&about([].into_iter(), false))).await;
-    client.cluster().next_look = env.now() + LOOK_EVERY;
+}
+
+/// Begins the pause when a look ends or is dropped.
+struct Looking<'a, E: Env>(&'a Client<E>);
+
+impl<E: Env> Drop for Looking<'_, E> {
+    fn drop(&mut self) {
+        self.0.cluster().next_look = self.0.env().now() + LOOK_EVERY;
+    }
 }

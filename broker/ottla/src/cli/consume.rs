@@ -134,6 +134,8 @@ pub(super) async fn main(env: TokioEnv, arguments: ConsumeArguments, output: Out
         check_partition(topic, partition, all.len())?;
     }
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    // This command says what it waits for.
+    consumer.set_patience(Duration::ZERO);
     if arguments.read_committed {
         consumer.read_committed();
     }

@@ -442,3 +442,42 @@ pub(super) async fn a_member_that_began_at_the_end_reads_its_first_records_again
     member.rewind();
     take(&mut member, client.env(), 20).await;
 }
+
+/// A rebalance of the classic protocol and a rewind resumed all partitions.
+pub(super) async fn a_pause_outlasts_a_rewind_and_a_rebalance<E: Env>(
+    client: Client<E>,
+    name: Name,
+    protocol: Protocol,
+) {
+    let (env, began) = (client.env().clone(), client.env().now());
+    let mut paused = member(&client, name, protocol);
+    while paused.assignment().is_empty() {
+        paused.poll().await.expect("it joins");
+    }
+    let all = paused.assignment()[name].clone();
+    all.iter().for_each(|partition| paused.pause(name, *partition));
+    store(&client, name, 0..30).await;
+    paused.rewind();
+    let mut other = member(&client, name, protocol);
+    let has_less = |member: &GroupConsumer<E>| {
+        member.is_in() && member.assignment().get(name).is_some_and(|own| own.len() < all.len())
+    };
+    let joins = async {
+        loop {
+            other.poll().await.expect("it joins");
+        }
+    };
+    let waits = async {
+        let mut polls = 0;
+        while polls < 3 {
+            assert!(env.now().since(began) < WITHIN);
+            assert_eq!(paused.poll().await.expect("nothing is wrong"), []);
+            polls += usize::from(has_less(&paused));
+        }
+        all.iter().for_each(|partition| paused.resume(name, *partition));
+        while paused.poll().await.expect("nothing is wrong").is_empty() {
+            assert!(env.now().since(began) < WITHIN);
+        }
+    };
+    until(joins, waits).await.expect("the other one never ends");
+}

@@ -62,8 +62,10 @@ pub fn tests<E: Env>() -> Vec<Test<E>> {
     let mut all = Vec::from(once![
         records::what_cannot_be_sent_is_refused_at_once,
         records::a_record_that_is_too_large_takes_no_others_with_it,
+        records::a_record_that_is_invalid_takes_no_others_with_it,
         records::a_producer_that_is_dropped_still_sends_what_it_has_taken,
         records::a_consumer_that_changes_its_mind_begins_anew,
+        records::the_end_of_what_is_committed_lies_before_an_open_transaction,
         records::a_paused_partition_gives_nothing_until_it_goes_on,
         records::dropped_futures_lose_nothing_that_was_taken_and_repeat_nothing,
         records::a_transaction_with_a_dropped_call_ends_only_in_the_safe_way,
@@ -80,6 +82,7 @@ pub fn tests<E: Env>() -> Vec<Test<E>> {
         members::a_member_that_began_at_the_end_reads_its_first_records_again_after_a_rewind,
     ]);
     all.extend(with_both_protocols![
+        members::a_pause_outlasts_a_rewind_and_a_rebalance,
         members::a_poll_may_be_dropped_at_any_time,
         members::a_member_that_is_dropped_leaves_its_group,
         members::what_is_done_is_committed_before_partitions_go,

@@ -42,6 +42,26 @@ pub(super) async fn what_cannot_be_sent_is_refused_at_once<E: Env>(client: Clien
     assert!(producer.deliver(ProducerRecord::new(name, "a")).await.is_err());
 }
 
+/// Records with keys were told that they have none.
+pub(super) async fn a_record_that_is_invalid_takes_no_others_with_it<E: Env>(client: Client<E>, name: Name) {
+    let topic = format!("{name}-keys");
+    client
+        .create_topic(&topic, 1, 1, &[("cleanup.policy".into(), "compact".into())])
+        .await
+        .expect("it is made");
+    let producer = Producer::create(client, ProducerConfig::default()).expect("it can be");
+    let mut receipts = Vec::new();
+    for key in [Some("a"), None, Some("b")] {
+        let record = ProducerRecord { key: key.map(Into::into), ..ProducerRecord::new(&topic, "x") };
+        receipts.push(producer.post(record).await);
+    }
+    let mut offsets = Vec::new();
+    for receipt in receipts {
+        offsets.push(receipt.await.ok().map(|stored| stored.offset));
+    }
+    assert_eq!(offsets, [Some(0), None, Some(1)]);
+}
+
 /// A record that was too large for the topic took its whole batch with it: where one in five was, nothing was stored any more.
 pub(super) async fn a_record_that_is_too_large_takes_no_others_with_it<E: Env>(
     client: Client<E>,
@@ -186,4 +206,20 @@ pub(super) async fn a_transaction_with_a_dropped_call_ends_only_in_the_safe_way<
     assert_eq!(producer.commit().now_or_never(), None);
     assert!(producer.abort().await.is_err_and(|e| e.to_string().contains("commit again")));
     producer.commit().await.expect("it ends");
+}
+
+/// The reader began behind the first record of an open transaction, and got only the rest of it.
+pub(super) async fn the_end_of_what_is_committed_lies_before_an_open_transaction<E: Env>(
+    client: Client<E>,
+    name: Name,
+) {
+    let created = TransactionalProducer::create(client.clone(), name, ProducerConfig::default()).await;
+    let mut producer = created.expect("there is a coordinator");
+    producer.begin().expect("none is open");
+    producer.post(to_first(name, 0)).await.await.expect("it is written");
+    let mut consumer = Consumer::new(client, ConsumerConfig::default());
+    consumer.read_committed();
+    consumer.assign(name, 0, Position::Latest).await.expect("it is there");
+    assert_eq!(consumer.position(name, 0), Some(0));
+    producer.commit().await.expect("it counts");
 }

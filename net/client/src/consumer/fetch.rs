@@ -22,7 +22,7 @@ use ottla_net::{
 use tokio::sync::oneshot;
 
 use super::{
-    At, Consumer, Key,
+    At, Consumer, Key, is_leader_away,
     record::{Aborted, read_batch},
 };
 use crate::{
@@ -66,8 +66,26 @@ enum Event<E: Env> {
 }
 
 impl<E: Env> Consumer<E> {
-    /// Sees that a fetch is under way at every leader, and applies the first answer that comes.
+    /// Fetches, and tries again for a while if a leader has gone.
     pub(super) async fn fetch(&mut self) -> Result<(), ClientError> {
+        loop {
+            let fetched = self.fetch_once().await;
+            let now = self.client.env().now();
+            match fetched {
+                Ok(()) => self.failing_since = None,
+                Err(ref e)
+                    if is_leader_away(e) && now < *self.failing_since.get_or_insert(now) + self.patience =>
+                {
+                    continue;
+                }
+                Err(_) => {}
+            }
+            return fetched;
+        }
+    }
+
+    /// Sees that a fetch is under way at every leader, and applies the first answer that comes.
+    async fn fetch_once(&mut self) -> Result<(), ClientError> {
         if self.assigned.keys().all(|key| self.paused.contains(key)) {
             // A program that polls in a loop must not keep a core busy.
             self.client.env().sleep(self.config.max_wait).await;
@@ -121,6 +139,9 @@ impl<E: Env> Consumer<E> {
 
     /// Waits for all leaders at once: one that hangs holds up no other.
     async fn next_event(&mut self) -> Event<E> {
+        // A busy program finds several answers. The oldest goes first, or the last leader would never have its turn.
+        let mut in_turn: Vec<i32> = self.sources.keys().copied().collect();
+        in_turn.sort_by_key(|leader| self.sources[leader].asked_at);
         poll_fn(|cx| {
             for (leader, opening) in &mut self.opening {
                 if let Poll::Ready(opened) = Pin::new(&mut opening.connection).poll(cx) {
@@ -130,8 +151,8 @@ impl<E: Env> Consumer<E> {
                     ));
                 }
             }
-            for (leader, source) in &mut self.sources {
-                if let Some(answer) = &mut source.answer
+            for leader in &in_turn {
+                if let Some(answer) = self.sources.get_mut(leader).and_then(|source| source.answer.as_mut())
                     && let Poll::Ready(frame) = Pin::new(answer).poll(cx)
                 {
                     return Poll::Ready(Event::Answered(
@@ -209,7 +230,7 @@ impl<E: Env> Consumer<E> {
                     }
                     if at.is_of_earlier(id) {
                         // All records of the new topic are later than those that were read.
-                        match self.client.find_offset(&key.0, key.1, -2).await {
+                        match self.client.find_offset(&key.0, key.1, -2, false).await {
                             Ok(start) => {
                                 self.gone.insert(at.topic_id);
                                 *at = At::new(start, -1);
@@ -436,11 +457,13 @@ impl<E: Env> Consumer<E> {
         let (topic, partition) = &key;
         self.client.forget(topic);
         self.setback = Some(ClientError::Broker(ErrorCode::OffsetOutOfRange, format!("{topic}-{partition}")));
-        let start = self.client.find_offset(topic, *partition, -2).await?;
-        let end = self.client.find_offset(topic, *partition, -1).await?;
+        let start = self.client.find_offset(topic, *partition, -2, false).await?;
+        let end = self.client.find_offset(topic, *partition, -1, false).await?;
+        let latest =
+            if self.is_committed { self.client.find_offset(topic, *partition, -1, true).await? } else { end };
         // Another broker may lead by now, whose log has the position.
         if let Some(at) = self.assigned.get_mut(&key).filter(|at| !(start..=end).contains(&at.offset)) {
-            let offset = if self.config.reset_to_earliest { start } else { end };
+            let offset = if self.config.reset_to_earliest { start } else { latest };
             tracing::warn!(
                 "{topic}-{partition} has the offsets {start} to {end}, and not {}: reading goes on at {offset}",
                 at.offset

@@ -1,6 +1,6 @@
 //! A member's commits: of what it has done, of offsets that the program chooses, and of partitions that go to others.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use ottla_core::{
     env::{Env, until},
@@ -27,19 +27,32 @@ use crate::{
 const COMMIT: UpTo = UpTo(ApiKey::OffsetCommit, 9);
 
 /// The tries of a commit.
-struct Tries {
+pub(super) struct Tries {
     deadline: Mono,
     backoff: Backoff,
 }
 
 impl Tries {
     fn new<E: Env>(client: &Client<E>) -> Tries {
-        let deadline = client.env().now() + client.config().request_timeout;
+        Tries::within(client, Duration::MAX)
+    }
+
+    /// The tries of a member that leaves. A coordinator may be moving, and a program that stops has little time.
+    pub(super) fn to_leave<E: Env>(client: &Client<E>) -> Tries {
+        Tries::within(client, Duration::from_secs(10))
+    }
+
+    fn within<E: Env>(client: &Client<E>, time: Duration) -> Tries {
+        let deadline = client.env().now() + time.min(client.config().request_timeout);
         Tries { deadline, backoff: Backoff::new(client.config()) }
     }
 
     /// Pauses before the next try; fails with `e` if that does not help, or there is no time left.
-    async fn again<E: Env>(&mut self, client: &Client<E>, e: ClientError) -> Result<(), ClientError> {
+    pub(super) async fn again<E: Env>(
+        &mut self,
+        client: &Client<E>,
+        e: ClientError,
+    ) -> Result<(), ClientError> {
         if !e.is_retriable() || is_told_to_rejoin(&e) || self.deadline <= client.env().now() {
             return Err(e);
         }
@@ -141,6 +154,26 @@ impl<E: Env> GroupConsumer<E> {
         Ok(())
     }
 
+    /// Commits for a member that leaves: these offsets, or else its positions.
+    pub(super) async fn commit_last(
+        &mut self,
+        offsets: Option<&Commits>,
+        tries: &mut Tries,
+    ) -> Result<(), ClientError> {
+        if !self.is_in {
+            // A cooperative member still has its partitions during a rebalance, which takes its time.
+            *tries = Tries::new(&self.client);
+        }
+        loop {
+            let committed = match offsets {
+                Some(offsets) => self.commit_offsets_once(offsets).await,
+                None => self.commit_once().await,
+            };
+            let Err(e) = committed else { return Ok(()) };
+            self.before_next_try(tries, e).await?;
+        }
+    }
+
     /// Prepares the next try of a commit; fails with `e` if none would help.
     async fn before_next_try(&mut self, tries: &mut Tries, e: ClientError) -> Result<(), ClientError> {
         // A cooperative member keeps its partitions during a rebalance, and commits for them in the next generation.
@@ -215,6 +248,11 @@ impl<E: Env> GroupConsumer<E> {
         self.committing = None;
         let answer = answer?;
         self.lost(ErrorCode::from_code(first(&answer)));
+        if first(&answer) == ErrorCode::UnknownTopicOrPartition.code() {
+            let refused =
+                answer.topics.iter().find(|topic| topic.partitions.iter().any(|p| p.error_code != 0));
+            check(first(&answer), refused.map(|topic| &topic.name))?;
+        }
         check(first(&answer), None)?;
         if answer.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() < moved.len() {
             return Err(ClientError::Decode);

@@ -42,7 +42,8 @@ pub enum Protocol {
 pub struct GroupConfig {
     /// The group.
     pub group: String,
-    /// The topics that it reads.
+    /// The topics that it reads. Partitions that are added later are found within 5 minutes, and within seconds with
+    /// [`Protocol::Consumer`].
     pub topics: Vec<String>,
     /// A regular expression: the member also reads every topic whose whole name it matches. Only with the
     /// consumer protocol.

@@ -102,6 +102,8 @@ impl<E: Env> GroupConsumer<E> {
         // Until the answer is there, it may be lost.
         self.news = News::All;
         self.keeper.beats(self.client.env().now());
+        // The coordinator may take the member in, though its answer finds nobody.
+        self.keeper.is_known_as(&self.member);
         let answer = ask(&mut self.coordinator, &request).await?;
         if answer.error_code != 0 {
             let code = ErrorCode::from_code(answer.error_code);
@@ -190,16 +192,18 @@ impl<E: Env> GroupConsumer<E> {
     }
 
     pub(super) async fn leave_incremental(&mut self) -> Result<(), ClientError> {
-        if !self.is_in {
-            return Ok(());
-        }
+        // The answer to a heartbeat that was dropped is none to this one.
+        self.coordinator.forget_answer();
         let member_epoch = match self.config.instance {
             Some(_) => LEAVES_FOR_A_WHILE,
             None => LEAVES,
         };
         let request = ConsumerGroupHeartbeatRequest { member_epoch, ..self.request() };
         let answer = ask(&mut self.coordinator, &request).await?;
-        check(answer.error_code, answer.error_message.as_ref())
+        match ErrorCode::from_code(answer.error_code) {
+            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => Ok(()),
+            _ => check(answer.error_code, answer.error_message.as_ref()),
+        }
     }
 }
 

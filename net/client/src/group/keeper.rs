@@ -18,7 +18,7 @@ use ottla_core::{
 };
 use tokio::sync::Notify;
 
-use super::{GroupConfig, Protocol, classic, incremental};
+use super::{GroupConfig, Protocol, classic, committing::Tries, incremental};
 use crate::{Client, ClientError, coordinator::Coordinator};
 
 /// The answer to a heartbeat.
@@ -143,7 +143,7 @@ async fn run<E: Env>(client: Client<E>, config: GroupConfig, shared: Arc<Shared>
         let standing = shared.standing().clone();
         if standing.is_dropped {
             // If that fails, the group gives the member up by time.
-            let _ = leave(&mut coordinator, &config, &standing).await;
+            let _ = leave(&client, &mut coordinator, &config, &standing, &shared).await;
             return;
         }
         let due = standing.beaten_at + standing.interval;
@@ -158,7 +158,7 @@ async fn run<E: Env>(client: Client<E>, config: GroupConfig, shared: Arc<Shared>
                 standing.member,
                 config.group
             );
-            let _ = leave(&mut coordinator, &config, &standing).await;
+            let _ = leave(&client, &mut coordinator, &config, &standing, &shared).await;
             let mut latest = shared.standing();
             // The member may have joined again meanwhile.
             if latest.generation == standing.generation {
@@ -188,16 +188,27 @@ async fn run<E: Env>(client: Client<E>, config: GroupConfig, shared: Arc<Shared>
 }
 
 async fn leave<E: Env>(
+    client: &Client<E>,
     coordinator: &mut Coordinator<E>,
     config: &GroupConfig,
     standing: &Standing,
+    shared: &Shared,
 ) -> Result<(), ClientError> {
     // A static member may come back under its name.
     if standing.member.is_empty() || config.instance.is_some() {
         return Ok(());
     }
-    match config.protocol {
-        Protocol::Classic => classic::leave(coordinator, config, &standing.member).await,
-        Protocol::Consumer => incremental::leave(coordinator, config, &standing.member).await,
+    let mut tries = Tries::to_leave(client);
+    loop {
+        let left = match config.protocol {
+            Protocol::Classic => classic::leave(coordinator, config, &standing.member).await,
+            Protocol::Consumer => incremental::leave(coordinator, config, &standing.member).await,
+        };
+        let Err(e) = left else { return Ok(()) };
+        tries.again(client, e.clone()).await?;
+        // An application that polls again wants its place.
+        if shared.standing().polled_at != standing.polled_at {
+            return Err(e);
+        }
     }
 }

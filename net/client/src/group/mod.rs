@@ -43,7 +43,7 @@ use ottla_core::{
 use ottla_net::messages::generated::{join_group::JoinGroupResponse, offset_commit::OffsetCommitRequest};
 
 pub use self::config::{Change, Commits, Finish, GroupConfig, Listener, Membership, Protocol};
-use self::keeper::Keeper;
+use self::{committing::Tries, keeper::Keeper};
 use crate::{
     Client, ClientError, TokioEnv,
     assignor::Partitions,
@@ -156,8 +156,11 @@ impl<E: Env> GroupConsumer<E> {
         config.heartbeat_interval = config.heartbeat_interval.min(config.session_timeout / 3);
         let coordinator = Coordinator::new(client.clone(), &config.group);
         let backoff = Backoff::new(client.config());
+        let mut consumer = Consumer::new(client.clone(), config.fetch);
+        // A member tries again by itself, and has its group to attend to meanwhile.
+        consumer.set_patience(Duration::ZERO);
         GroupConsumer {
-            consumer: Consumer::new(client.clone(), config.fetch),
+            consumer,
             member: incremental::member_id(&client, config.protocol),
             client,
             config,
@@ -461,8 +464,7 @@ impl<E: Env> GroupConsumer<E> {
         // What the group needs goes on with the next poll: a join waits for all others.
         let within = self.config.fetch.max_wait.max(STEP_MAX);
         let Some(kept_up) = until(self.client.env().sleep(within), self.keep_up()).await else {
-            // To wait for other members is no trouble.
-            self.is_troubled_by((!self.coordinator.is_found()).then(|| self.client.silence()));
+            self.is_troubled_by(self.coordinator.delay());
             return Ok(Vec::new());
         };
         // The consumer counts its own failures.
@@ -656,7 +658,12 @@ impl<E: Env> GroupConsumer<E> {
         self.step_out();
         self.owned_since = -1;
         self.committed.clear();
-        self.consumer.unassign();
+        // A revoked partition may come back at once, and is still paused then.
+        if is_revoked {
+            self.consumer.forget_positions()
+        } else {
+            self.consumer.unassign()
+        }
         let given_up = std::mem::take(&mut self.assigned);
         if !given_up.is_empty() {
             (self.listener)(if is_revoked { Change::Revoked(&given_up) } else { Change::Lost(&given_up) });
@@ -706,24 +713,27 @@ impl<E: Env> GroupConsumer<E> {
 
     async fn leave_and(mut self, commits: bool) -> Result<(), ClientError> {
         let assigned = self.assigned.clone();
+        let mut tries = Tries::to_leave(&self.client);
         let committed = match &mut self.finish {
             _ if !commits || assigned.is_empty() => Ok(()),
             Some(finish) => {
                 let mut done = finish(&assigned);
                 done.retain(|(topic, index), _| assigned.get(topic).is_some_and(|own| own.contains(index)));
-                match self.is_in {
-                    true => self.commit_offsets_once(&done).await,
-                    false => self.commit_offsets(&done).await,
-                }
+                self.commit_last(Some(&done), &mut tries).await
             }
             None if self.config.auto_commit.is_none() => Ok(()),
-            None if self.is_in => self.commit_once().await,
-            // A cooperative member still has its partitions during a rebalance.
-            None => self.commit().await,
+            None => self.commit_last(None, &mut tries).await,
         };
-        match self.config.protocol {
-            Protocol::Classic => self.leave_classic().await?,
-            Protocol::Consumer => self.leave_incremental().await?,
+        // A member that is joining may have been taken in.
+        let may_be_known = self.is_in || self.coordinator.is_found();
+        loop {
+            let left = match self.config.protocol {
+                Protocol::Classic => self.leave_classic().await,
+                Protocol::Consumer if !may_be_known => Ok(()),
+                Protocol::Consumer => self.leave_incremental().await,
+            };
+            let Err(e) = left else { break };
+            tries.again(&self.client, e).await?;
         }
         self.give_up(true);
         self.keeper.is_known_as("");

@@ -57,7 +57,7 @@ impl<E: Env> GroupConsumer<E> {
     /// # }
     /// ```
     pub fn rewind(&mut self) {
-        self.consumer.unassign();
+        self.consumer.forget_positions();
         self.has_begun = false;
     }
 

@@ -221,7 +221,9 @@ impl<E: Env> Inner<E> {
             };
             match count.clone().and_then(|count| fitting(&waiting.record.record, count)) {
                 Ok(count) => {
+                    // The time of its batch begins now.
                     let Waiting { number, record, sender } = waiting;
+                    let record = Taken { at: now, ..record };
                     idle.extend(self.place(&mut state, record, count, |reports| reports.attach(sender)).1);
                     state.unsettled.remove(&number);
                 }

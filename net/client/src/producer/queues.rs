@@ -50,6 +50,8 @@ pub(super) struct State {
     pub(super) unsettled: BTreeSet<u64>,
     /// Batches below this one wait for no more records.
     pub(super) hurries_below: u64,
+    /// No hindrance is logged before this time.
+    pub(super) quiet_until: Mono,
     pub(super) is_closed: bool,
 }
 

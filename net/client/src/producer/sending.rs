@@ -1,6 +1,6 @@
 //! How a producer sends: one task for each partition, one batch at a time, until it is stored or its time is over.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use ottla_core::{
@@ -43,10 +43,15 @@ fn is_in_no_log(e: &ClientError) -> bool {
     matches!(e, ClientError::Connect(_) | ClientError::Broker(ErrorCode::NotEnoughReplicas, _))
 }
 
-/// Whether a broker refused a batch for its size: before it stored anything.
-fn is_too_large(why: &ClientError) -> bool {
-    matches!(why, ClientError::Broker(ErrorCode::MessageTooLarge, _))
+/// Whether a broker refused a batch for what one of its records may cause, before it stored anything.
+fn may_be_of_one(why: &ClientError) -> bool {
+    use ErrorCode::{InvalidRecord, InvalidTimestamp, MessageTooLarge};
+    matches!(why, ClientError::Broker(MessageTooLarge | InvalidRecord | InvalidTimestamp, _))
 }
+
+/// After how long records that wait are logged, and how often at most.
+const LOGGED_AFTER: Duration = Duration::from_secs(10);
+const LOGGED_EVERY: Duration = Duration::from_secs(60);
 
 impl<E: Env> Inner<E> {
     /// Sends the batches of one partition, in order, until there are none.
@@ -79,8 +84,8 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Sends the records of a batch, and tells their senders what became of them. A batch that is too large for the topic is
-    /// sent in halves: a record that is too large alone takes no others with it.
+    /// Sends the records of a batch, and tells their senders what became of them. A batch that is too large or invalid is
+    /// sent in halves: a record that is refused takes no others with it.
     async fn settle(&self, topic: &str, partition: i32, mut batch: Batch) {
         let mut parts = vec![batch.builder];
         while let Some(mut records) = parts.pop() {
@@ -102,7 +107,7 @@ impl<E: Env> Inner<E> {
             }
             // An identity that is still good says that no earlier try is in a log.
             let is_in_doubt = self.config.idempotent && identity.id.is_none();
-            if result.as_ref().is_err_and(is_too_large) && 1 < records.count() && !is_in_doubt {
+            if result.as_ref().is_err_and(may_be_of_one) && 1 < records.count() && !is_in_doubt {
                 let [first, second] = records.halves();
                 parts.extend([second, first]);
                 continue;
@@ -128,7 +133,7 @@ impl<E: Env> Inner<E> {
         let env = self.client.env();
         // Whether the sequence is in doubt, and the last failure that tells the sender of a try that may be in a log.
         let (mut is_in_doubt, mut doubt) = (false, None);
-        let mut last = ClientError::Timeout;
+        let (mut last, began) = (ClientError::Timeout, env.now());
         let mut backoff = Backoff::new(self.client.config());
         while env.now() < deadline {
             let end = end_of_try(env, deadline);
@@ -143,8 +148,7 @@ impl<E: Env> Inner<E> {
                 match self.client.before(end, self.new_identity()).await {
                     Ok(id) => *identity = Identity { id: Some(id), next_sequence: 0 },
                     Err(e) if e.is_retriable() => {
-                        self.client.note_retry(&e);
-                        self.state().queue(topic, partition).hindrance = Some(e.clone());
+                        self.note_hindrance(topic, partition, &e, began);
                         last = e;
                         backoff.wait(env, deadline).await;
                         continue;
@@ -164,12 +168,11 @@ impl<E: Env> Inner<E> {
                     return Ok(base);
                 }
                 Err(e) if e.is_retriable() => {
-                    self.client.note_retry(&e);
                     is_in_doubt |= !is_in_no_log(&e);
                     if e.may_be_stored() {
                         doubt = Some(e.clone());
                     }
-                    self.state().queue(topic, partition).hindrance = Some(e.clone());
+                    self.note_hindrance(topic, partition, &e, began);
                     last = e;
                     let has_new_leader = self.client.has_new_leader(topic, partition, leadership);
                     if until(env.sleep_until(deadline), has_new_leader).await != Some(true) {
@@ -178,11 +181,11 @@ impl<E: Env> Inner<E> {
                 }
                 Err(e) => {
                     // Where no try before was stored, the sequence goes on: nothing of this batch is in a log.
-                    if is_in_doubt || !is_too_large(&e) {
+                    if is_in_doubt || !may_be_of_one(&e) {
                         identity.id = None;
                     }
-                    // A transaction needs the code, and so does a batch that is sent in halves next.
-                    return Err(doubt.filter(|_| self.within.is_none() && !is_too_large(&e)).unwrap_or(e));
+                    // A transaction needs the code, and none of its records counts after a failure.
+                    return Err(doubt.filter(|_| self.within.is_none()).unwrap_or(e));
                 }
             }
         }
@@ -190,7 +193,22 @@ impl<E: Env> Inner<E> {
             identity.id = None;
         }
         // A later failure must not say that nothing was stored.
-        Err(doubt.unwrap_or(last))
+        Err(doubt.filter(|_| self.within.is_none() || is_in_no_log(&last)).unwrap_or(last))
+    }
+
+    /// Notes a failure of a batch that has been tried since `began`, and is tried again.
+    fn note_hindrance(&self, topic: &str, partition: i32, why: &ClientError, began: Mono) {
+        self.client.note_retry(why);
+        let (now, mut state) = (self.client.env().now(), self.state());
+        state.queue(topic, partition).hindrance = Some(why.clone());
+        if began + LOGGED_AFTER <= now && state.quiet_until <= now {
+            state.quiet_until = now + LOGGED_EVERY;
+            drop(state);
+            tracing::warn!(
+                "records for {topic}-{partition} have waited for {} s: {why}",
+                now.since(began).as_secs()
+            );
+        }
     }
 
     /// Notes that records are not stored. Of `unheard` of them nobody holds a receipt, so only the log can tell.
@@ -255,10 +273,9 @@ impl<E: Env> Inner<E> {
         }
         // On a slow link a batch waits behind those of other partitions: their answers show that it is on its way.
         let within = silence.max(self.config.delivery_timeout);
-        let due =
-            |asked_at| connection.due_while_heard(asked_at, silence, within).min(connection.due_at_rest(end));
+        let answer = connection.call_while_heard((ApiKey::Produce, version), &request, silence, within);
         let response: ProduceResponse =
-            connection.call_until((ApiKey::Produce, version), &request, due).await?;
+            until(connection.rest_after(end), answer).await.ok_or(ClientError::Timeout)??;
         let answer: &PartitionProduceResponse = response
             .responses
             .first()
