@@ -354,11 +354,14 @@ fn a_member_that_ends_amid_a_heartbeat_has_left() {
                 _ => drop(brief),
             }
             env.sleep(Duration::from_millis(200)).await;
-            assert_eq!(
-                client.describe_group("g").await.expect("it is there").members.len(),
-                0,
-                "step {step}"
-            );
+            // An empty group without offsets ends.
+            match client.describe_group("g").await {
+                Ok(group) => assert_eq!(group.members.len(), 0, "step {step}"),
+                Err(e) => assert!(
+                    matches!(e, ClientError::Broker(ottla_client::ErrorCode::GroupIdNotFound, _)),
+                    "{e}"
+                ),
+            }
         }
     });
 }
