@@ -120,15 +120,19 @@ const TRANSACTIONS: &[&str] = &["LOST", "ABORTED", "TORN", "TWICE", "COPIED", "Z
 
 /// All of them.
 pub const ALL: &[Mutant] = &[
-    breaking(
-        mutant(
-            "replica/cuts-at-high-watermark",
-            "followers before KIP-101 (KAFKA-1211)",
-            Plans::Several,
-            300,
-        ),
-        &["REPL", "LOST", "RAFT", "CHANGED"],
-    ),
+    // A marker that is cut leaves its transaction open.
+    Mutant {
+        besides: &["STUCK"],
+        ..breaking(
+            mutant(
+                "replica/cuts-at-high-watermark",
+                "followers before KIP-101 (KAFKA-1211)",
+                Plans::Several,
+                300,
+            ),
+            &["REPL", "LOST", "RAFT", "CHANGED"],
+        )
+    },
     mutant("replica/proposed-do-not-count", "KIP-497's maximal ISR (KAFKA-8836)", Plans::Several, 1_000),
     mutant("replica/commits-with-too-few", "KIP-966: the last replica standing", Plans::Several, 300),
     mutant("replica/one-copy-is-enough", "a leader that waits for its fastest follower", Plans::Several, 0),
