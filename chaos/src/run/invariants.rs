@@ -396,11 +396,13 @@ impl Invariants {
 /// Whether a leader that has a node in its set means that node as it is now, registered in the broker epoch `own`. Its
 /// disk may be another than that of earlier epochs; and a leader whose set is of before what its own node has replayed
 /// has still to take out whoever is not in sync there: it counts on a fetch of that one's earlier life, and cannot
-/// commit more by it.
+/// commit more by it. A proposal that names an earlier life means that one: the controller refuses it, or REPL-6 fails.
 fn is_counted(image: &Image, leader: &ReplicaState, node: NodeId, own: Option<i64>) -> bool {
     let is_known = own.is_some() && image.broker(node).map(|broker| broker.epoch.0) == own;
     let is_decided = image.partition(leader.topic_id, leader.index).is_some_and(|partition| {
-        leader.partition_epoch == Some(partition.partition_epoch.0) || partition.in_sync.contains(&node.0)
+        let is_earlier = leader.proposed.iter().any(|(other, epoch)| *other == node.0 && Some(epoch.0) < own);
+        leader.partition_epoch == Some(partition.partition_epoch.0) && !is_earlier
+            || partition.in_sync.contains(&node.0)
     });
     is_known && is_decided
 }

@@ -2,7 +2,7 @@
 
 use ottla_core::{
     env::Env,
-    types::{LeaderEpoch, Offset, Uuid},
+    types::{BrokerEpoch, LeaderEpoch, Offset, Uuid},
 };
 
 use super::{Partition, replication::Role};
@@ -32,6 +32,8 @@ pub struct ReplicaState {
     pub high_watermark: Offset,
     /// Of a leader: who counts as in sync.
     pub maximal_in_sync: Vec<i32>,
+    /// Of a leader: the replicas of its unanswered proposal, each with the broker epoch that it means.
+    pub proposed: Vec<(i32, BrokerEpoch)>,
     /// Of a leader: the partition's epoch that it uses, which may be older than what its node has replayed.
     pub partition_epoch: Option<i32>,
 }
@@ -58,6 +60,7 @@ impl<E: Env> Partition<E> {
             kept_end: inner.kept(),
             high_watermark: inner.high_watermark,
             maximal_in_sync,
+            proposed: leader.and_then(|l| l.proposal()).map(|proposal| proposal.in_sync).unwrap_or_default(),
             partition_epoch: leader.map(|l| l.partition_epoch().0),
         })
     }
