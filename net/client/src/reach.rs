@@ -28,7 +28,7 @@ use crate::{
     watch::{SUSPECT_AFTER, given_up},
 };
 
-/// Somebody who waits for a connection.
+/// A caller that waits for a connection.
 pub(crate) type Waiter<E> = oneshot::Sender<Result<Arc<Connection<E>>, ClientError>>;
 
 /// How long a broker has for a connection or an answer before another one is tried beside it.
@@ -44,7 +44,7 @@ async fn tell<E: Env>(client: Weak<Inner<E>>, address: String, opening: OpeningS
     }
     let waiting = client.waiting.lock().expect(NO_PANIC).remove(&address);
     for waiter in waiting.into_iter().flatten() {
-        // Who was dropped finds the connection later.
+        // A caller that was dropped finds the connection later.
         let _ = waiter.send(opened.clone());
     }
 }

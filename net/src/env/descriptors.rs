@@ -29,7 +29,7 @@ pub(super) fn is_exhausted(e: &io::Error) -> bool {
         .any(|x| e.raw_os_error() == Some(x.raw_os_error()))
 }
 
-/// Who is at the other end of a connection.
+/// The other end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Peer {
     /// A node gets all that is kept for nodes.

@@ -387,7 +387,7 @@ impl<E: Env> GroupConsumer<E> {
         self.trouble = trouble;
     }
 
-    /// What has failed in its last poll, and is tried again: no broker answers, say, or one of its topics is missing. Such
+    /// The failure of its last poll that is tried again: no broker answers, say, or one of its topics is missing. Such
     /// trouble is no error of `poll` or of the stream; after 10 s it is also logged as a warning.
     ///
     /// ```no_run

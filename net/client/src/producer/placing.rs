@@ -52,7 +52,7 @@ struct Taken {
     held: usize,
 }
 
-/// What tells a sender the result.
+/// The way by which a sender gets a record's result.
 pub(super) enum Handed<R> {
     /// The record is in a batch.
     Placed(R),
