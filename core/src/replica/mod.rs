@@ -9,7 +9,7 @@
 //!   has everything, and is eligible to lead.
 //! - A follower joins once it has everything committed, and everything from before this leader's epoch: its high
 //!   watermark may still be behind the last leader's.
-//! - A follower leaves that has not had all of the log within `replica.lag.time.max.ms`.
+//! - A follower leaves that has not had all of the log within `replica.lag.time.max.ms`, and stays out until it has.
 
 mod mutants;
 
@@ -278,7 +278,10 @@ impl Leader {
         };
         let mut wanted: Vec<i32> = self.in_sync.iter().copied().filter(stays).collect();
         for (node, follower) in &self.followers {
-            if self.may_join(*node, follower, high_watermark) && is_eligible(*node, follower.broker_epoch) {
+            // While the high watermark stands still, a follower that has stopped has everything committed too.
+            let would_stay = !Self::is_late(follower, log_end, now, lag_max);
+            let may_join = would_stay && self.may_join(*node, follower, high_watermark);
+            if may_join && is_eligible(*node, follower.broker_epoch) {
                 wanted.push(node.0);
             }
         }
@@ -411,6 +414,18 @@ mod tests {
         assert_eq!(leader.committed(Offset(9)), Some(Offset(5)));
         leader.update(&image(&[1], 1), 1);
         assert_eq!(leader.committed(Offset(9)), Some(Offset(9)));
+    }
+
+    #[test]
+    fn who_is_late_stays_out_though_nothing_commits_without_it() {
+        let mut leader = Leader::new(NodeId(1), &image(&[1, 2], 0), 2, Offset(0), at(0));
+        let propose = |leader: &mut Leader| leader.propose(at(41), Offset(5), Offset(9), LAG, |_, _| true);
+        leader.fetched(at(10), NodeId(2), BrokerEpoch(7), Offset(5), Offset(5));
+        assert_eq!(propose(&mut leader).unwrap().in_sync.len(), 1);
+        leader.update(&image(&[1], 1), 2);
+        assert_eq!(propose(&mut leader), None);
+        leader.fetched(at(41), NodeId(2), BrokerEpoch(7), Offset(9), Offset(9));
+        assert_eq!(propose(&mut leader).unwrap().in_sync.len(), 2);
     }
 
     #[test]
