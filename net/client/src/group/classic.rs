@@ -215,15 +215,6 @@ impl<E: Env> GroupConsumer<E> {
         }
         Ok(())
     }
-
-    pub(super) async fn leave_classic(&mut self) -> Result<(), ClientError> {
-        if self.config.instance.is_some() || self.member.is_empty() {
-            return Ok(());
-        }
-        // A join is answered once all members have come.
-        self.coordinator.interrupt();
-        leave(&mut self.coordinator, &self.config, &self.member).await
-    }
 }
 
 /// Beats for a member; returns the code that the coordinator answers.
@@ -256,12 +247,17 @@ pub(super) async fn beat<E: Env>(
     Ok(Beaten { is_asked, generation })
 }
 
-/// Gives a member's place back.
+/// Gives a member's place back. A static member keeps its place.
 pub(super) async fn leave<E: Env>(
     coordinator: &mut Coordinator<E>,
     config: &GroupConfig,
     member: &str,
 ) -> Result<(), ClientError> {
+    if config.instance.is_some() || member.is_empty() {
+        return Ok(());
+    }
+    // A join is answered once all members have come.
+    coordinator.interrupt();
     let member_id = Str::from(member);
     let identity = MemberIdentity { member_id: member_id.clone(), group_instance_id: None, reason: None };
     let group_id = Str::from(config.group.as_str());

@@ -190,21 +190,6 @@ impl<E: Env> GroupConsumer<E> {
         }
         Some(Changed { has_less: !gone.is_empty(), has_more: !new.is_empty() })
     }
-
-    pub(super) async fn leave_incremental(&mut self) -> Result<(), ClientError> {
-        // The answer to a heartbeat that was dropped is none to this one.
-        self.coordinator.forget_answer();
-        let member_epoch = match self.config.instance {
-            Some(_) => LEAVES_FOR_A_WHILE,
-            None => LEAVES,
-        };
-        let request = ConsumerGroupHeartbeatRequest { member_epoch, ..self.request() };
-        let answer = ask(&mut self.coordinator, &request).await?;
-        match ErrorCode::from_code(answer.error_code) {
-            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => Ok(()),
-            _ => check(answer.error_code, answer.error_message.as_ref()),
-        }
-    }
 }
 
 fn request(config: &GroupConfig, member: &str) -> ConsumerGroupHeartbeatRequest {
@@ -249,7 +234,13 @@ pub(super) async fn leave<E: Env>(
     config: &GroupConfig,
     member: &str,
 ) -> Result<(), ClientError> {
-    let own = request(config, member);
-    let answer = ask(coordinator, &ConsumerGroupHeartbeatRequest { member_epoch: LEAVES, ..own }).await?;
-    check(answer.error_code, answer.error_message.as_ref())
+    // The answer to a heartbeat that was dropped is none to this one.
+    coordinator.forget_answer();
+    let member_epoch = if config.instance.is_some() { LEAVES_FOR_A_WHILE } else { LEAVES };
+    let request = ConsumerGroupHeartbeatRequest { member_epoch, ..request(config, member) };
+    let answer = ask(coordinator, &request).await?;
+    match ErrorCode::from_code(answer.error_code) {
+        ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => Ok(()),
+        _ => check(answer.error_code, answer.error_message.as_ref()),
+    }
 }

@@ -18,7 +18,7 @@ use ottla_core::{
 };
 use tokio::sync::Notify;
 
-use super::{GroupConfig, Protocol, classic, committing::Tries, incremental};
+use super::{GroupConfig, Protocol, classic, committing::Tries, incremental, leaving};
 use crate::{Client, ClientError, coordinator::Coordinator};
 
 /// The answer to a heartbeat.
@@ -198,17 +198,6 @@ async fn leave<E: Env>(
     if standing.member.is_empty() || config.instance.is_some() {
         return Ok(());
     }
-    let mut tries = Tries::to_leave(client);
-    loop {
-        let left = match config.protocol {
-            Protocol::Classic => classic::leave(coordinator, config, &standing.member).await,
-            Protocol::Consumer => incremental::leave(coordinator, config, &standing.member).await,
-        };
-        let Err(e) = left else { return Ok(()) };
-        tries.again(client, e.clone()).await?;
-        // An application that polls again wants its place.
-        if shared.standing().polled_at != standing.polled_at {
-            return Err(e);
-        }
-    }
+    let polls_again = || shared.standing().polled_at != standing.polled_at;
+    leaving::leave(client, coordinator, config, &standing.member, Tries::to_leave(client), polls_again).await
 }

@@ -30,6 +30,7 @@ mod committing;
 mod config;
 mod incremental;
 mod keeper;
+mod leaving;
 mod positions;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
@@ -43,7 +44,7 @@ use ottla_core::{
 use ottla_net::messages::generated::{join_group::JoinGroupResponse, offset_commit::OffsetCommitRequest};
 
 pub use self::config::{Change, Commits, Finish, GroupConfig, Listener, Membership, Protocol};
-use self::{committing::Tries, keeper::Keeper};
+use self::keeper::Keeper;
 use crate::{
     Client, ClientError, TokioEnv,
     assignor::Partitions,
@@ -668,76 +669,6 @@ impl<E: Env> GroupConsumer<E> {
         if !given_up.is_empty() {
             (self.listener)(if is_revoked { Change::Revoked(&given_up) } else { Change::Lost(&given_up) });
         }
-    }
-
-    /// Leaves the group: what was done is committed if commits are automatic, or if the program says how far that is
-    /// ([`before_revocation`](GroupConsumer::before_revocation)). A static member stays in the group
-    /// until its session ends, and may come back.
-    ///
-    /// # Errors
-    /// The coordinator cannot be reached, or refuses: the session ends by time.
-    ///
-    /// ```no_run
-    /// # use ottla_client::{ClientError, group::GroupConsumer};
-    /// # async fn work(mut packer: GroupConsumer) -> Result<(), ClientError> {
-    /// let orders = packer.poll().await?;
-    /// println!("packed: {}", orders.len());
-    /// // The shift ends: what is packed is committed, and others read on without a pause.
-    /// packer.leave().await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn leave(self) -> Result<(), ClientError> {
-        self.leave_and(true).await
-    }
-
-    /// The same without a commit: the records that it was given last are another member's to read again.
-    ///
-    /// # Errors
-    /// As [`GroupConsumer::leave`].
-    ///
-    /// ```no_run
-    /// # use ottla_client::{ClientError, group::GroupConsumer};
-    /// # async fn work(mut packer: GroupConsumer, is_printer_broken: bool) -> Result<(), ClientError> {
-    /// let orders = packer.poll().await?;
-    /// if is_printer_broken {
-    ///     // Another packer gets these orders.
-    ///     return packer.leave_uncommitted().await;
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn leave_uncommitted(self) -> Result<(), ClientError> {
-        self.leave_and(false).await
-    }
-
-    async fn leave_and(mut self, commits: bool) -> Result<(), ClientError> {
-        let assigned = self.assigned.clone();
-        let mut tries = Tries::to_leave(&self.client);
-        let committed = match &mut self.finish {
-            _ if !commits || assigned.is_empty() => Ok(()),
-            Some(finish) => {
-                let mut done = finish(&assigned);
-                done.retain(|(topic, index), _| assigned.get(topic).is_some_and(|own| own.contains(index)));
-                self.commit_last(Some(&done), &mut tries).await
-            }
-            None if self.config.auto_commit.is_none() => Ok(()),
-            None => self.commit_last(None, &mut tries).await,
-        };
-        // A member that is joining may have been taken in.
-        let may_be_known = self.is_in || self.coordinator.is_found();
-        loop {
-            let left = match self.config.protocol {
-                Protocol::Classic => self.leave_classic().await,
-                Protocol::Consumer if !may_be_known => Ok(()),
-                Protocol::Consumer => self.leave_incremental().await,
-            };
-            let Err(e) = left else { break };
-            tries.again(&self.client, e).await?;
-        }
-        self.give_up(true);
-        self.keeper.is_known_as("");
-        committed
     }
 }
 

@@ -12,20 +12,18 @@
 //! # }
 //! ```
 
+mod line;
+mod silence;
+
 use std::{
-    collections::BTreeMap,
     io,
-    sync::{
-        Arc, Mutex, MutexGuard, OnceLock, Weak,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use ottla_core::{
-    env::{Chunk, Env, Network, OutQueue, Stream, until},
-    limits::{ANSWER_SIZE_MAX_BYTES, RECEIVE_LOW_WATER_MAX_MS},
+    env::{Env, Network, until},
     types::Mono,
 };
 use ottla_net::{
@@ -34,16 +32,12 @@ use ottla_net::{
         ApiKey,
         generated::api_versions::{ApiVersionsRequest, ApiVersionsResponse},
     },
-    receive::ReceiveBuffer,
     wire::{Message, Reader, Str, Writer},
 };
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
-use crate::{
-    ClientConfig, ClientError, Inner, TokioEnv,
-    soon::Soon,
-    watch::{LOOK_EVERY, SUSPECT_AFTER, given_up},
-};
+use self::line::Line;
+use crate::{ClientConfig, ClientError, TokioEnv, soon::Soon};
 
 /// A connection to a broker. It lives until either side closes it, or nobody has it and all answers have come.
 ///
@@ -59,25 +53,6 @@ use crate::{
 /// # }
 /// ```
 pub struct Connection<E: Env = TokioEnv>(Arc<Line<E>>);
-
-/// The state that a connection shares with the tasks that send and receive.
-struct Line<E: Env> {
-    env: E,
-    config: ClientConfig,
-    address: String,
-    client: OnceLock<Weak<Inner<E>>>,
-    versions: Mutex<BTreeMap<i16, (i16, i16)>>,
-    /// The cluster's features and their levels (KIP-584).
-    features: Mutex<BTreeMap<String, i16>>,
-    state: Mutex<State>,
-    /// When bytes arrived last, in nanoseconds of [`Mono`].
-    arrived_at: AtomicU64,
-    /// Bytes wait to be sent, or the connection was closed.
-    wake: Notify,
-    closed: Notify,
-    /// Some bytes were sent, or the connection was closed.
-    sent: Notify,
-}
 
 /// A connection that is closed unless somebody takes it: its caller may be dropped, and the broker may not answer.
 pub(crate) struct Untaken<E: Env>(Option<Arc<Connection<E>>>);
@@ -105,30 +80,6 @@ impl<E: Env> Drop for Untaken<E> {
 /// A connection that a task opens, whoever waits for it.
 pub(crate) type OpeningSoon<E> = Soon<Untaken<E>>;
 
-struct State {
-    next_id: i32,
-    out: BytesMut,
-    /// How many bytes were ever given to be sent, how many of them the network has taken, and when it took the last.
-    given: u64,
-    taken: u64,
-    taken_at: Mono,
-    waiting: BTreeMap<i32, oneshot::Sender<Bytes>>,
-    /// Since when the broker owes the next answer, if it owes one.
-    owes_since: Mono,
-    /// A task asks other brokers about this one.
-    is_watched: bool,
-    /// Nobody has the connection any more: it is closed once all answers have come.
-    is_left: bool,
-    /// Once everything was sent, the connection is closed.
-    is_finishing: bool,
-    is_closed: bool,
-}
-
-/// The network is given so many bytes at once: whoever waits for an answer sees that a slow link takes them.
-const SENT_AT_ONCE_BYTES: usize = 128 * 1024;
-
-type StreamOf<E> = <<E as Env>::Network as Network>::Stream;
-
 impl<E: Env> Connection<E> {
     /// Connects, and learns what the broker serves.
     ///
@@ -152,62 +103,11 @@ impl<E: Env> Connection<E> {
     ) -> Result<Arc<Connection<E>>, ClientError> {
         let connected = until(env.sleep(config.request_timeout), env.network().connect(address)).await;
         let refused = |e: io::Error| ClientError::Connect(format!("{address}: {e}"));
-        let stream =
-            Arc::new(connected.ok_or_else(|| refused(io::ErrorKind::TimedOut.into()))?.map_err(refused)?);
-        let state = State {
-            next_id: 0,
-            out: BytesMut::new(),
-            given: 0,
-            taken: 0,
-            taken_at: env.now(),
-            waiting: BTreeMap::new(),
-            owes_since: Mono(0),
-            is_watched: false,
-            is_left: false,
-            is_finishing: false,
-            is_closed: false,
-        };
-        let line = Arc::new(Line {
-            env: env.clone(),
-            config: config.clone(),
-            address: address.to_owned(),
-            client: OnceLock::new(),
-            versions: Mutex::default(),
-            features: Mutex::default(),
-            state: Mutex::new(state),
-            arrived_at: AtomicU64::new(0),
-            wake: Notify::new(),
-            closed: Notify::new(),
-            sent: Notify::new(),
-        });
-        env.spawn("client-send", line.clone().send_loop(stream.clone()));
-        env.spawn("client-receive", line.clone().receive_loop(stream));
-        let connection = Arc::new(Connection(line));
+        let stream = connected.ok_or_else(|| refused(io::ErrorKind::TimedOut.into()))?.map_err(refused)?;
+        let connection = Arc::new(Connection(Line::start(env, address, config, stream)));
         let opened = Untaken::new(connection.clone());
         connection.negotiate().await?;
         Ok(opened.take())
-    }
-
-    /// Names the client that can ask other brokers whether this one is given up.
-    pub(crate) fn belongs_to(&self, client: Weak<Inner<E>>) {
-        self.0.client.get_or_init(|| client);
-    }
-
-    /// Begins to watch a broker that has been silent for too long, beyond the `wait` that it was asked for. Returns when to call
-    /// this again. The watch closes the connection if the cluster gives the broker up.
-    pub(crate) fn watch(&self, wait: Duration) -> Mono {
-        let (line, mut state) = (&self.0, self.0.state());
-        let (Some(client), Some(since)) = (line.client.get(), line.silent_since(&state)) else {
-            return Mono::NEVER;
-        };
-        let (due, now) = (since + wait + SUSPECT_AFTER, line.env.now());
-        if now < due {
-            return due;
-        }
-        if !std::mem::replace(&mut state.is_watched, true) {
-            line.env.spawn("client-watch", line.clone().watch_loop(client.clone(), since));
-        }
-        now + SUSPECT_AFTER
     }
 
     /// Returns at the first time from `end` on at which no byte has moved for a second. Bytes that the network has not taken by
@@ -225,16 +125,6 @@ impl<E: Env> Connection<E> {
         if is_stuck {
             self.close();
         }
-    }
-
-    /// Waits for something from the broker until `due`, and watches the broker meanwhile.
-    pub(crate) async fn wait<T>(&self, due: Mono, work: impl Future<Output = T>) -> Option<T> {
-        let alarm = async {
-            while self.0.env.now() < due {
-                self.0.env.sleep_until(due.min(self.watch(Duration::ZERO))).await;
-            }
-        };
-        until(alarm, work).await
     }
 
     /// The broker's address.
@@ -569,156 +459,6 @@ impl<E: Env> Drop for Connection<E> {
         drop(state);
         if owes_nothing {
             self.0.finish();
-        }
-    }
-}
-
-impl<E: Env> Line<E> {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect(crate::NO_PANIC)
-    }
-
-    fn is_closed(&self) -> bool {
-        self.state().is_closed
-    }
-
-    fn close(&self) {
-        let mut state = self.state();
-        state.is_closed = true;
-        // Callers that wait for an answer learn of the end when their senders are dropped.
-        state.waiting.clear();
-        self.wake.notify_one();
-        self.closed.notify_one();
-        self.sent.notify_waiters();
-    }
-
-    fn finish(&self) {
-        self.state().is_finishing = true;
-        self.wake.notify_one();
-    }
-
-    /// Since when the broker has owed an answer and sent nothing, or has taken none of the bytes that wait for it.
-    fn silent_since(&self, state: &State) -> Option<Mono> {
-        let heard_at = Mono(self.arrived_at.load(Ordering::Relaxed));
-        match state.waiting.is_empty() {
-            _ if state.is_closed => None,
-            true => (state.taken < state.given).then_some(state.taken_at.max(state.owes_since)),
-            false => Some(heard_at.max(state.owes_since)),
-        }
-    }
-
-    async fn watch_loop(self: Arc<Self>, client: Weak<Inner<E>>, since: Mono) {
-        let is_over = async {
-            while self.silent_since(&self.state()) == Some(since) {
-                // A caller that was dropped has left its time-out to this task.
-                let is_left =
-                    self.state().waiting.first_key_value().is_some_and(|(_, caller)| caller.is_closed());
-                if is_left && self.config.request_timeout <= self.env.now().since(since) {
-                    return self.close();
-                }
-                self.env.sleep(LOOK_EVERY).await;
-            }
-        };
-        if until(is_over, given_up(&self.env, &client, &self.address, |_| true)).await.is_some() {
-            self.close();
-        }
-        self.state().is_watched = false;
-    }
-
-    async fn send_loop(self: Arc<Self>, stream: Arc<StreamOf<E>>) {
-        let mut queue = OutQueue::default();
-        loop {
-            let (out, is_closed) = {
-                let mut state = self.state();
-                let part = state.out.len().min(SENT_AT_ONCE_BYTES);
-                let out = state.out.split_to(part).freeze();
-                let is_finished = state.is_finishing && out.is_empty();
-                (out, state.is_closed || is_finished)
-            };
-            if is_closed {
-                return self.close();
-            }
-            if out.is_empty() {
-                self.wake.notified().await;
-                continue;
-            }
-            let bytes = out.len() as u64;
-            queue.push(Chunk::Bytes(out));
-            let closed = self.closed.notified();
-            if !matches!(until(closed, stream.send(&mut queue)).await, Some(Ok(()))) {
-                return self.close();
-            }
-            {
-                let mut state = self.state();
-                (state.taken, state.taken_at) = (state.taken + bytes, self.env.now());
-            }
-            self.sent.notify_waiters();
-        }
-    }
-
-    async fn receive_loop(self: Arc<Self>, stream: Arc<StreamOf<E>>) {
-        let mut received = ReceiveBuffer::new(ANSWER_SIZE_MAX_BYTES);
-        // A frame that takes long wakes for each part of it: who waits for it wants to know that the peer lives.
-        let mut is_slow = false;
-        loop {
-            if self.is_closed() {
-                return;
-            }
-            let arrived = async {
-                if received.has_lent_much() {
-                    return Some(received.receive_start(&*stream).await);
-                }
-                let Ok(mut room) = received.make_room() else {
-                    return Some(Err(io::ErrorKind::InvalidData.into()));
-                };
-                if is_slow {
-                    room.low_water = 1;
-                }
-                let patience = async {
-                    match room.low_water {
-                        1 => std::future::pending().await,
-                        _ => self.env.sleep(Duration::from_millis(RECEIVE_LOW_WATER_MAX_MS)).await,
-                    }
-                };
-                until(patience, received.receive(&*stream, room)).await
-            };
-            // Woken to look whether it was closed, a lost wake-up would leave it waiting for the peer.
-            let closed = async {
-                while !self.is_closed() {
-                    self.closed.notified().await;
-                }
-                self.closed.notify_one();
-            };
-            match until(closed, arrived).await {
-                Some(Some(Ok(n))) if 0 < n => self.arrived_at.store(self.env.now().0, Ordering::Relaxed),
-                Some(None) => {
-                    is_slow = true;
-                    continue;
-                }
-                _ => return self.close(),
-            }
-            loop {
-                match received.take_frame() {
-                    Ok(None) => break,
-                    Ok(Some(frame)) if 4 <= frame.len() => {
-                        is_slow = false;
-                        let id = i32::from_be_bytes(*frame.first_chunk().expect("it has four bytes"));
-                        let mut state = self.state();
-                        state.owes_since = self.env.now();
-                        let sender = state.waiting.remove(&id);
-                        let is_last = state.is_left && state.waiting.is_empty();
-                        drop(state);
-                        if is_last {
-                            self.finish();
-                        }
-                        if let Some(sender) = sender {
-                            // A caller that no longer waits misses the answer: it came too late.
-                            let _ = sender.send(frame.freeze());
-                        }
-                    }
-                    Ok(Some(_)) | Err(_) => return self.close(),
-                }
-            }
         }
     }
 }
