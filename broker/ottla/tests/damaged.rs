@@ -390,3 +390,34 @@ fn a_topic_that_was_made_again_while_a_broker_was_away_is_not_damaged() {
         );
     });
 }
+
+/// The partition had no leader until an unclean election, though all its copies were whole.
+#[test]
+fn a_partition_whose_disks_are_mounted_late_comes_back_and_holds_up_no_other() {
+    let mut cluster = Cluster::start();
+    TokioEnv::run(1, async |env| drop(cluster.written(&env).await));
+    (1..=3).for_each(|node| cluster.stop(node));
+    let places = [1, 2, 3].map(|node| cluster.dir(node));
+    for dir in &places {
+        fs::rename(dir.join("facts-0"), dir.with_extension("unmounted")).expect("it is moved");
+        std::os::unix::fs::symlink(dir.with_extension("mounted"), dir.join("facts-0")).expect("it is linked");
+    }
+    cluster.start_nodes(&[1, 2, 3]);
+    TokioEnv::run(1, async |env| {
+        let (client, deadline) = (cluster.client(&env), env.now() + Duration::from_secs(60));
+        // Fenced brokers get no replicas.
+        while let Err(e) = client.create_topic("other", 1, 3, &[]).await {
+            assert!(env.now() < deadline, "{e}");
+            env.sleep(Duration::from_millis(100)).await;
+        }
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
+        producer.deliver(ProducerRecord::new("other", "x")).await.expect("it is served");
+        for dir in &places {
+            fs::rename(dir.with_extension("unmounted"), dir.with_extension("mounted")).expect("it is moved");
+        }
+        until_so(&env, &client, is_whole).await;
+        let stored = producer.deliver(ProducerRecord::new(TOPIC, "x")).await.expect("it is served");
+        assert_eq!(stored.offset, 100);
+    });
+    (1..=3).for_each(|node| cluster.stop(node));
+}

@@ -401,9 +401,13 @@ impl<E: Env> ReplicaManager<E> {
         let offline = |why: String, trouble| {
             Offline::unopened(why, trouble, Checkpointed { recovery_point, log_start })
         };
+        let failed = |why: String, e: &io::Error| Offline {
+            is_out_of_reach: e.kind() == io::ErrorKind::PermissionDenied,
+            ..offline(why, Trouble::of(e))
+        };
         // Leave a directory that cannot be listed as it is.
-        let exists = is_dir(&self.disk, &dir)
-            .map_err(|e| offline(format!("{dir} cannot be listed: {e}"), Trouble::of(&e)))?;
+        let exists =
+            is_dir(&self.disk, &dir).map_err(|e| failed(format!("{dir} cannot be listed: {e}"), &e))?;
         if exists {
             match self.is_own(topic, &dir) {
                 Ok(true) => {}
@@ -419,12 +423,7 @@ impl<E: Env> ReplicaManager<E> {
                     return Err(Offline { is_unmade: true, ..offline(e.to_string(), Trouble::of(&e)) });
                 }
                 // The directory may well be this partition's.
-                Err(e) => {
-                    return Err(offline(
-                        format!("{dir}/{PARTITION_FILE} cannot be read: {e}"),
-                        Trouble::of(&e),
-                    ));
-                }
+                Err(e) => return Err(failed(format!("{dir}/{PARTITION_FILE} cannot be read: {e}"), &e)),
             }
             let open = if may_lack_end { Log::open_copy } else { Log::open };
             let config = self.settings.latest().config.log_config(&topic.configs);
@@ -440,12 +439,15 @@ impl<E: Env> ReplicaManager<E> {
                 let way_out = match &e {
                     OpenError::Beheaded { .. } => WITHOUT_BEGINNING,
                     OpenError::Damaged { .. } => WAY_OUT,
-                    OpenError::Disk { .. } => "",
+                    OpenError::Disk { source, .. } => return failed(e.to_string(), source),
                 };
                 Offline { way_out, ..offline(e.to_string(), e.trouble()) }
             })
         } else if recovery_point == Offset(0) {
             self.make(topic, index, log_start).map(|log| (log, Report::default()))
+        } else if self.disk.list("").is_ok_and(|names| names.contains(&dir)) {
+            let why = format!("{dir} is a link whose target is missing: mount its disk");
+            Err(Offline { is_out_of_reach: true, ..offline(why, Trouble::Failing) })
         } else {
             let why = format!("{dir} is missing, and held records up to offset {recovery_point}");
             Err(Offline { way_out: WAY_OUT, ..offline(why, Trouble::Damaged) })
