@@ -169,6 +169,9 @@ pub fn single_batch(records: &[u8]) -> Result<BatchView<'_>, BatchError> {
     }
 }
 
+/// The header of a compressed batch is believed if its largest timestamp is no older than this.
+const RECENT_MS: i64 = 60_000;
+
 /// Checks a batch against its topic's rules and stamps it where the topic sets timestamps.
 ///
 /// `batch` holds exactly one batch ([`single_batch`] has passed). `now` is the wall clock.
@@ -195,9 +198,11 @@ pub fn check(batch: &mut [u8], rules: &Rules, now: Timestamp) -> Result<(), Batc
         .ok_or_else(|| BatchError::Invalid("The batch names an unknown compression codec.".into()))?;
     // Sarama up to 1.45.0 leaves the largest timestamp to the broker.
     let lacks_max = view.max_timestamp() < view.base_timestamp();
+    // kafka-go and early franz-go write the last record's. A later one in between would expire with it.
+    let may_hide_later = 2 < view.record_count() && view.max_timestamp() < now.0.saturating_sub(RECENT_MS);
     let max_timestamp = if codec == Codec::None {
         check_plain(&view, rules, now)?
-    } else if rules.deep || rules.key_required || lacks_max {
+    } else if rules.deep || rules.key_required || lacks_max || may_hide_later {
         check_compressed(codec, &view, rules, now)?
     } else {
         let ends = [view.base_timestamp(), view.max_timestamp()];
@@ -401,6 +406,17 @@ mod tests {
         let whole = batch(Codec::Gzip, &[NOW.0, NOW.0 + 7, NOW.0 + 1]);
         let mut bytes = whole.clone();
         bytes[35..43].copy_from_slice(&(-1i64).to_be_bytes());
+        builder::seal(&mut bytes);
+        assert_eq!(check(&mut bytes, &RULES, NOW), Ok(()));
+        assert_eq!(bytes, whole);
+    }
+
+    #[test]
+    fn a_fresh_record_between_old_ones_counts_in_a_compressed_batch() {
+        let old = NOW.0 - 864_000_000;
+        let whole = batch(Codec::Gzip, &[old, NOW.0, old]);
+        let mut bytes = whole.clone();
+        bytes[35..43].copy_from_slice(&old.to_be_bytes());
         builder::seal(&mut bytes);
         assert_eq!(check(&mut bytes, &RULES, NOW), Ok(()));
         assert_eq!(bytes, whole);
