@@ -99,6 +99,18 @@ fn end_offset() -> Vec<u8> {
     [&(body.len() as i32).to_be_bytes()[..], &body].concat()
 }
 
+/// Asks for the end of partition 0 of `t`.
+async fn end_of(stream: &impl Stream) -> i64 {
+    send(stream, end_offset()).await.expect("it reads");
+    let mut buf = BytesMut::with_capacity(4096);
+    loop {
+        assert!(0 < stream.recv(&mut buf, RECEIVE_MAX).await.expect("it answers"));
+        if let Some(mut answer) = split_frame(&mut buf, RECEIVE_MAX).expect("it is a frame") {
+            return answer.split_off(answer.len() - 8).get_i64();
+        }
+    }
+}
+
 /// A second request that was appended while the first one's sync was under way once waited for the request
 /// after it, or for its timeout: the connection was told of the first end only.
 #[test]
@@ -151,15 +163,7 @@ fn who_sends_with_acks_0_and_asks_for_the_end_finds_it_behind_what_was_sent() {
         with_connection(seed, move |_, stream| async move {
             for sent in 1..=50 {
                 send(&stream, produce(0)).await.expect("it reads");
-                send(&stream, end_offset()).await.expect("it reads");
-                let mut buf = BytesMut::with_capacity(4096);
-                let mut answer = loop {
-                    assert!(0 < stream.recv(&mut buf, RECEIVE_MAX).await.expect("it answers"));
-                    if let Some(frame) = split_frame(&mut buf, RECEIVE_MAX).expect("it is a frame") {
-                        break frame;
-                    }
-                };
-                assert_eq!(answer.split_off(answer.len() - 8).get_i64(), sent, "seed {seed}: the end");
+                assert_eq!(end_of(&stream).await, sent, "seed {seed}: the end");
             }
         });
     }
@@ -200,4 +204,22 @@ fn no_batch_passes_a_refused_one_of_its_producer() {
             assert_eq!(numbered(&stream, 8, 1).await, code);
         }
     });
+}
+
+/// The end of a connection was seen while a request waited, and the records behind that request were dropped.
+#[test]
+fn records_with_acks_0_are_stored_though_their_producer_has_left() {
+    for seed in 0..20 {
+        with_connection(seed, move |env, stream| async move {
+            // Metadata, version 1: the broker creates the topic `new`, which takes a while.
+            let mut body = [3i16, 1, 0, 3, -1].map(i16::to_be_bytes).concat();
+            body.extend(b"\0\0\0\x01\0\x03new");
+            let creates = [&(body.len() as i32).to_be_bytes()[..], &body].concat();
+            send(&stream, [&produce(0)[..], &creates, &produce(0)].concat()).await.expect("it reads");
+            drop(stream);
+            env.sleep(Duration::from_secs(2)).await;
+            let stream = env.network().connect("b1:9092").await.expect("it listens");
+            assert_eq!(end_of(&stream).await, 2, "seed {seed}");
+        });
+    }
 }

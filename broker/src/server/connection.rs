@@ -223,7 +223,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         let (stream, origin, signal) = (&self.stream, &self.origin, &self.signal);
         let waits = peek(&frame).and_then(|(key, ..)| Api::of(key)).is_some_and(|api| api.only_waits);
         let mut reply = std::mem::take(&mut self.reply);
-        let mut has_waited = false;
+        let (mut has_waited, mut gone) = (false, None);
         let result = {
             let mut handled = pin!(broker.handle(frame.freeze(), &self.origin, &self.signal, &mut reply));
             let mut watch = pin!(async {
@@ -238,16 +238,15 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             });
             // Only waiting may be given up half-way. A change that was begun goes on to its end though nobody
             // waits for the answer: its records may be in the log already.
-            let mut gone = None;
-            let has_waited = &mut has_waited;
+            let (has_waited, gone) = (&mut has_waited, &mut gone);
             poll_fn(|cx| {
                 if let Poll::Ready(result) = handled.as_mut().poll(cx) {
-                    return Poll::Ready(gone.take().map_or(result, |e| Err(Close::Gone(e))));
+                    return Poll::Ready(result);
                 }
                 if gone.is_none()
                     && let Poll::Ready(e) = watch.as_mut().poll(cx)
                 {
-                    gone = Some(e);
+                    *gone = Some(e);
                 }
                 *has_waited = true;
                 match gone.take_if(|_| waits) {
@@ -261,7 +260,15 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             self.runs_since = broker.env.now();
         }
         self.reply = reply;
-        result?;
+        match gone {
+            None => result?,
+            // A producer with acks=0 may leave once its records are sent: those behind this request are appended still.
+            Some(e) if e.kind() == io::ErrorKind::UnexpectedEof && self.received.has_frame() => {
+                result?;
+                return self.send().await.or(Ok(()));
+            }
+            Some(e) => return Err(Close::Gone(e)),
+        }
         self.send().await
     }
 
