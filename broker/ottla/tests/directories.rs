@@ -216,6 +216,36 @@ fn a_start_says_that_it_begins_with_no_data() {
     node.stop();
 }
 
+/// The marker of its clean stop vouched for checkpoints from before the crash, and the segments behind them were set aside.
+#[test]
+fn a_run_as_a_controller_alone_leaves_a_crash_to_be_recovered() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (at, controller) = (port(), format!("127.0.0.1:{}", port()));
+    let start = |roles: &str, clients: &str| {
+        let mut node = Node::start(&[
+            "node.id=1".to_owned(),
+            format!("process.roles={roles}"),
+            format!("controller.quorum.voters=1@{controller}"),
+            format!("listeners={clients}CONTROLLER://{controller}"),
+            format!("log.dirs={}", dir.path().display()),
+        ]);
+        node.serves();
+        node
+    };
+    let as_broker = || start("broker,controller", &format!("PLAINTEXT://127.0.0.1:{at},"));
+    let node = as_broker();
+    ottla(at, &["topic", "create", "orders", "--config", "segment.bytes=1048576"], "");
+    ottla(at, &["produce", "orders"], "first\n");
+    node.stop();
+    let node = as_broker();
+    ottla(at, &["produce", "orders"], &format!("{}\n", "x".repeat(1000)).repeat(3000));
+    drop(node);
+    start("controller", "").stop();
+    let node = as_broker();
+    assert_eq!(ottla(at, &["consume", "orders"], "").lines().count(), 3001);
+    node.stop();
+}
+
 #[test]
 fn only_what_is_needless_is_removed() {
     let parent = tempfile::tempdir().expect("a directory");

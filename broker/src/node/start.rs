@@ -32,7 +32,7 @@ use crate::{
         compaction::Cleaner,
         directory::{
             Directory, adopt_restored, check_alone, find_directory, format_directory, given_cluster,
-            meta_properties,
+            may_have_partitions, meta_properties,
         },
         registration::Identity,
         retention::KeptClock,
@@ -59,6 +59,8 @@ pub struct Running<E: Env> {
     pub is_broker: bool,
     /// For what this start formatted the log directory, if it did.
     pub formatted: Option<&'static str>,
+    /// The directory has partitions that a crash has left, and this node has not recovered them: it is no broker.
+    leaves_unrecovered: bool,
     connections: tokio_util::task::TaskTracker,
 }
 
@@ -369,7 +371,7 @@ impl<E: Env> Broker<E> {
             broker.end();
             // A moved directory has kept its marker, or was found to be old.
             if checkpoints.clean && !checkpoints.is_moved {
-                broker.leave_clean().await;
+                broker.leave_clean(true).await;
             }
             return served.unwrap_or(Ok(())).map(|()| None);
         }
@@ -380,7 +382,8 @@ impl<E: Env> Broker<E> {
         let all = others.into_iter().chain(for_controllers);
         let addresses = all.map(|(s, port)| address(&s.host, *port)).collect();
         let is_broker = topology.is_broker;
-        Ok(Some(Running { broker, addresses, is_broker, formatted, connections }))
+        let leaves_unrecovered = !is_broker && !checkpoints.clean && may_have_partitions(&broker.disk);
+        Ok(Some(Running { broker, addresses, is_broker, formatted, leaves_unrecovered, connections }))
     }
 
     /// Takes the original's vote and broker epoch from a copy of a running node's directory.
@@ -646,22 +649,22 @@ impl<E: Env> Running<E> {
         self.connections.close();
         // A client that does not take its answer holds up no stop.
         until(self.broker.env.sleep(LAST_ANSWERS_MAX), self.connections.wait()).await;
-        let clean = self.broker.leave_clean().await;
+        let clean = self.broker.leave_clean(!self.leaves_unrecovered).await;
         tracing::info!(clean, "stopped");
     }
 }
 
 impl<E: Env> Broker<E> {
     /// Makes everything durable, and leaves the marker by which the next start believes the checkpoints; says whether the
-    /// marker is there.
-    async fn leave_clean(&self) -> bool {
+    /// marker is there. The checkpoints of logs that were not opened are right only if the directory `is_recovered`.
+    async fn leave_clean(&self, is_recovered: bool) -> bool {
         let all = self.replicas.checkpoint_all();
         all.iter().for_each(|p| p.finish());
         let flusher = &self.replicas.flusher;
         let are_kept = flusher.checkpoint().await && flusher.checkpoint_starts().await;
         let is_whole = are_kept && all.iter().all(|p| p.offline().is_none() && p.is_checkpointed());
         // The marker says in which epoch the broker served last.
-        let is_whole = is_whole && !self.registers.load(Ordering::Relaxed);
+        let is_whole = is_whole && is_recovered && !self.registers.load(Ordering::Relaxed);
         let mark = async {
             let marker = clean_marker(&self.disk)?;
             replace_file(&self.disk, CLEAN_FILE, marker.into()).await
