@@ -268,13 +268,22 @@ fn only_what_is_needless_is_removed() {
             }
         }
     };
-    bring_back("gone-0");
-    serving(dir, at).stop();
     let strays =
         || tree(dir).into_keys().filter(|name| name.starts_with("gone-0") && name.contains("-stray"));
-    assert!(strays().any(|name| name.ends_with("-stray/00000000000000000000.log")), "{:?}", tree(dir).keys());
-    let aside = strays().next().expect("the directory stands before its files");
-    fs::remove_dir_all(dir.join(aside)).expect("it is there");
+    for knows_last_stop in [true, false] {
+        bring_back("gone-0");
+        if !knows_last_stop {
+            fs::remove_file(dir.join("replication-offset-checkpoint")).expect("it is there");
+        }
+        serving(dir, at).stop();
+        assert!(
+            strays().any(|name| name.ends_with("-stray/00000000000000000000.log")),
+            "{:?}",
+            tree(dir).keys()
+        );
+        let aside = strays().next().expect("the directory stands before its files");
+        fs::remove_dir_all(dir.join(aside)).expect("it is there");
+    }
     let foreign: &[(&str, &str)] = &[
         ("backup-20261217/00000000000000000000.log", "a copy"),
         ("notes/to-delete", "a note"),

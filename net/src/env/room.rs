@@ -2,6 +2,7 @@
 
 use std::{
     fs, io,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{
         Mutex,
@@ -135,7 +136,8 @@ impl Room {
 
     fn make(&self, bytes: u64) -> io::Result<()> {
         let file = fs::OpenOptions::new().write(true).create(true).truncate(false).open(&self.path)?;
-        if file.metadata()?.len() == bytes {
+        // A copy of the file may be sparse.
+        if file.metadata().map(|found| found.len() == bytes && bytes <= found.blocks() * 512)? {
             return Ok(());
         }
         let grow = |from, by| retry_on_intr(|| fallocate(&file, FallocateFlags::empty(), from, by));

@@ -213,10 +213,15 @@ impl Logs {
                 if !is_known || step("listing the log directory", &path, is_dir(&source.disk, &dir))? {
                     continue;
                 }
-                let (known, config_of) = (Known::default(), config.log_config(&topic.configs));
-                let Ok((log, _)) = Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall())
-                else {
-                    continue;
+                // All of it counts as durable: a look cuts nothing off that lies behind damage.
+                let known = Known { recovery_point: Offset(i64::MAX), ..Known::default() };
+                let config_of = config.log_config(&topic.configs);
+                let log = match Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall()) {
+                    Ok((log, _)) => log,
+                    Err(why) => {
+                        self.notes.push(format!("{path}/{name} is not used, and left as it is: {why}"));
+                        continue;
+                    }
                 };
                 let best = self
                     .copies

@@ -126,13 +126,12 @@ impl Checkpoints {
         };
         // High watermarks are not synced: a lost one is learned again.
         let (high_watermarks, served) = match offsets(checkpoint::HIGH_WATERMARK_FILE) {
-            Ok(found) => {
-                let found = found.unwrap_or_default();
+            Ok(Some(found)) => {
                 let served = found.get(&(METADATA_TOPIC.to_owned(), 0)).copied();
                 (found, served.unwrap_or(Offset(0)))
             }
             // Without the file no topic counts as deleted since the last stop.
-            Err(_) => (Offsets::new(), Offset(i64::MAX)),
+            Ok(None) | Err(_) => (Offsets::new(), Offset(i64::MAX)),
         };
         let recovery_points = offsets(checkpoint::RECOVERY_POINT_FILE)?;
         // In a copy the marks may be of later logs than those beside them. Without them everything is compacted once more.
