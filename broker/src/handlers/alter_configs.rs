@@ -73,6 +73,7 @@ impl<E: Env> Broker<E> {
         let decide = |image: &Image, subject: Subject<'_>, configs: &[Edit]| {
             let changes: Vec<(String, ConfigChange)> =
                 configs.iter().map(change).collect::<Result<_, _>>()?;
+            controller::check_inherited_policy(image, subject, &changes, &self.settings.latest().config)?;
             controller::alter_configs(image, subject, &changes)
         };
         let (asked, ours): (Vec<_>, Vec<_>) = asked.partition(|(kind, ..)| *kind != LOGGER);

@@ -89,6 +89,31 @@ pub fn alter_configs(
     record(image, subject, values)
 }
 
+/// Refuses to edit a policy of cleanup that is inherited from a `broker`. An edit begins at the built-in `delete`, as in Kafka:
+/// retention would remove what the broker's policy keeps.
+///
+/// # Errors
+/// A change is such an edit.
+pub fn check_inherited_policy(
+    image: &Image,
+    subject: Subject<'_>,
+    changes: &[(String, ConfigChange)],
+    broker: &BrokerConfig,
+) -> Result<(), Refusal> {
+    let inherited = broker.list("log.cleanup.policy");
+    for (name, change) in changes {
+        let is_edit = matches!(change, ConfigChange::Append(_) | ConfigChange::Subtract(_));
+        let is_policy = matches!(name.as_str(), "cleanup.policy" | "log.cleanup.policy");
+        let is_inherited = subject.configs(image).is_some_and(|own| !own.contains_key(name));
+        if is_edit && is_policy && is_inherited && inherited != ["delete"] {
+            let why =
+                format!("{name} is '{}' by the broker's settings: set the whole value.", inherited.join(","));
+            return refuse(ErrorCode::InvalidConfig, why);
+        }
+    }
+    Ok(())
+}
+
 /// Decides about all settings at once: those that are not given have their defaults again.
 ///
 /// # Errors
@@ -449,5 +474,16 @@ mod tests {
         let (name, half) = ("leader.replication.throttled.replicas", |item: &str| item.repeat(17_000));
         let grown = edited(name, config::topic_setting(name), Some(&half("1")), Edit::Append, &half("2"));
         assert_eq!(grown.unwrap_err().code, ErrorCode::InvalidConfig);
+    }
+
+    #[test]
+    fn a_policy_that_is_inherited_gets_no_deletion_by_an_edit() {
+        let changes = [("log.cleanup.policy".to_owned(), ConfigChange::Append("compact".into()))];
+        let check =
+            |broker: &BrokerConfig| check_inherited_policy(&image(), Subject::Broker(None), &changes, broker);
+        let mut broker = BrokerConfig::default();
+        assert_eq!(check(&broker), Ok(()));
+        broker.set("log.cleanup.policy", "compact").unwrap();
+        assert!(check(&broker).is_err());
     }
 }

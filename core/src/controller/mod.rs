@@ -21,7 +21,7 @@ pub mod snapshot;
 mod topics;
 
 pub use client_metrics::CLIENT_METRICS;
-pub use configs::{ConfigChange, Subject, alter_configs, replace_configs};
+pub use configs::{ConfigChange, Subject, alter_configs, check_inherited_policy, replace_configs};
 pub use features::{FeatureChange, update_features};
 pub use image::{BrokerImage, FEATURES, Image, PartitionImage, TopicImage};
 pub use sessions::Sessions;

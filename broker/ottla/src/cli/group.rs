@@ -244,7 +244,7 @@ async fn targets(
             // Without a committed offset, shift from the start.
             from.unwrap_or(start).saturating_add(target.shift_by.unwrap_or(0))
         };
-        rows.push(Row { from, to: wanted.clamp(start, end), place });
+        rows.push(Row { from, to: wanted.max(start).min(end), place });
     }
     Ok(rows)
 }
