@@ -28,7 +28,11 @@ impl Node {
 
     /// Starts another release's binary.
     pub(crate) fn start_program(program: &str, settings: &[String]) -> Node {
-        let mut command = Command::new(program);
+        Node::start_by(Command::new(program), settings)
+    }
+
+    /// Starts it by a command that ends with the binary.
+    pub(crate) fn start_by(mut command: Command, settings: &[String]) -> Node {
         without_settings(&mut command);
         command.arg("serve").args(["--set", "ottla.http.listener=", "--set", "ottla.cores=1"]);
         settings.iter().for_each(|setting| {

@@ -87,8 +87,8 @@ pub(crate) struct Offline {
     pub(crate) may_open: bool,
     /// How often it was.
     pub(crate) tries: u32,
-    /// The files are out of reach, by their permissions or behind a broken link. Nothing says that the disk fails.
-    pub(crate) is_out_of_reach: bool,
+    /// The permissions of its files forbid to open it. Nothing says that the disk fails.
+    pub(crate) is_forbidden: bool,
     /// The advice to an operator, if no other broker has the partition.
     pub(crate) way_out: &'static str,
 }
@@ -112,7 +112,7 @@ impl Offline {
             is_unmade: false,
             may_open: false,
             tries: 0,
-            is_out_of_reach: false,
+            is_forbidden: false,
             way_out: "",
         }
     }
@@ -197,28 +197,19 @@ impl<E: Env> Partition<E> {
         is_for_now.then(|| offline.clone())
     }
 
-    /// Notes that the log could not be opened once more. A copy that `others` have is given up after some tries: while its disk
-    /// counts as failing, this broker leads nothing, and one bad sector would keep it so. A copy that is out of reach on all
-    /// brokers is kept, and holds up its own partition alone from then on.
-    pub(crate) fn still_unopened(&self, others: bool) {
+    /// Notes that the log could not be opened once more. A copy that `may_go` is given up after some tries: while its disk
+    /// counts as failing, this broker leads nothing, and one bad sector would keep it so.
+    pub(crate) fn still_unopened(&self, may_go: bool) {
         let mut inner = self.lock();
         let Err(offline) = &mut inner.log else { return };
-        offline.tries = offline.tries.saturating_add(1);
-        if offline.tries < OPENS_AGAIN || offline.trouble == Trouble::Refused {
-            return;
-        }
-        let (topic, index, why) = (&self.topic, self.index, &offline.why);
-        if others {
+        offline.tries += 1;
+        if may_go && OPENS_AGAIN <= offline.tries {
+            let (topic, index, why) = (&self.topic, self.index, &offline.why);
             tracing::error!(
                 "{topic}-{index}: {why}; this copy is given up, and fetched again from another broker"
             );
             (offline.trouble, offline.may_open) = (Trouble::Damaged, false);
             inner.troubles.damaged.notify_one();
-        } else if offline.is_out_of_reach {
-            tracing::error!(
-                "{topic}-{index}: {why}; it stays offline until it can be opened, and other partitions are served"
-            );
-            offline.trouble = Trouble::Refused;
         }
     }
 

@@ -402,7 +402,7 @@ impl<E: Env> ReplicaManager<E> {
             Offline::unopened(why, trouble, Checkpointed { recovery_point, log_start })
         };
         let failed = |why: String, e: &io::Error| Offline {
-            is_out_of_reach: e.kind() == io::ErrorKind::PermissionDenied,
+            is_forbidden: e.kind() == io::ErrorKind::PermissionDenied,
             ..offline(why, Trouble::of(e))
         };
         // Leave a directory that cannot be listed as it is.
@@ -445,9 +445,6 @@ impl<E: Env> ReplicaManager<E> {
             })
         } else if recovery_point == Offset(0) {
             self.make(topic, index, log_start).map(|log| (log, Report::default()))
-        } else if self.disk.list("").is_ok_and(|names| names.contains(&dir)) {
-            let why = format!("{dir} is a link whose target is missing: mount its disk");
-            Err(Offline { is_out_of_reach: true, ..offline(why, Trouble::Failing) })
         } else {
             let why = format!("{dir} is missing, and held records up to offset {recovery_point}");
             Err(Offline { way_out: WAY_OUT, ..offline(why, Trouble::Damaged) })
@@ -704,7 +701,10 @@ impl<E: Env> ReplicaManager<E> {
                 Ok(log) => tracing::warn!("{} is there now. It was offline: {}", log.dir(), offline.why),
                 Err(still) if matches!(still.trouble, Trouble::Exhausted | Trouble::Full) => break,
                 Err(still) if still.may_open && still.why == offline.why => {
-                    waiting.still_unopened(partition.in_sync.iter().any(|node| *node != self.node.0));
+                    let is_elsewhere = partition.in_sync.iter().any(|node| *node != self.node.0);
+                    // Files that root owns on all nodes would keep all brokers fenced.
+                    waiting
+                        .still_unopened(is_elsewhere || still.is_forbidden && 1 < partition.replicas.len());
                     continue;
                 }
                 Err(still) => tracing::error!("{}-{index} is offline: {}", topic.name, still.why),
