@@ -22,7 +22,7 @@ use crate::{
     quorum::{ELECTION_FILE, METADATA_TOPIC},
     storage::{
         original,
-        replicas::{PARTITION_FILE, directory},
+        replicas::{PARTITION_FILE, directory, split},
     },
 };
 
@@ -205,8 +205,10 @@ pub(crate) fn find_directory<D: Disk>(
     let id = value("directory.id")?.parse().map_err(|()| damaged())?;
     // Without its metadata this node would begin a new cluster, in which none of its partitions exists.
     let metadata = directory(METADATA_TOPIC, 0);
+    let is_partition =
+        |name: &&String| disk.open(&format!("{name}/{PARTITION_FILE}"), OpenMode::Existing).is_ok();
     if !names.contains(&metadata)
-        && let Some(partition) = names.iter().find(|name| is_partition(disk, name))
+        && let Some(partition) = names.iter().find(is_partition)
     {
         let way_out = match topology.is_standalone {
             true => format!(
@@ -230,13 +232,9 @@ pub(crate) fn find_directory<D: Disk>(
     }))
 }
 
-fn is_partition<D: Disk>(disk: &D, name: &str) -> bool {
-    disk.open(&format!("{name}/{PARTITION_FILE}"), OpenMode::Existing).is_ok()
-}
-
-/// Whether a directory has logs beside that of the metadata, or cannot be listed.
+/// Whether a directory has names of logs beside that of the metadata, or cannot be listed.
 pub(crate) fn may_have_partitions<D: Disk>(disk: &D) -> bool {
-    let is_log = |name: &String| *name != directory(METADATA_TOPIC, 0) && is_partition(disk, name);
+    let is_log = |name: &String| split(name).is_some_and(|(topic, _)| topic != METADATA_TOPIC);
     disk.list("").map_or(true, |names| names.iter().any(is_log))
 }
 

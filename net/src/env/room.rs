@@ -137,13 +137,14 @@ impl Room {
     fn make(&self, bytes: u64) -> io::Result<()> {
         let file = fs::OpenOptions::new().write(true).create(true).truncate(false).open(&self.path)?;
         // A copy of the file may be sparse.
-        if file.metadata().map(|found| found.len() == bytes && bytes <= found.blocks() * 512)? {
+        let held = file.metadata().map(|found| found.len().min(found.blocks() * 512))?;
+        if held == bytes && file.metadata()?.len() == bytes {
             return Ok(());
         }
         let grow = |from, by| retry_on_intr(|| fallocate(&file, FallocateFlags::empty(), from, by));
         if grow(0, bytes).is_err() {
             // The room that there is goes back to the reserve, before partitions take it.
-            for from in (file.metadata()?.len()..bytes).step_by(BLOCK_BYTES as usize) {
+            for from in (held..bytes).step_by(BLOCK_BYTES as usize) {
                 grow(from, BLOCK_BYTES.min(bytes - from))?;
             }
         }

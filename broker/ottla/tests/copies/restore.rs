@@ -138,11 +138,13 @@ fn restored_directories_are_copied_to_their_nodes_and_one_comes_late() {
 #[test]
 fn damage_is_not_restored_unasked() {
     // The version of a batch's format is wrong in the last segment, and one before the last is cut short.
-    damage_is_not_restored("log.roll.hours=168", |log, batch| log[batch + 16] = 99);
-    damage_is_not_restored("log.roll.ms=1", |log, batch| log.truncate(batch + 30));
+    damage_is_not_restored("log.roll.hours=168", false, |log, batch| log[batch + 16] = 99);
+    for has_moved in [false, true] {
+        damage_is_not_restored("log.roll.ms=1", has_moved, |log, batch| log.truncate(batch + 30));
+    }
 }
 
-fn damage_is_not_restored(roll: &str, damage: impl FnOnce(&mut Vec<u8>, usize)) {
+fn damage_is_not_restored(roll: &str, has_moved: bool, damage: impl FnOnce(&mut Vec<u8>, usize)) {
     let parent = tempfile::tempdir().expect("a directory");
     let (dir, at) = (parent.path().join("data").display().to_string(), port());
     let settings =
@@ -173,6 +175,11 @@ fn damage_is_not_restored(roll: &str, damage: impl FnOnce(&mut Vec<u8>, usize)) 
     }
     damage(&mut log, batch);
     fs::write(&file, log).expect("it is ours");
+    if has_moved {
+        let told = fs::read_to_string(format!("{dir}/flights-0/partition.metadata")).expect("it is there");
+        let id = told.split_whitespace().last().expect("the topic's id");
+        fs::rename(format!("{dir}/flights-0"), format!("{dir}/flights-0.{id}-delete")).expect("it is ours");
+    }
 
     let restore = |more: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));

@@ -213,24 +213,19 @@ impl Logs {
                 if !is_known || step("listing the log directory", &path, is_dir(&source.disk, &dir))? {
                     continue;
                 }
-                // All of it counts as durable: a look cuts nothing off that lies behind damage.
-                let known = Known { recovery_point: Offset(i64::MAX), ..Known::default() };
-                let config_of = config.log_config(&topic.configs);
-                let log = match Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall()) {
-                    Ok((log, _)) => log,
-                    Err(why) => {
-                        self.notes.push(format!("{path}/{name} is not used, and left as it is: {why}"));
-                        continue;
-                    }
+                let (known, config_of) = (Known::default(), config.log_config(&topic.configs));
+                let ends = self.copies.get(&PartitionId { topic: topic.id, index });
+                let best = ends.and_then(|ends| ends.values().max());
+                let is_needed = match Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall())
+                {
+                    Ok((log, _)) => best.is_none_or(|best| *best < end_of(&log)),
+                    // The first start would remove the only copy, with all that lies before its damage.
+                    Err(OpenError::Damaged { .. }) => best.is_none(),
+                    Err(_) => false,
                 };
-                let best = self
-                    .copies
-                    .get(&PartitionId { topic: topic.id, index })
-                    .and_then(|ends| ends.values().max());
-                if best.is_some_and(|best| end_of(&log) <= *best) {
+                if !is_needed {
                     continue;
                 }
-                drop(log);
                 step("renaming a log", &path, source.disk.rename(&name, &dir))?;
                 self.take(env, config, source, topic, index, false).await?;
                 self.notes.push(format!("{path}/{dir} is used again: it was {name}"));
