@@ -53,14 +53,14 @@ impl<E: Env> Cleaner<E> {
             {
                 self.env.sleep(left.min(LOOK)).await;
             }
-            let now = self.clock.wall(&self.env);
+            let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
             resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
             let ratio = |partition: Arc<Partition<E>>| {
                 resting
                     .get(&partition.id())
                     .is_none_or(|resting| resting.until <= self.env.now())
                     .then_some(())?;
-                let dirt = partition.dirt(now).filter(|dirt| dirt.is_due)?;
+                let dirt = partition.dirt(now, &expiry).filter(|dirt| dirt.is_due)?;
                 Some((dirt.ratio, partition))
             };
             let mut due: Vec<_> = self.replicas.all().into_iter().filter_map(ratio).collect();

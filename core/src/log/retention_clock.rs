@@ -86,7 +86,9 @@ pub struct RetentionClock {
 pub struct Expiry {
     /// Offsets and ids that were to be kept until this time have expired.
     pub at: Timestamp,
-    /// The same clock when the process began.
+    /// The wall clock at that time.
+    shown: Timestamp,
+    /// The same clock as `at` when the process began.
     began: Timestamp,
     lags: Lags,
 }
@@ -96,9 +98,15 @@ impl Expiry {
     pub const fn by(at: Timestamp) -> Expiry {
         Expiry {
             at,
+            shown: at,
             began: Timestamp(i64::MIN),
             lags: [Lag { by_ms: 0, from: Timestamp(0), until: Timestamp(0) }; 8],
         }
+    }
+
+    /// The age of a record in milliseconds, by the clock that its timestamp is nearest to.
+    pub fn age_ms(&self, timestamp: i64) -> i64 {
+        age_ms(&[self.at, self.shown], timestamp)
     }
 
     /// Whether something was stamped so long ago. What a clock has stamped that was never set counts from the beginning of
@@ -110,6 +118,11 @@ impl Expiry {
         };
         stored_ms.saturating_add(lasts_ms) <= self.at.0
     }
+}
+
+fn age_ms(clocks: &[Timestamp], timestamp: i64) -> i64 {
+    let ages = clocks.iter().map(|now| now.0.saturating_sub(timestamp));
+    ages.min_by_key(|age| age.saturating_abs()).expect("there is a clock")
 }
 
 /// How far the clock was behind when it showed this time, in milliseconds.
@@ -293,8 +306,7 @@ impl RetentionTime {
     /// The age of what was stored at `timestamp`, in milliseconds; negative if that lies ahead. Of the clocks the one
     /// counts that `timestamp` is nearest to: it was stamped by that one.
     pub fn age_ms(self, timestamp: i64) -> i64 {
-        let ages = [self.wall, self.steady, self.furthest].map(|now| now.0.saturating_sub(timestamp));
-        ages.into_iter().min_by_key(|age| age.saturating_abs()).expect("there are three")
+        age_ms(&[self.wall, self.steady, self.furthest], timestamp)
     }
 
     /// When this run is, by the monotonic clock.
@@ -339,7 +351,7 @@ impl RetentionTime {
     pub fn expiry(self) -> Expiry {
         let at = self.wall.min(self.steady);
         let ran_ms = self.now.since(self.began_at).as_millis() as i64;
-        Expiry { at, began: Timestamp(at.0.saturating_sub(ran_ms)), lags: self.lags }
+        Expiry { at, shown: self.wall, began: Timestamp(at.0.saturating_sub(ran_ms)), lags: self.lags }
     }
 }
 

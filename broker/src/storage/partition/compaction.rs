@@ -7,6 +7,7 @@ use ottla_core::{
     log::{
         Log,
         compaction::{Compaction, CompactionRules, Dirt, Replaced, Replacement},
+        retention_clock::Expiry,
     },
     planted,
     types::{Offset, Timestamp},
@@ -27,10 +28,10 @@ impl<E: Env> Inner<E> {
 
 impl<E: Env> Partition<E> {
     /// How much could be compacted; `None` if nothing can be.
-    pub(crate) fn dirt(&self, now: Timestamp) -> Option<Dirt> {
+    pub(crate) fn dirt(&self, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
-        log.dirt(inner.compactable_to(log), now)
+        log.dirt(inner.compactable_to(log), now, expiry)
     }
 
     /// Begins to compact the log, unless its settings have changed since it was found due.
@@ -38,7 +39,7 @@ impl<E: Env> Partition<E> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         let limit = inner.compactable_to(log);
-        log.dirt(limit, rules.now).map(|_| log.compact(limit, rules))
+        log.dirt(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
     }
 
     /// Puts a compacted segment in its place; returns the log's directory, and what is to be retired once that is synced.

@@ -65,14 +65,14 @@ pub struct Replacement<D: Disk> {
 
 impl<D: Disk> Log<D> {
     /// How many segments could be compacted: sealed ones up to `limit` that a crash leaves as they are, and that are old
-    /// enough.
-    fn compactable(&self, limit: Offset, now: Timestamp) -> usize {
+    /// enough by the time that retention believes.
+    fn compactable(&self, limit: Offset, expiry: &Expiry) -> usize {
         if !self.config.compact {
             return 0;
         }
         let lag_ms = self.config.min_compaction_lag_ms;
         let is_old = |s: &Segment<D>| {
-            lag_ms == 0 || s.newest_ms(&self.disk).is_ok_and(|newest| newest < now.0.saturating_sub(lag_ms))
+            lag_ms == 0 || s.newest_ms(&self.disk).is_ok_and(|newest| lag_ms < expiry.age_ms(newest))
         };
         let sealed = &self.segments[..self.segments.len() - 1];
         let limit = limit.min(self.recovery_point);
@@ -91,8 +91,8 @@ impl<D: Disk> Log<D> {
 
     /// Returns how much was written since the log was last compacted; `None` if nothing can be. Up to `limit` all is committed,
     /// its transactions have ended, and the directory's checkpoint has it below the recovery point.
-    pub fn dirt(&self, limit: Offset, now: Timestamp) -> Option<Dirt> {
-        let found = &self.segments[..self.compactable(limit, now)];
+    pub fn dirt(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
+        let found = &self.segments[..self.compactable(limit, expiry)];
         found.last().filter(|last| self.compacted_to < last.end)?;
         let first = found.partition_point(|s| s.end <= self.compacted_to);
         let bytes = |segments: &[Segment<D>]| segments.iter().map(|s| s.size).sum::<u64>() as f64;
@@ -105,7 +105,7 @@ impl<D: Disk> Log<D> {
     /// Begins to compact the log, up to the same limit.
     pub fn compact(&self, limit: Offset, rules: &CompactionRules) -> Compaction<D> {
         let cleaned = self.compacted_to;
-        let found = &self.segments[..self.compactable(limit, rules.now)];
+        let found = &self.segments[..self.compactable(limit, &rules.expiry)];
         let source = |s: &Segment<D>| Source {
             base: s.base,
             end: s.end,

@@ -172,7 +172,7 @@ impl Bench {
     /// Compacts what can be; power is lost after some steps.
     fn compact(&mut self, keys: usize, power_lasts: Option<usize>) {
         let last_stable = self.log.last_stable(self.log.log_end());
-        if self.log.dirt(last_stable, Timestamp(self.now)).is_none() {
+        if self.log.dirt(last_stable, Timestamp(self.now), &Expiry::by(Timestamp(self.now))).is_none() {
             return;
         }
         let now = Timestamp(self.now);
@@ -324,7 +324,10 @@ fn a_log_becomes_as_small_as_its_keys() {
     bench.compact(100, None);
     bench.check();
     assert!(bench.log.size_bytes() < 3_000 && bench.log.segments.len() < 6, "{}", bench.log.size_bytes());
-    assert_eq!(bench.log.dirt(bench.log.log_end(), Timestamp(bench.now)), None);
+    assert_eq!(
+        bench.log.dirt(bench.log.log_end(), Timestamp(bench.now), &Expiry::by(Timestamp(bench.now))),
+        None
+    );
     let names = bench.disk.list(DIR).unwrap();
     assert!(names.iter().all(|name| !name.contains(CLEANED)));
     assert_eq!(names.iter().filter(|name| name.ends_with(".log")).count(), bench.log.segments.len());
@@ -390,7 +393,10 @@ fn records_without_a_timestamp_wait_for_the_least_lag() {
         bench.stage(&builder);
     }
     bench.checkpoint();
-    let is_due = |after_ms| bench.log.dirt(bench.log.log_end(), Timestamp(bench.now + after_ms)).is_some();
+    // A clock that is a month ahead makes nothing old.
+    let (end, shown) = (bench.log.log_end(), Timestamp(bench.now + 30 * 86_400_000));
+    let is_due =
+        |after_ms| bench.log.dirt(end, shown, &Expiry::by(Timestamp(bench.now + after_ms))).is_some();
     assert_eq!([999, 1_001].map(is_due), [false, true]);
 }
 
@@ -413,7 +419,12 @@ fn a_run_is_due_by_the_ratio_and_the_lags() {
             max_compaction_lag_ms,
             ..COMPACTED
         });
-        assert_eq!(bench.log.dirt(end, now).map(|dirt| dirt.is_due), expected, "{:?}", bench.log.config);
+        assert_eq!(
+            bench.log.dirt(end, now, &Expiry::by(now)).map(|dirt| dirt.is_due),
+            expected,
+            "{:?}",
+            bench.log.config
+        );
     }
 }
 
