@@ -138,8 +138,8 @@ fn restored_directories_are_copied_to_their_nodes_and_one_comes_late() {
 #[test]
 fn damage_is_not_restored_unasked() {
     // The version of a batch's format is wrong in the last segment, and one before the last is cut short.
-    damage_is_not_restored("log.roll.hours=168", false, |log, batch| log[batch + 16] = 99);
     for has_moved in [false, true] {
+        damage_is_not_restored("log.roll.hours=168", has_moved, |log, batch| log[batch + 16] = 99);
         damage_is_not_restored("log.roll.ms=1", has_moved, |log, batch| log.truncate(batch + 30));
     }
 }

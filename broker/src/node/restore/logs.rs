@@ -108,6 +108,15 @@ fn read<D: Disk>(
     Ok(())
 }
 
+/// A copy that was out of use, and cannot be opened.
+struct Unused {
+    /// The name that it has, and that of its partition.
+    name: String,
+    dir: String,
+    place: PartitionId,
+    why: OpenError,
+}
+
 /// The logs of all directories.
 #[derive(Default)]
 pub(super) struct Logs {
@@ -196,8 +205,10 @@ impl Logs {
         config: &BrokerConfig,
         sources: &mut [Source<E::Disk>],
         image: &Image,
+        accepts_loss: bool,
     ) -> Result<(), StartError> {
-        for source in sources {
+        let mut damaged = Vec::new();
+        for (at, source) in sources.iter_mut().enumerate() {
             let path = source.path.clone();
             let names = step("listing the log directory", &path, source.disk.list(""))?;
             for name in names.into_iter().filter(|name| is_deleted(name) || is_replaced(name)) {
@@ -213,24 +224,47 @@ impl Logs {
                 if !is_known || step("listing the log directory", &path, is_dir(&source.disk, &dir))? {
                     continue;
                 }
-                let (known, config_of) = (Known::default(), config.log_config(&topic.configs));
-                let ends = self.copies.get(&PartitionId { topic: topic.id, index });
-                let best = ends.and_then(|ends| ends.values().max());
-                let is_needed = match Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall())
-                {
-                    Ok((log, _)) => best.is_none_or(|best| *best < end_of(&log)),
-                    // The first start would remove the only copy, with all that lies before its damage.
-                    Err(OpenError::Damaged { .. }) => best.is_none(),
-                    Err(_) => false,
-                };
-                if !is_needed {
-                    continue;
+                // All of it counts as durable: a look cuts nothing off that lies behind damage.
+                let known = Known { recovery_point: Offset(i64::MAX), ..Known::default() };
+                let (place, config_of) =
+                    (PartitionId { topic: topic.id, index }, config.log_config(&topic.configs));
+                let best = self.copies.get(&place).and_then(|ends| ends.values().max());
+                match Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall()) {
+                    Ok((log, _)) if best.is_some_and(|best| end_of(&log) <= *best) => continue,
+                    Ok(_) => {}
+                    Err(why) => {
+                        damaged.push((at, Unused { name, dir, place, why }));
+                        continue;
+                    }
                 }
                 step("renaming a log", &path, source.disk.rename(&name, &dir))?;
                 self.take(env, config, source, topic, index, false).await?;
                 self.notes.push(format!("{path}/{dir} is used again: it was {name}"));
             }
         }
+        damaged.into_iter().try_for_each(|(at, copy)| self.keep_damaged(&sources[at], copy, accepts_loss))
+    }
+
+    /// Keeps a damaged copy that was out of use, which the first start would remove. It is used only where no copy is whole.
+    fn keep_damaged<D: Disk>(
+        &mut self,
+        source: &Source<D>,
+        copy: Unused,
+        accepts_loss: bool,
+    ) -> Result<(), StartError> {
+        let (Unused { name, dir, place, why }, path) = (copy, &source.path);
+        let has_name = step("listing the log directory", path, is_dir(&source.disk, &dir))?;
+        if self.copies.contains_key(&place) || has_name {
+            let aside = format!("{}-stray", name.rsplit_once('-').map_or(&*name, |(stem, _)| stem));
+            step("renaming a log", path, source.disk.rename(&name, &aside))?;
+            self.notes.push(format!("{path}/{aside} is not used: {why}"));
+            return Ok(());
+        }
+        // Under its own name no checkpoint covers it, and the next restore would take the damage for its end.
+        if accepts_loss {
+            step("renaming a log", path, source.disk.rename(&name, &dir))?;
+        }
+        self.damaged.entry(place).or_default().push((path.clone(), why));
         Ok(())
     }
 

@@ -169,7 +169,7 @@ pub async fn restore_all<E: Env>(
     for source in &mut sources {
         logs.recover(env, config, source, &image).await?;
     }
-    logs.take_back(env, config, &mut sources, &image).await?;
+    logs.take_back(env, config, &mut sources, &image, accepts_loss).await?;
     // A run that was interrupted has judged the copies, and may have replaced metadata.
     if sources.iter().all(|source| source.unfinished.is_none()) {
         notes.extend(outdated::check(&image, &logs.copies, &seen, accepts_loss)?);
