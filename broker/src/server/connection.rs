@@ -263,7 +263,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         match gone {
             None => result?,
             // A producer with acks=0 may leave once its records are sent: those behind this request are appended still.
-            Some(e) if e.kind() == io::ErrorKind::UnexpectedEof && self.received.has_frame() => {
+            Some(_) if self.received.has_frame() => {
                 result?;
                 return self.send().await.or(Ok(()));
             }

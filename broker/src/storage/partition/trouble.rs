@@ -205,8 +205,12 @@ impl<E: Env> Partition<E> {
         offline.tries += 1;
         if may_go && OPENS_AGAIN <= offline.tries {
             let (topic, index, why) = (&self.topic, self.index, &offline.why);
+            let advice = match offline.is_forbidden {
+                true => ". If no broker may open it, use chown -R and restart them all before any election",
+                false => "",
+            };
             tracing::error!(
-                "{topic}-{index}: {why}; this copy is given up, and fetched again from another broker"
+                "{topic}-{index}: {why}; this copy is given up, and fetched again from another broker{advice}"
             );
             (offline.trouble, offline.may_open) = (Trouble::Damaged, false);
             inner.troubles.damaged.notify_one();
