@@ -14,6 +14,7 @@ impl Pattern {
     /// The fault of the expression, in a line.
     pub fn new(text: &str) -> Result<Pattern, String> {
         let build = |text: &str| RegexBuilder::new(text).size_limit(REGEX_MAX_BYTES).build();
+        let text = &translated(text);
         // By itself first: what is wrong is told of what was sent, and nobody closes our group.
         let whole = build(text).and_then(|_| build(&format!("^(?:{text})$")));
         whole.map(Pattern).map_err(|e| match e {
@@ -29,6 +30,30 @@ impl Pattern {
     }
 }
 
+/// Translates what RE2 reads otherwise than the crate: its classes are of ASCII, and `\Q` quotes up to `\E`.
+fn translated(mut text: &str) -> String {
+    let mut out = String::new();
+    while let Some((before, escaped)) = text.split_once('\\') {
+        out += before;
+        let (sign, rest) = escaped.split_at(escaped.chars().next().map_or(0, char::len_utf8));
+        text = rest;
+        match sign {
+            // Of Unicode, a few dozen would pass the bound.
+            "w" => out += "[[:word:]]",
+            "W" => out += "[[:^word:]]",
+            "d" => out += "[0-9]",
+            "D" => out += "[^0-9]",
+            "Q" => {
+                let quoted;
+                (quoted, text) = rest.split_once("\\E").unwrap_or((rest, ""));
+                out += &regex::escape(quoted);
+            }
+            _ => out.extend(["\\", sign]),
+        }
+    }
+    out + text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -39,6 +64,11 @@ mod tests {
         assert!(matches("a|b", "a") && matches("a|b", "b"));
         assert!(!matches("a|b", "ab") && !matches("a", "xa"));
         assert!(matches(r"\w+-\d{4}-\w+", "flights-2013-nyc"), "words fit into the bound");
+        assert!(matches(r"orders-[\w.]{1,200}", "orders-eu.1") && !matches(r"\\w", "a"));
+        assert!(
+            matches(r"\Qa.b\E.*", "a.b-1") && !matches(r"\Qa.b\E.*", "axb"),
+            "as Java's Pattern.quote writes"
+        );
         assert!(matches("flights-.*", "flights-2013") && !matches("", "a"));
     }
 
