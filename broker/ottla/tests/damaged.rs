@@ -408,29 +408,25 @@ fn a_topic_that_was_made_again_while_a_broker_was_away_is_not_damaged() {
 fn a_partition_that_no_broker_may_open_holds_up_no_other() {
     let mut cluster = Cluster::start();
     TokioEnv::run(1, async |env| drop(cluster.written(&env).await));
-    let start_with_mode = |cluster: &mut Cluster, mode| {
-        (1..=3).for_each(|node| cluster.stop(node));
-        for node in 1..=3 {
-            fs::set_permissions(cluster.dir(node).join(LOG), fs::Permissions::from_mode(mode)).expect("ours");
+    (1..=3).for_each(|node| cluster.stop(node));
+    let logs = [1, 2, 3].map(|node| cluster.dir(node).join(LOG));
+    let set_mode = |mode| {
+        for log in &logs {
+            fs::set_permissions(log, fs::Permissions::from_mode(mode)).expect("it is ours");
         }
-        cluster.start_nodes(&[1, 2, 3]);
     };
-    start_with_mode(&mut cluster, 0o444);
+    set_mode(0o444);
+    cluster.start_nodes(&[1, 2, 3]);
     TokioEnv::run(1, async |env| {
         let client = cluster.client(&env);
         // Fenced brokers get no replicas.
         while client.create_topic("other", 1, 3, &[]).await.is_err() {
             env.sleep(Duration::from_millis(100)).await;
         }
-        let producer = Producer::create(client, ProducerConfig::default()).expect("it can be");
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         producer.deliver(ProducerRecord::new("other", "x")).await.expect("it is served");
-    });
-    start_with_mode(&mut cluster, 0o644);
-    TokioEnv::run(1, async |env| {
-        let client = cluster.client(&env);
-        client.elect(Some(&[(TOPIC.to_owned(), 0)]), true).await.expect("it is told");
+        set_mode(0o644);
         until_so(&env, &client, is_whole).await;
-        let producer = Producer::create(client, ProducerConfig::default()).expect("it can be");
         let stored = producer.deliver(ProducerRecord::new(TOPIC, "x")).await.expect("it is served");
         assert_eq!(stored.offset, 100);
     });

@@ -209,10 +209,18 @@ impl<E: Env> Broker<E> {
     /// Why others are to lead: the disk fails a partition of this broker. Nobody else has an only copy that cannot be opened.
     fn failing(&self) -> Option<String> {
         let image = self.quorum.image();
-        let has_others = |id, index| image.partition(id, index).is_some_and(|p| 1 < p.replicas.len());
         self.replicas.all().into_iter().find_map(|partition| {
             let offline = partition.failing()?;
-            let is_due = !offline.may_open || has_others(partition.topic_id, partition.index);
+            let placed = image.partition(partition.topic_id, partition.index);
+            // Files that root owns on all nodes would keep all brokers fenced: only a copy that may serve now counts then.
+            let may_serve = |node: &i32| {
+                let is_damaged = placed.is_some_and(|placed| placed.damaged.contains(node));
+                !offline.stays_forbidden() || image.is_active(*node) && !is_damaged
+            };
+            let has_others = placed.is_some_and(|placed| {
+                placed.replicas.iter().any(|node| *node != self.node.0 && may_serve(node))
+            });
+            let is_due = !offline.may_open || has_others;
             let advice =
                 if offline.may_open { "" } else { ". Once the disk is sound, start this broker again" };
             is_due.then(|| format!("{}-{}: {}{advice}", partition.topic, partition.index, offline.why))

@@ -117,6 +117,11 @@ impl Offline {
         }
     }
 
+    /// Whether its permissions have forbidden to open it, try after try.
+    pub(crate) fn stays_forbidden(&self) -> bool {
+        self.is_forbidden && OPENS_AGAIN <= self.tries
+    }
+
     /// A log that could not be opened.
     pub(crate) fn unopened(why: impl Into<String>, trouble: Trouble, known: Checkpointed) -> Offline {
         Offline { may_open: trouble == Trouble::Failing, ..Offline::new(why, trouble, known) }
@@ -197,20 +202,16 @@ impl<E: Env> Partition<E> {
         is_for_now.then(|| offline.clone())
     }
 
-    /// Notes that the log could not be opened once more. A copy that `may_go` is given up after some tries: while its disk
+    /// Notes that the log could not be opened once more. A copy that `others` have is given up after some tries: while its disk
     /// counts as failing, this broker leads nothing, and one bad sector would keep it so.
-    pub(crate) fn still_unopened(&self, may_go: bool) {
+    pub(crate) fn still_unopened(&self, others: bool) {
         let mut inner = self.lock();
         let Err(offline) = &mut inner.log else { return };
         offline.tries += 1;
-        if may_go && OPENS_AGAIN <= offline.tries {
+        if others && OPENS_AGAIN <= offline.tries {
             let (topic, index, why) = (&self.topic, self.index, &offline.why);
-            let advice = match offline.is_forbidden {
-                true => ". If no broker may open it, use chown -R and restart them all before any election",
-                false => "",
-            };
             tracing::error!(
-                "{topic}-{index}: {why}; this copy is given up, and fetched again from another broker{advice}"
+                "{topic}-{index}: {why}; this copy is given up, and fetched again from another broker"
             );
             (offline.trouble, offline.may_open) = (Trouble::Damaged, false);
             inner.troubles.damaged.notify_one();

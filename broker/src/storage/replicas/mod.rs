@@ -701,10 +701,7 @@ impl<E: Env> ReplicaManager<E> {
                 Ok(log) => tracing::warn!("{} is there now. It was offline: {}", log.dir(), offline.why),
                 Err(still) if matches!(still.trouble, Trouble::Exhausted | Trouble::Full) => break,
                 Err(still) if still.may_open && still.why == offline.why => {
-                    let is_elsewhere = partition.in_sync.iter().any(|node| *node != self.node.0);
-                    // Files that root owns on all nodes would keep all brokers fenced.
-                    waiting
-                        .still_unopened(is_elsewhere || still.is_forbidden && 1 < partition.replicas.len());
+                    waiting.still_unopened(partition.in_sync.iter().any(|node| *node != self.node.0));
                     continue;
                 }
                 Err(still) => tracing::error!("{}-{index} is offline: {}", topic.name, still.why),
