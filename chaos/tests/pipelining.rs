@@ -215,11 +215,13 @@ fn records_with_acks_0_are_stored_though_their_producer_has_left() {
             let mut body = [3i16, 1, 0, 3, -1].map(i16::to_be_bytes).concat();
             body.extend(b"\0\0\0\x01\0\x03new");
             let creates = [&(body.len() as i32).to_be_bytes()[..], &body].concat();
-            send(&stream, [&produce(0)[..], &creates, &produce(0)].concat()).await.expect("it reads");
+            send(&stream, [&produce(0)[..], &[&creates[..], &produce(0)].concat().repeat(3)].concat())
+                .await
+                .expect("it reads");
             drop(stream);
             env.sleep(Duration::from_secs(2)).await;
             let stream = env.network().connect("b1:9092").await.expect("it listens");
-            assert_eq!(end_of(&stream).await, 2, "seed {seed}");
+            assert_eq!(end_of(&stream).await, 4, "seed {seed}");
         });
     }
 }

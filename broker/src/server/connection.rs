@@ -260,15 +260,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             self.runs_since = broker.env.now();
         }
         self.reply = reply;
-        match gone {
-            None => result?,
-            // A producer with acks=0 may leave once its records are sent: those behind this request are appended still.
-            Some(_) if self.received.has_frame() => {
-                result?;
-                return self.send().await.or(Ok(()));
-            }
-            Some(e) => return Err(Close::Gone(e)),
-        }
+        // A producer with acks=0 may leave once its records are sent: those behind this request are appended still.
+        gone.filter(|_| !self.received.has_frame()).map_or(result, |e| Err(Close::Gone(e)))?;
         self.send().await
     }
 
@@ -318,6 +311,12 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             let stall = async { self.broker.env.sleep(Duration::from_millis(WRITE_STALL_MAX_MS)).await };
             match until(stall, self.stream.send(&mut self.queue)).await {
                 Some(Ok(())) => {
+                    self.sources.clear();
+                    return Ok(());
+                }
+                // Nobody takes the answers, and the requests that have come may be records with acks=0.
+                Some(Err(e)) if is_gone(&e) && self.received.has_frame() => {
+                    self.queue = OutQueue::default();
                     self.sources.clear();
                     return Ok(());
                 }
