@@ -232,6 +232,9 @@ impl Logs {
                 match Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall()) {
                     Ok((log, _)) if best.is_some_and(|best| end_of(&log) <= *best) => continue,
                     Ok(_) => {}
+                    Err(why @ OpenError::Disk { .. }) => {
+                        return refused(format!("{path}/{name} cannot be read: {why}"));
+                    }
                     Err(why) => {
                         damaged.push((at, Unused { name, dir, place, why }));
                         continue;
