@@ -87,13 +87,14 @@ impl KeptClock {
             RetentionClock::new(env.now(), last_used.unwrap_or(env.wall()))
         };
         let mut kept = KeptClock { clock: found.unwrap_or_else(begin), written };
-        kept.watch(env, disk).await;
+        kept.watch(env, disk, None).await;
         kept
     }
 
-    /// Writes it down at once if it was set back.
-    async fn watch<E: Env>(&mut self, env: &E, disk: &E::Disk) {
-        if self.clock.notice_lag(env.now(), env.wall()) {
+    /// Writes it down at once if it was set back, or the clocks of the other brokers were.
+    async fn watch<E: Env>(&mut self, env: &E, disk: &E::Disk, skew_ms: Option<i64>) {
+        let (clock, now, wall) = (&mut self.clock, env.now(), env.wall());
+        if clock.notice_lag(now, wall) || skew_ms.is_some_and(|ms| clock.notice_lag_of_peers(now, wall, ms)) {
             self.write(disk).await;
         }
     }
@@ -137,7 +138,7 @@ impl<E: Env> Broker<E> {
                 && !left.is_zero()
             {
                 self.env.sleep(left.min(WATCH_INTERVAL)).await;
-                kept.watch(&self.env, &self.disk).await;
+                kept.watch(&self.env, &self.disk, self.clock.skew_ms(&self.env)).await;
                 // An operator may have lowered the retention of a topic to make room.
                 if self.replicas.room().is_full() {
                     break;

@@ -175,6 +175,16 @@ impl RetentionClock {
             && self.note_lag(wall, self.furthest.0.saturating_add(passed_ms).saturating_sub(wall.0))
     }
 
+    /// Notes that the other brokers' clocks are `behind_ms` behind this one, which has not moved: what they stamp would look old
+    /// here. Says whether that is to be written down at once.
+    pub fn notice_lag_of_peers(&mut self, now: Mono, wall: Timestamp, behind_ms: i64) -> bool {
+        let passed_ms = now.since(self.observed_at).as_millis() as i64;
+        let is_at =
+            |clock: Timestamp| clock.0.saturating_add(passed_ms).abs_diff(wall.0) <= DIFFERENCE_MAX_MS as u64;
+        let theirs = Timestamp(wall.0.saturating_sub(behind_ms));
+        is_at(self.steady) && is_at(self.furthest) && SET_FROM <= theirs && self.note_lag(theirs, behind_ms)
+    }
+
     fn note_lag(&mut self, wall: Timestamp, by_ms: i64) -> bool {
         if by_ms <= DIFFERENCE_MAX_MS {
             return false;
@@ -368,6 +378,22 @@ mod tests {
 
     fn after(ms: i64) -> (Mono, Timestamp) {
         (Mono(0) + Duration::from_millis(ms as u64), Timestamp(TODAY.0 + ms))
+    }
+
+    #[test]
+    fn what_peers_have_stamped_while_their_clocks_were_behind_is_not_old() {
+        let ((now, wall), month_ms) = (after(HOUR_MS), 30 * DAY_MS);
+        let has_expired = |clock: &RetentionClock| {
+            clock.time(wall).expiry().is_over(Timestamp(wall.0 - month_ms), 7 * DAY_MS)
+        };
+        let mut clock = RetentionClock::new(Mono(0), TODAY);
+        assert!(
+            !clock.notice_lag_of_peers(now, Timestamp(wall.0 + month_ms), month_ms),
+            "its own has jumped"
+        );
+        assert!(has_expired(&clock));
+        assert!(clock.notice_lag_of_peers(now, wall, month_ms));
+        assert!(!has_expired(&clock));
     }
 
     #[test]
