@@ -54,7 +54,8 @@ pub(crate) async fn open_metadata<E: Env>(
         "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \
          (docs/backup.md)"
     } else {
-        "If other controllers have the metadata, let this node begin with an empty directory. Keep this one: it may have the \
+        "If a majority of the controllers has the metadata (else see 'Most controllers are lost' in docs/repair.md), \
+         let this node begin with an empty directory. Keep this one: it may have the \
          only copy of a partition. Without other controllers, restore the cluster (docs/backup.md)"
     };
     let lost = |why: &dyn Display| {

@@ -116,7 +116,8 @@ pub(crate) fn read<D: Disk>(disk: &D, id: LogEnd) -> Result<(Newest, u64), Start
     let (image, members, last) = snapshot::read(&bytes, id).map_err(|why| {
         StartError::Refused(format!(
             "{METADATA_TOPIC}-0: {why}. Start the newest release that this node has run. If the file is damaged, remove it \
-             where the log begins at 0, or restore it from a backup"
+             where the log begins at 0. Else give this node an empty directory if most controllers have the metadata, or \
+             restore the file from a backup"
         ))
     })?;
     Ok((Newest { id, image, members, last }, bytes.len() as u64))
