@@ -223,7 +223,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         let (stream, origin, signal) = (&self.stream, &self.origin, &self.signal);
         let waits = peek(&frame).and_then(|(key, ..)| Api::of(key)).is_some_and(|api| api.only_waits);
         let mut reply = std::mem::take(&mut self.reply);
-        let (mut has_waited, mut gone) = (false, None);
+        let mut has_waited = false;
         let result = {
             let mut handled = pin!(broker.handle(frame.freeze(), &self.origin, &self.signal, &mut reply));
             let mut watch = pin!(async {
@@ -238,7 +238,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             });
             // Only waiting may be given up half-way. A change that was begun goes on to its end though nobody
             // waits for the answer: its records may be in the log already.
-            let (has_waited, gone) = (&mut has_waited, &mut gone);
+            let mut gone = None;
+            let has_waited = &mut has_waited;
             poll_fn(|cx| {
                 if let Poll::Ready(result) = handled.as_mut().poll(cx) {
                     return Poll::Ready(result);
@@ -246,7 +247,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                 if gone.is_none()
                     && let Poll::Ready(e) = watch.as_mut().poll(cx)
                 {
-                    *gone = Some(e);
+                    gone = Some(e);
                 }
                 *has_waited = true;
                 match gone.take_if(|_| waits) {
@@ -260,8 +261,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             self.runs_since = broker.env.now();
         }
         self.reply = reply;
-        // A producer with acks=0 may leave once its records are sent: those behind this request are appended still.
-        gone.filter(|_| !self.received.has_frame()).map_or(result, |e| Err(Close::Gone(e)))?;
+        // Where the peer has left, the next read finds the end again: records with acks=0 may lie before it.
+        result?;
         self.send().await
     }
 
@@ -314,15 +315,18 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                     self.sources.clear();
                     return Ok(());
                 }
-                // Nobody takes the answers, and the requests that have come may be records with acks=0.
-                Some(Err(e)) if is_gone(&e) && self.received.has_frame() => {
-                    self.queue = OutQueue::default();
-                    self.sources.clear();
-                    return Ok(());
-                }
                 Some(Err(e)) => {
                     let unsent =
                         self.queue.chunks().filter(|chunk| matches!(chunk, Chunk::Region(_))).count();
+                    // Nobody takes answers any more, but the kernel may still hold records with acks=0. With a region under way
+                    // the error may be the file's.
+                    if unsent == 0
+                        && matches!(e.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
+                    {
+                        self.queue = OutQueue::default();
+                        self.sources.clear();
+                        return Ok(());
+                    }
                     if !is_gone(&e)
                         && let Some(partition) = self.sources.iter().rev().take(unsent).next_back()
                     {
