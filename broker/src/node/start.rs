@@ -203,6 +203,10 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     let (sync_state, believed) =
         SyncState::open(&disk).map_err(|e| StartError::disk("opening the sync state", e))?;
     let checkpoints = Checkpoints::read(&disk, !believed, cache_id(env, &disk), was_used)?;
+    if checkpoints.is_moved || checkpoints.is_copy {
+        // `cp` and `rsync` sync nothing, and the original may be deleted once this node serves.
+        disk.sync_foreign().map_err(|e| StartError::disk("syncing the copy of a log directory", e))?;
+    }
     // A moved directory keeps its marker while it waits for the other controllers: without it, it would lose its vote.
     if !checkpoints.is_moved {
         remove_marker(&disk, &checkpoints, sync_state.sync(&[], &[""])).await?;

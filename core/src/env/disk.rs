@@ -226,6 +226,15 @@ pub trait Disk: Clone + Send + Sync + 'static {
         0
     }
 
+    /// Makes durable what other programs have written into the directory, and blocks meanwhile. Nobody else writes to a disk
+    /// that is simulated.
+    ///
+    /// # Errors
+    /// The sync fails.
+    fn sync_foreign(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Makes durable what was submitted to `files` before this call, and the entries of `dirs`.
     fn sync(&self, files: &[Self::File], dirs: &[&str]) -> Self::Ticket;
 }

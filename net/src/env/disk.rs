@@ -437,6 +437,10 @@ impl Disk for TokioDisk {
         self.file_max_bytes
     }
 
+    fn sync_foreign(&self) -> io::Result<()> {
+        self.home.sync_file_system().unwrap_or(Ok(()))
+    }
+
     fn mount_id(&self) -> u64 {
         self.home.mount_id()
     }
