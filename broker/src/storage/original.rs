@@ -33,7 +33,8 @@ fn read<D: Disk>(disk: &D) -> std::io::Result<(Option<u64>, Option<u64>)> {
 pub(crate) fn is_copy<D: Disk>(disk: &D, had_lock: bool) -> Result<bool, StartError> {
     let reading = |e| StartError::disk(&format!("reading {FILE}"), e);
     Ok(match read(disk).map_err(reading)? {
-        (Some(noted), Some(made_at)) => noted != made_at,
+        // After a power loss btrfs has no such time for a young file (before Linux commit 1ef94169db09).
+        (Some(noted), Some(made_at)) => made_at != 0 && noted != made_at,
         (None, None) if !had_lock => {
             let is_used = disk.open(RECOVERY_POINT_FILE, OpenMode::Existing).is_ok();
             is_used && disk.open(META_FILE, OpenMode::Existing).is_ok_and(|file| file.made_at().is_some())

@@ -25,7 +25,10 @@ impl Supervisor {
                 Some(name) => SocketAddr::from_abstract_name(name),
                 None => SocketAddr::from_pathname(&place),
             };
-            Some((UnixDatagram::unbound().ok()?, address.ok()?))
+            let socket = UnixDatagram::unbound().ok()?;
+            // A supervisor that reads nothing must not hold up a core.
+            socket.set_nonblocking(true).ok()?;
+            Some((socket, address.ok()?))
         };
         let is_meant = env::var("WATCHDOG_PID").map_or(true, |id| id == std::process::id().to_string());
         let patience_us = env::var("WATCHDOG_USEC").ok().and_then(|us| us.parse().ok());
