@@ -100,14 +100,15 @@ pub fn check_inherited_policy(
     changes: &[(String, ConfigChange)],
     broker: &BrokerConfig,
 ) -> Result<(), Refusal> {
-    let inherited = broker.list("log.cleanup.policy");
+    // A controller alone takes no settings of running brokers into its own.
+    let for_all = image.broker_configs(None).get("log.cleanup.policy").map(String::as_str);
+    let inherited = for_all.or(broker.get("log.cleanup.policy")).unwrap_or("delete").trim();
     for (name, change) in changes {
         let is_edit = matches!(change, ConfigChange::Append(_) | ConfigChange::Subtract(_));
         let is_policy = matches!(name.as_str(), "cleanup.policy" | "log.cleanup.policy");
         let is_inherited = subject.configs(image).is_some_and(|own| !own.contains_key(name));
-        if is_edit && is_policy && is_inherited && inherited != ["delete"] {
-            let why =
-                format!("{name} is '{}' by the broker's settings: set the whole value.", inherited.join(","));
+        if is_edit && is_policy && is_inherited && inherited != "delete" {
+            let why = format!("{name} is '{inherited}' by the broker's settings: set the whole value.");
             return refuse(ErrorCode::InvalidConfig, why);
         }
     }
