@@ -50,6 +50,8 @@ pub(super) async fn a_record_that_is_invalid_takes_no_others_with_it<E: Env>(cli
         .await
         .expect("it is made");
     let producer = Producer::create(client, ProducerConfig::default()).expect("it can be");
+    // Kafka may not lead a new partition at the first try. A batch whose earlier try is in doubt fails whole.
+    producer.deliver(ProducerRecord::new(&topic, "x").with_key("first")).await.expect("it is stored");
     let mut receipts = Vec::new();
     for key in [Some("a"), None, Some("b")] {
         let record = ProducerRecord { key: key.map(Into::into), ..ProducerRecord::new(&topic, "x") };
@@ -59,7 +61,7 @@ pub(super) async fn a_record_that_is_invalid_takes_no_others_with_it<E: Env>(cli
     for receipt in receipts {
         offsets.push(receipt.await.ok().map(|stored| stored.offset));
     }
-    assert_eq!(offsets, [Some(0), None, Some(1)]);
+    assert_eq!(offsets, [Some(1), None, Some(2)]);
 }
 
 /// A record that was too large for the topic took its whole batch with it: where one in five was, nothing was stored any more.
