@@ -38,7 +38,7 @@ fn translated(mut text: &str) -> String {
         let (sign, rest) = escaped.split_at(escaped.chars().next().map_or(0, char::len_utf8));
         text = rest;
         match sign {
-            // Of Unicode, a few dozen would pass the bound.
+            // The crate's Unicode classes are large: a few dozen exceed the size limit.
             "w" => out += "[[:word:]]",
             "W" => out += "[[:^word:]]",
             "d" => out += "[0-9]",

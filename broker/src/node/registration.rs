@@ -212,7 +212,7 @@ impl<E: Env> Broker<E> {
         self.replicas.all().into_iter().find_map(|partition| {
             let offline = partition.failing()?;
             let placed = image.partition(partition.topic_id, partition.index);
-            // Files that root owns on all nodes would keep all brokers fenced: only a copy that may serve now counts then.
+            // Root may own the files on all nodes. The broker then stays fenced only while another copy can serve.
             let may_serve = |node: &i32| {
                 let is_damaged = placed.is_some_and(|placed| placed.damaged.contains(node));
                 !offline.stays_forbidden() || image.is_active(*node) && !is_damaged

@@ -318,8 +318,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                 Some(Err(e)) => {
                     let unsent =
                         self.queue.chunks().filter(|chunk| matches!(chunk, Chunk::Region(_))).count();
-                    // Nobody takes answers any more, but the kernel may still hold records with acks=0. With a region under way
-                    // the error may be the file's.
+                    // The peer has left, but the kernel may still hold its records with acks=0. While a region is sent, the
+                    // error may come from the file.
                     if unsent == 0
                         && matches!(e.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
                     {

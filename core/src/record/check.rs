@@ -198,7 +198,7 @@ pub fn check(batch: &mut [u8], rules: &Rules, now: Timestamp) -> Result<(), Batc
         .ok_or_else(|| BatchError::Invalid("The batch names an unknown compression codec.".into()))?;
     // Sarama up to 1.45.0 leaves the largest timestamp to the broker.
     let lacks_max = view.max_timestamp() < view.base_timestamp();
-    // kafka-go and early franz-go write the last record's. A later one in between would expire with it.
+    // kafka-go and early franz-go write the last record's timestamp. A newer record before it would expire early.
     let may_hide_later = 2 < view.record_count() && view.max_timestamp() < now.0.saturating_sub(RECENT_MS);
     let max_timestamp = if codec == Codec::None {
         check_plain(&view, rules, now)?

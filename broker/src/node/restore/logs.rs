@@ -110,8 +110,9 @@ fn read<D: Disk>(
 
 /// A copy that was out of use, and cannot be opened.
 struct Unused {
-    /// The name that it has, and that of its partition.
+    /// The directory's name now.
     name: String,
+    /// The directory's name while the copy is in use.
     dir: String,
     place: PartitionId,
     why: OpenError,
@@ -224,7 +225,7 @@ impl Logs {
                 if !is_known || step("listing the log directory", &path, is_dir(&source.disk, &dir))? {
                     continue;
                 }
-                // All of it counts as durable: a look cuts nothing off that lies behind damage.
+                // The whole log counts as durable, so that opening it cuts nothing off behind damage.
                 let known = Known { recovery_point: Offset(i64::MAX), ..Known::default() };
                 let (place, config_of) =
                     (PartitionId { topic: topic.id, index }, config.log_config(&topic.configs));

@@ -87,7 +87,7 @@ pub(crate) struct Offline {
     pub(crate) may_open: bool,
     /// How often it was.
     pub(crate) tries: u32,
-    /// The permissions of its files forbid to open it. Nothing says that the disk fails.
+    /// File permissions keep the log from being opened. The disk itself may be sound.
     pub(crate) is_forbidden: bool,
     /// The advice to an operator, if no other broker has the partition.
     pub(crate) way_out: &'static str,
@@ -117,7 +117,7 @@ impl Offline {
         }
     }
 
-    /// Whether its permissions have forbidden to open it, try after try.
+    /// Whether file permissions have refused all tries to open the log.
     pub(crate) fn stays_forbidden(&self) -> bool {
         self.is_forbidden && OPENS_AGAIN <= self.tries
     }

@@ -52,7 +52,7 @@ pub(super) struct State {
     pub(super) owes_since: Mono,
     /// A task asks other brokers about this one.
     pub(super) is_watched: bool,
-    /// Nobody has the connection any more: it is closed once all answers have come.
+    /// The last handle was dropped: the connection is closed once all answers have come.
     pub(super) is_left: bool,
     /// Once everything was sent, the connection is closed.
     is_finishing: bool,
