@@ -381,6 +381,27 @@ fn a_directory_without_its_checkpoints_opens_whole() {
     node.stop();
 }
 
+/// One wrong digit removed the records below it, and from all copies once that broker led.
+#[test]
+fn a_wrong_log_start_removes_no_records() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let (dir, at) = (parent.path(), port());
+    let node = serving(dir, at);
+    ottla(at, &["topic", "create", "orders", "-p", "1"], "");
+    ottla(at, &["produce", "orders"], "deleted\none\ntwo\nthree\n");
+    ottla(at, &["topic", "trim", "orders", "--before", "1"], "");
+    node.stop();
+    let file = dir.join("log-start-offset-checkpoint");
+    for (right, wrong) in [("orders 0 1", "orders 0 3"), ("orders# 0 1", "orders# 0 9")] {
+        let text = fs::read_to_string(&file).expect("a checkpoint");
+        assert!(text.contains(right), "{text}");
+        fs::write(&file, text.replace(right, wrong)).expect("it is written");
+        let node = serving(dir, at);
+        assert_eq!(ottla(at, &["consume", "orders"], ""), "one\ntwo\nthree\n", "{wrong}");
+        node.stop();
+    }
+}
+
 #[test]
 fn metadata_from_a_backup_is_made_to_agree_with_the_logs() {
     let parent = tempfile::tempdir().expect("a directory");

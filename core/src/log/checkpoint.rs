@@ -1,5 +1,8 @@
 //! Kafka's per-directory checkpoints: a text file with an offset for each partition
 //! (`recovery-point-offset-checkpoint`, `log-start-offset-checkpoint`).
+//!
+//! The format has no checksum. Where a number that is too large would remove records, each line has an *echo*: the same line
+//! with a mark behind the topic's name. Earlier releases take an echo for a partition that is gone.
 
 use std::collections::BTreeMap;
 
@@ -16,6 +19,9 @@ pub const HIGH_WATERMARK_FILE: &str = "replication-offset-checkpoint";
 /// Up to where each log was compacted.
 pub const COMPACTED_FILE: &str = "cleaner-offset-checkpoint";
 
+/// The mark of an echo, which no topic's name has.
+const ECHO: char = '#';
+
 /// An offset for each partition, by topic and partition number.
 pub type Offsets = BTreeMap<(String, i32), Offset>;
 
@@ -28,8 +34,49 @@ pub fn print(offsets: &Offsets) -> String {
     format!("0\n{}\n{lines}", offsets.len())
 }
 
-/// Reads the file; `None` if it is malformed or cut off.
+/// Prints the file with an echo of each line.
+pub fn print_echoed(offsets: &Offsets) -> String {
+    let echo = |((topic, partition), offset): (&(String, i32), &Offset)| {
+        ((format!("{topic}{ECHO}"), *partition), *offset)
+    };
+    print(&offsets.clone().into_iter().chain(offsets.iter().map(echo)).collect())
+}
+
+/// The lines of a file, compared with their echoes.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Compared {
+    /// The smaller offset of each line and its echo.
+    pub certain: Offsets,
+    /// The larger one, where they differ.
+    pub doubtful: Offsets,
+}
+
+/// Reads the file as far as its echoes agree; `None` if it is malformed or cut off.
 pub fn parse(text: &str) -> Option<Offsets> {
+    compare(text).map(|compared| compared.certain)
+}
+
+/// Reads the file with its echoes; `None` if it is malformed or cut off. A file without any echo is believed.
+pub fn compare(text: &str) -> Option<Compared> {
+    let (echoes, lines): (Offsets, Offsets) =
+        parse_lines(text)?.into_iter().partition(|((topic, _), _)| topic.ends_with(ECHO));
+    if echoes.is_empty() {
+        return Some(Compared { certain: lines, doubtful: Offsets::new() });
+    }
+    let unmarked = |((topic, partition), offset): ((String, i32), Offset)| {
+        ((topic.replace(ECHO, ""), partition), offset)
+    };
+    let echoes: Offsets = echoes.into_iter().map(unmarked).collect();
+    let mut compared = Compared::default();
+    for key in lines.keys().chain(echoes.keys()) {
+        let [line, echo] = [&lines, &echoes].map(|of| of.get(key).copied().unwrap_or(Offset(0)));
+        compared.certain.insert(key.clone(), line.min(echo).max(Offset(0)));
+        compared.doubtful.extend((line != echo).then(|| (key.clone(), line.max(echo))));
+    }
+    Some(compared)
+}
+
+fn parse_lines(text: &str) -> Option<Offsets> {
     let mut lines = text.lines();
     if lines.next()? != "0" {
         return None;
@@ -55,5 +102,20 @@ mod tests {
         assert_eq!(text, "0\n2\na.b 3 17\nc 0 0\n");
         assert_eq!(parse(&text), Some(offsets));
         assert_eq!(parse("0\n2\na.b 3 17\n"), None);
+    }
+
+    #[test]
+    fn no_wrong_bit_raises_an_offset_that_has_an_echo() {
+        let offsets = Offsets::from([(("a".to_owned(), 1), Offset(1000)), (("c".to_owned(), 0), Offset(4))]);
+        let text = print_echoed(&offsets);
+        assert_eq!(text, "0\n4\na 1 1000\na# 1 1000\nc 0 4\nc# 0 4\n");
+        assert_eq!(compare(&text), Some(Compared { certain: offsets.clone(), doubtful: Offsets::new() }));
+        for bit in 0..8 * text.len() {
+            let mut bytes = text.clone().into_bytes();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            let read = std::str::from_utf8(&bytes).ok().and_then(parse).unwrap_or_default();
+            let was = |key| offsets.get(key).copied().unwrap_or(Offset(0));
+            assert!(read.iter().all(|(key, offset)| *offset <= was(key)), "bit {bit}: {read:?}");
+        }
     }
 }

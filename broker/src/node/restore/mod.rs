@@ -50,7 +50,7 @@ use crate::{
     quorum::{self, METADATA_TOPIC, image::records_of, snapshots},
     storage::{
         original,
-        replicas::{CLEAN_FILE, directory, first_segments},
+        replicas::{CLEAN_FILE, directory, log_starts},
         sync_state,
     },
 };
@@ -254,19 +254,16 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
         ));
     };
     let id = |name: &str| values.get(name).map(|id| ClusterId::from(id.as_str()));
-    let offsets = |file: &str| {
+    let compared = |file: &str| {
         let Some(bytes) = step("reading a checkpoint", path, read_file(&disk, file))? else {
             return Ok(None);
         };
-        let parsed = std::str::from_utf8(&bytes).ok().and_then(checkpoint::parse);
+        let parsed = std::str::from_utf8(&bytes).ok().and_then(checkpoint::compare);
         let damaged = || StartError::Refused(format!("{path}/{file} is damaged: copy the directory again"));
         parsed.map(Some).ok_or_else(damaged)
     };
-    // Without its checkpoints a log is read from its first segment on.
-    let log_starts = match offsets(checkpoint::LOG_START_FILE)? {
-        Some(found) => found,
-        None => step("listing the log directory", path, first_segments(&disk))?,
-    };
+    let log_starts =
+        step("listing the log directory", path, log_starts(&disk, compared(checkpoint::LOG_START_FILE)?))?;
     let epoch = step("reading broker-epoch", path, read_file(&disk, EPOCH_FILE))?;
     let epoch = epoch.and_then(|bytes| String::from_utf8(bytes).ok()?.trim().parse().ok());
     let state = quorum::election_state::<E>(&disk).ok().flatten();
@@ -278,7 +275,7 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
         founder: founder_of(&values),
         unfinished: id(UNFINISHED_CLUSTER).filter(|_| is_unfinished),
         log_starts,
-        recovery_points: offsets(checkpoint::RECOVERY_POINT_FILE)?.unwrap_or_default(),
+        recovery_points: compared(checkpoint::RECOVERY_POINT_FILE)?.unwrap_or_default().certain,
         kept_starts: Offsets::new(),
         kept_points: Offsets::new(),
         quorum_epoch,

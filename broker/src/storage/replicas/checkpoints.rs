@@ -6,7 +6,7 @@ use ottla_core::{
     controller::METADATA_TOPIC,
     env::{Disk, disk::read_file},
     log::{
-        checkpoint::{self, Offsets},
+        checkpoint::{self, Compared, Offsets},
         recovery::Known,
         unsynced::{UNSYNCED_FILE, Unsynced},
     },
@@ -70,9 +70,30 @@ fn is_clean<D: Disk>(disk: &D) -> io::Result<bool> {
     Ok(is_own)
 }
 
-/// Where the first segment of each log begins: the log starts of a directory that has lost their checkpoint. Every directory
-/// gets that file when it is formatted, so that an operator has removed it, or a copy left it out.
-pub(crate) fn first_segments<D: Disk>(disk: &D) -> io::Result<Offsets> {
+/// Where the logs start by their checkpoint. A number that its echo contradicts removes no record that is there. Nor does a
+/// checkpoint that is missing: every directory gets one when it is formatted, so an operator has removed it, or a copy left it out.
+///
+/// # Errors
+/// The directory cannot be listed.
+pub(crate) fn log_starts<D: Disk>(disk: &D, found: Option<Compared>) -> io::Result<Offsets> {
+    let Some(Compared { certain: mut starts, doubtful }) = found else { return first_segments(disk) };
+    let firsts = if doubtful.is_empty() { Offsets::new() } else { first_segments(disk)? };
+    for (key, larger) in doubtful {
+        let smaller = starts[&key];
+        let start = firsts.get(&key).map_or(smaller, |first| larger.min(*first).max(smaller));
+        tracing::warn!(
+            "{} has both {smaller} and {larger} for {}-{}, as after damage or a change by hand: the log starts at {start}",
+            checkpoint::LOG_START_FILE,
+            key.0,
+            key.1
+        );
+        starts.insert(key, start);
+    }
+    Ok(starts)
+}
+
+/// Where the first segment of each log begins.
+fn first_segments<D: Disk>(disk: &D) -> io::Result<Offsets> {
     let mut starts = Offsets::new();
     for name in disk.list("")? {
         let Some((topic, index)) = split(&name) else { continue };
@@ -104,12 +125,13 @@ impl Checkpoints {
                  with an empty directory instead"
             ))
         };
-        let offsets = |file: &str| {
+        let compared = |file: &str| {
             let bytes = read_file(disk, file).map_err(|e| StartError::disk(&format!("reading {file}"), e))?;
             let Some(bytes) = bytes else { return Ok(None) };
-            let parsed = std::str::from_utf8(&bytes).ok().and_then(checkpoint::parse);
+            let parsed = std::str::from_utf8(&bytes).ok().and_then(checkpoint::compare);
             parsed.map(Some).ok_or_else(|| damaged(file))
         };
+        let offsets = |file: &str| compared(file).map(|found| found.map(|found| found.certain));
         let marker =
             |file: &str| read_file(disk, file).map_err(|e| StartError::disk(&format!("reading {file}"), e));
         let clean = is_clean(disk).map_err(|e| StartError::disk(&format!("reading {CLEAN_FILE}"), e))?;
@@ -118,12 +140,10 @@ impl Checkpoints {
         let unsynced =
             unsynced.map(|bytes| Unsynced::from_file(&bytes).ok_or_else(|| damaged(UNSYNCED_FILE)));
         let unsynced = unsynced.transpose()?.unwrap_or_default();
-        let found = offsets(checkpoint::LOG_START_FILE)?;
+        let found = compared(checkpoint::LOG_START_FILE)?;
         let has_lost_starts = found.is_none();
-        let log_starts = match found {
-            Some(found) => found,
-            None => first_segments(disk).map_err(|e| StartError::disk("listing the log directory", e))?,
-        };
+        let log_starts =
+            log_starts(disk, found).map_err(|e| StartError::disk("listing the log directory", e))?;
         // High watermarks are not synced: a lost one is learned again.
         let (high_watermarks, served) = match offsets(checkpoint::HIGH_WATERMARK_FILE) {
             Ok(Some(found)) => {

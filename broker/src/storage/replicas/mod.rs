@@ -30,7 +30,7 @@ use ottla_core::{
 
 use self::leftovers::{Strays, is_of};
 pub(crate) use self::{
-    checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, first_segments},
+    checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, log_starts},
     delta::Delta,
     leftovers::{is_deleted, is_replaced, read_id, split},
 };
