@@ -83,22 +83,35 @@ impl<D: Disk> Log<D> {
         if std::mem::take(&mut self.entries_dirty) {
             dirs = vec![self.dir.clone(), String::new()];
         }
-        let (end, generation, retries) = (self.log_end, self.generation, (self.retries, self.completed_end));
-        let (recovery_point, is_partial, renames) = (None, false, Vec::new());
-        let written = self.written_bytes;
-        let bytes = written - self.synced_bytes;
-        Ok(SyncSet {
+        Ok(self.set_of(files, dirs))
+    }
+
+    fn set_of(&self, files: Vec<D::File>, dirs: Vec<String>) -> SyncSet<D> {
+        SyncSet {
             files,
             dirs,
-            end,
-            recovery_point,
-            is_partial,
-            bytes,
-            written,
-            generation,
-            retries,
-            renames,
-        })
+            end: self.log_end,
+            recovery_point: None,
+            is_partial: false,
+            bytes: self.written_bytes - self.synced_bytes,
+            written: self.written_bytes,
+            generation: self.generation,
+            retries: (self.retries, self.completed_end),
+            renames: Vec::new(),
+        }
+    }
+
+    /// Returns at most `count` of the oldest sealed segments that no sync has covered, if there are any. A log that was just opened
+    /// may have more of them than the process may have files. [`Log::sync_set`] must follow: it has the directories.
+    ///
+    /// # Errors
+    /// A file cannot be opened.
+    pub fn oldest_set(&self, count: usize) -> io::Result<Option<SyncSet<D>>> {
+        let (sealed, unsynced) = (self.segments.len() - 1, self.unsynced_segments());
+        let oldest = &self.segments[sealed - unsynced..][..unsynced.min(count)];
+        let Some(last) = oldest.last() else { return Ok(None) };
+        let files = oldest.iter().map(|s| s.file(&self.disk)).collect::<io::Result<_>>()?;
+        Ok(Some(SyncSet { end: last.end, is_partial: true, ..self.set_of(files, Vec::new()) }))
     }
 
     /// Gives the last segment's time index its last entry: nothing more comes. Says whether it got one: the next

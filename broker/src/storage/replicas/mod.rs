@@ -45,7 +45,9 @@ use crate::{
 
 /// Logs that are synced at once when they are opened.
 const SYNCED_AT_ONCE: usize = 128;
-const _: () = assert!(SYNCED_AT_ONCE < DESCRIPTORS_RESERVED);
+/// Sealed segments that are synced with them.
+const SEALED_AT_ONCE: usize = 32;
+const _: () = assert!(SYNCED_AT_ONCE + SEALED_AT_ONCE < DESCRIPTORS_RESERVED);
 
 /// The partitions of a topic that this broker holds, by number.
 type Partitions<E> = BTreeMap<i32, Arc<Partition<E>>>;
@@ -329,9 +331,25 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
+    async fn sync_sealed(&self, log: &mut Log<E::Disk>) -> io::Result<()> {
+        while let Some(set) = log.oldest_set(SEALED_AT_ONCE)? {
+            // Whatever a sync fails with, the disk counts as failing.
+            self.flusher.sync_opened(&set.files, &[]).await.map_err(io::Error::other)?;
+            log.synced(&set);
+        }
+        Ok(())
+    }
+
     async fn sync_some(&self, logs: &mut [&mut Result<Log<E::Disk>, Offline>]) {
-        let open = logs.iter_mut().filter_map(|log| log.as_mut().ok());
-        let sets: Vec<_> = open.map(Log::sync_set).collect();
+        let open: Vec<_> = logs.iter_mut().filter_map(|log| log.as_mut().ok()).collect();
+        // No segment of a copy counts as synced.
+        let are_many = SEALED_AT_ONCE < open.iter().map(|log| log.unsynced_segments()).sum();
+        let mut sealed = Vec::new();
+        for log in open {
+            let synced = if are_many { self.sync_sealed(log).await } else { Ok(()) };
+            sealed.push(synced.map(|()| log));
+        }
+        let sets: Vec<_> = sealed.into_iter().map(|log| log.and_then(Log::sync_set)).collect();
         let files: Vec<_> = sets.iter().flatten().flat_map(|s| s.files.iter().cloned()).collect();
         let dirs: BTreeSet<&str> =
             sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).collect();
