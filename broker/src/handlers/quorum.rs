@@ -3,7 +3,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::BytesMut;
 use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
@@ -343,6 +342,7 @@ impl<E: Env> Broker<E> {
         let mut answer = fetch::PartitionData { records: Some(bytes::Bytes::new()), ..Default::default() };
         let read = self.read_metadata(asked, node, max_bytes, is_first, &mut answer);
         if let Err(code) = read {
+            self.quorum.mend_soon();
             answer.error_code = code.code();
             (answer.high_watermark, answer.log_start_offset) = (-1, -1);
         }
@@ -388,9 +388,7 @@ impl<E: Env> Broker<E> {
                 answer.high_watermark = positions.high_watermark.0;
                 answer.log_start_offset = positions.log_start.0;
                 if let Some(slice) = slice {
-                    let mut records = BytesMut::new();
-                    slice.read_into(&mut records).map_err(|_| ErrorCode::KafkaStorageError)?;
-                    answer.records = Some(records.freeze());
+                    answer.records = Some(self.quorum.partition().read_own(fetch.from, &slice)?);
                 }
             }
         }

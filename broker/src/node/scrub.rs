@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use ottla_core::{env::Env, limits::SCRUB_BYTES_PER_S, types::Offset};
 
-use crate::storage::{partition::Partition, replicas::ReplicaManager};
+use crate::{
+    quorum::Quorum,
+    storage::{partition::Partition, replicas::ReplicaManager},
+};
 
 /// A process that was just started has better things to read.
 const FIRST_AFTER_MAX: Duration = Duration::from_secs(600);
@@ -13,7 +16,7 @@ const FIRST_AFTER_MAX: Duration = Duration::from_secs(600);
 pub(super) async fn run<E: Env>(
     env: E,
     replicas: Arc<ReplicaManager<E>>,
-    metadata: Arc<Partition<E>>,
+    quorum: Arc<Quorum<E>>,
     interval: Duration,
 ) {
     if interval.is_zero() {
@@ -23,9 +26,11 @@ pub(super) async fn run<E: Env>(
     loop {
         let began = env.now();
         let mut bytes = 0;
-        for partition in replicas.all().into_iter().chain([metadata.clone()]) {
+        for partition in replicas.all().into_iter().chain([quorum.partition().clone()]) {
             bytes += scrub(&env, &partition).await;
         }
+        quorum.scrub_snapshots();
+        quorum.mend_soon();
         tracing::debug!(bytes, "logs read through");
         env.sleep_until(began + interval).await;
     }

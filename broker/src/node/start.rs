@@ -616,8 +616,8 @@ impl<E: Env> Broker<E> {
         self.env.spawn("watch-logs", self.clone().watch_logs());
         self.env.spawn("retention", self.clone().run_retention(clock, intervals.retention));
         let (env, replicas) = (self.env.clone(), self.replicas.clone());
-        let metadata = self.quorum.partition().clone();
-        self.env.spawn("scrub", scrub::run(env.clone(), replicas.clone(), metadata, intervals.scrub));
+        self.env
+            .spawn("scrub", scrub::run(env.clone(), replicas.clone(), self.quorum.clone(), intervals.scrub));
         let (settings, clock, metrics) = (self.settings.clone(), self.clock.clone(), self.metrics.clone());
         let cleaner = Cleaner { env, disk: self.disk.clone(), settings, clock, metrics, replicas };
         // The first core carries votes and heartbeats.

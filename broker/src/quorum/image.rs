@@ -69,7 +69,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Waits until something is committed that is not in the image, replays it, and publishes the image; or until the
-    /// image is another snapshot's. One task does this, and says [`Quorum::took_in`] after each.
+    /// image is another snapshot's, or damage waits for a snapshot. One task does this, and says [`Quorum::took_in`] after each.
     ///
     /// # Errors
     /// The log cannot be read, or holds what this release does not know.
@@ -102,6 +102,9 @@ impl<E: Env> Quorum<E> {
                     }
                     Err(Unreplayed::Unread(why) | Unreplayed::Unknown(why)) => return Err(why),
                 }
+            }
+            if self.mending.is_asked.swap(false, Ordering::SeqCst) {
+                return Ok((Committed::Records(Vec::new()), before.end));
             }
             self.committed.notified().await;
         }

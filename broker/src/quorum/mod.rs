@@ -15,6 +15,7 @@ mod identity;
 pub(crate) mod image;
 mod joining;
 pub(crate) mod members;
+mod mending;
 pub(crate) mod opening;
 pub(crate) mod requests;
 pub(crate) mod snapshots;
@@ -46,6 +47,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::{
     members::Members,
+    mending::Mending,
     snapshots::{Found, Snapshots},
 };
 use crate::{
@@ -135,6 +137,7 @@ pub(crate) struct Quorum<E: Env> {
     raft: Mutex<Raft>,
     members: Members,
     snapshots: Snapshots,
+    mending: Mending,
     peers: Peers<E>,
     inbox: Mutex<Vec<Input>>,
     /// Told when there is something in the inbox, or more of the log is kept.
@@ -267,6 +270,7 @@ impl<E: Env> Quorum<E> {
             raft: Mutex::new(raft),
             members,
             snapshots: Snapshots::new(parts.found, snapshots, now),
+            mending: Mending::default(),
             inbox: Mutex::default(),
             wake: Arc::new(Notify::new()),
             asking: Mutex::default(),
@@ -303,7 +307,10 @@ impl<E: Env> Quorum<E> {
             displaced: CancellationToken::new(),
         });
         let end = quorum.ends().0;
-        quorum.read_members(from, end).map_err(StartError::Refused)?;
+        quorum.read_members(from, end).map_err(|why| match quorum.partition.offline() {
+            Some(damage) => opening::refusal(topology, &damage),
+            None => StartError::Refused(why),
+        })?;
         Ok(quorum)
     }
 

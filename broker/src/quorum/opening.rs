@@ -50,17 +50,8 @@ pub(crate) async fn open_metadata<E: Env>(
     });
     let known = checkpoints.known(METADATA_TOPIC, 0);
     let exists = is_dir(disk, &dir).map_err(|e| StartError::disk("listing the metadata log", e))?;
-    let way_out = if topology.is_standalone {
-        "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \
-         (docs/backup.md)"
-    } else {
-        "If a majority of the controllers has the metadata (else see 'Most controllers are lost' in docs/repair.md), \
-         let this node begin with an empty directory. Keep this one: it may have the \
-         only copy of a partition. Without other controllers, restore the cluster (docs/backup.md)"
-    };
-    let lost = |why: &dyn Display| {
-        StartError::Refused(format!("the metadata log cannot be opened: {why}. {way_out}"))
-    };
+    let lost =
+        |why: &dyn Display| refusal(topology, &format_args!("the metadata log cannot be opened: {why}"));
     let mut log = if exists {
         // Other voters may count on records that a copy lacks.
         let may_lack_end = checkpoints.is_copy && topology.is_standalone;
@@ -105,4 +96,17 @@ pub(crate) async fn open_metadata<E: Env>(
     // The checkpoint of a copy may be of a later log than the one beside it.
     partition.remember_committed(if checkpoints.is_copy { Offset(0) } else { served });
     Ok((partition, found))
+}
+
+/// Refuses a start because of the metadata log, and tells the way out.
+pub(super) fn refusal(topology: &Topology, why: &dyn Display) -> StartError {
+    let way_out = if topology.is_standalone {
+        "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \
+         (docs/backup.md)"
+    } else {
+        "If a majority of the controllers has the metadata (else see 'Most controllers are lost' in docs/repair.md), \
+         let this node begin with an empty directory. Keep this one: it may have the \
+         only copy of a partition. Without other controllers, restore the cluster (docs/backup.md)"
+    };
+    StartError::Refused(format!("{why}. {way_out}"))
 }

@@ -8,7 +8,7 @@ use ottla_core::{
     controller::{Image, snapshot},
     env::{
         Disk, Env, File, OpenMode,
-        disk::{read_file, replace_file},
+        disk::{Trouble, read_file, replace_file},
     },
     errors::ErrorCode,
     raft::{LogEnd, Membership},
@@ -179,7 +179,8 @@ impl<E: Env> Quorum<E> {
         max_bytes: i32,
     ) -> Result<(i64, Bytes), ErrorCode> {
         let known = self.snapshots.kept.lock().expect(NO_PANIC).iter().find(|kept| kept.id == id).copied();
-        let size = known.ok_or(ErrorCode::SnapshotNotFound)?.bytes;
+        let size =
+            known.filter(|kept| at != 0 || self.is_sound(kept)).ok_or(ErrorCode::SnapshotNotFound)?.bytes;
         if at < 0 || size <= at as u64 {
             return Err(ErrorCode::PositionOutOfRange);
         }
@@ -189,6 +190,30 @@ impl<E: Env> Quorum<E> {
         let read = file.read_at(at as u64, &mut part).map_err(|_| ErrorCode::KafkaStorageError)?;
         part.truncate(read);
         Ok((size as i64, part.freeze()))
+    }
+
+    /// Reads the log's snapshots through: the next start needs each.
+    pub(crate) fn scrub_snapshots(&self) {
+        let kept = self.snapshots.kept.lock().expect(NO_PANIC).clone();
+        kept.iter().all(|kept| self.is_sound(kept));
+    }
+
+    /// Whether a snapshot's file is as it was written. If not, another one is to take its place.
+    fn is_sound(&self, kept: &Kept) -> bool {
+        let why = match read_file(&self.disk, &path(kept.id)) {
+            Ok(Some(bytes)) if bytes.len() as u64 == kept.bytes && snapshot::is_intact(&bytes) => {
+                return true;
+            }
+            Ok(Some(_)) => "it is damaged".to_owned(),
+            Ok(None) => "it is missing".to_owned(),
+            Err(e) if Trouble::of(&e) == Trouble::Exhausted => return false,
+            Err(e) => e.to_string(),
+        };
+        if !self.mending.has_flawed_snapshot.swap(true, Ordering::SeqCst) {
+            tracing::error!("{} cannot be read: {why}", path(kept.id));
+        }
+        self.mend_soon();
+        false
     }
 
     /// Writes a snapshot of what is committed, if it is time, and lets go of what is too old. Says whether the log's
@@ -201,14 +226,19 @@ impl<E: Env> Quorum<E> {
         let is_old = limits.interval_ms != 0 && u128::from(limits.interval_ms) <= since.as_millis();
         let is_due = limits.bytes_between <= replayed.bytes || is_old;
         let is_new = self.snapshots.newest().is_none_or(|id| id.offset < replayed.end);
+        if self.needs_mending(replayed.end) {
+            return self.mend(self.write_snapshot(&replayed).await);
+        }
         if is_due && is_new {
             self.write_snapshot(&replayed).await;
         }
         self.let_go()
     }
 
-    async fn write_snapshot(&self, replayed: &Replayed) {
-        let Some(epoch) = self.partition.epoch_at(replayed.end + -1) else { return };
+    /// Writes a snapshot; returns where it ends, unless that fails.
+    async fn write_snapshot(&self, replayed: &Replayed) -> Option<Offset> {
+        let epoch =
+            self.snapshots.epoch_before(replayed.end).or(self.partition.epoch_at(replayed.end + -1))?;
         let id = LogEnd { epoch, offset: replayed.end };
         let members = self.members.voters.lock().expect(NO_PANIC).up_to(replayed.end);
         let bytes = snapshot::write(&replayed.image, &members, id, replayed.last);
@@ -216,13 +246,14 @@ impl<E: Env> Quorum<E> {
         *self.snapshots.written_at.lock().expect(NO_PANIC) = self.env.now();
         if let Err(e) = replace_file(&self.disk, &path(id), bytes).await {
             tracing::error!("writing a snapshot of the metadata log failed: {e}");
-            return;
+            return None;
         }
         self.env.trace(format_args!("metadata snapshot {}", snapshot::file_name(id)));
         tracing::debug!(end = %id.offset, bytes = size, "the metadata log has a snapshot");
         self.snapshots.keep(Kept { id, bytes: size, last: replayed.last });
         let mut now = self.replayed.lock().expect(NO_PANIC);
         now.bytes = now.bytes.saturating_sub(replayed.bytes);
+        Some(id.offset)
     }
 
     /// Lets the log begin where a later snapshot ends, as long as there is too much, or it is too old.

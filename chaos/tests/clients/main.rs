@@ -6,6 +6,7 @@ mod mishaps;
 mod nodes;
 mod operations;
 mod recreated;
+mod rotten;
 mod slow;
 mod transactions;
 #[path = "../wire/mod.rs"]

@@ -196,6 +196,11 @@ impl<D: Disk> Log<D> {
         segment::path(&self.dir, self.segments[at].base, "log")
     }
 
+    /// Where the first segment begins.
+    pub fn first_base(&self) -> Offset {
+        self.segments[0].base
+    }
+
     /// Where the second segment begins, if an offset lies in the first one.
     pub fn behind_first_segment(&self, offset: Offset) -> Option<Offset> {
         self.segments.get(1).map(|second| second.base).filter(|second| offset < *second)

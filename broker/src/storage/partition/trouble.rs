@@ -14,6 +14,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::{Bytes, BytesMut};
 use ottla_core::{
     env::{Env, disk::Trouble},
     errors::ErrorCode,
@@ -22,7 +23,7 @@ use ottla_core::{
         lookup::{FoundRecord, LookupError, Slice},
         scrub::Scrub,
     },
-    record::BatchView,
+    record::{BatchView, batch::batches},
     types::{NodeId, Offset},
 };
 use tokio::sync::Notify;
@@ -39,13 +40,15 @@ pub(super) struct Troubles {
     unread: Option<(Offset, u32)>,
     /// An offset that the disk cannot read, however often it is tried, and no other broker has.
     lost: Option<Offset>,
+    /// The last offset of the metadata log that could not be read.
+    flaw: Option<Offset>,
     /// A leader lacked acknowledged records that this copy has.
     has_rescued: bool,
 }
 
 impl Troubles {
     pub(super) fn new(damaged: Arc<Notify>) -> Troubles {
-        Troubles { damaged, count: 0, unread: None, lost: None, has_rescued: false }
+        Troubles { damaged, count: 0, unread: None, lost: None, flaw: None, has_rescued: false }
     }
 
     /// Logs the first, the second, the fourth, the eighth and so on: a client may ask again and again.
@@ -327,12 +330,10 @@ impl<E: Env> Partition<E> {
             return;
         }
         if matches!(inner.role, Role::Quorum { .. }) {
-            // The metadata is in memory: nobody reads the damaged part before the next start.
-            let what = format!("{}: offset {} or a later one cannot be read: {e}", inner.dir(), scrub.next());
-            inner.troubles.log(&format!(
-                "{what}; this node serves on, but may not start again: while the other controllers run, give it a new disk as \
-                 docs/cluster.md tells"
-            ));
+            inner.note_flaw(
+                scrub.next(),
+                &format!("offset {} or a later one cannot be read: {e}", scrub.next()),
+            );
         } else {
             inner.cannot_read(scrub.next(), e);
         }
@@ -340,6 +341,30 @@ impl<E: Env> Partition<E> {
 }
 
 impl<E: Env> Partition<E> {
+    /// The last offset of the metadata log that could not be read, for as long as its segment is there.
+    pub(crate) fn flaw(&self) -> Option<Offset> {
+        let inner = self.lock();
+        inner.troubles.flaw.filter(|flaw| inner.log.as_ref().is_ok_and(|log| log.first_base() <= *flaw))
+    }
+
+    /// Reads what was found in the metadata log from `from` on for another node, which asks for a damaged batch again and again.
+    ///
+    /// # Errors
+    /// The first batch is damaged, or the disk cannot read.
+    pub(crate) fn read_own(&self, from: Offset, slice: &Slice<E::Disk>) -> Result<Bytes, ErrorCode> {
+        let mut bytes = BytesMut::new();
+        if let Err(e) = slice.read_into(&mut bytes) {
+            // The log may have been cut meanwhile, so this is no verdict on it.
+            self.lock().note_flaw(from, &format!("reading from offset {from} on failed: {e}"));
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        if batches(&bytes).next().is_some_and(|(_, first)| !first.is_intact()) {
+            self.check_refused(from);
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        Ok(bytes.freeze())
+    }
+
     /// Whether a write of the metadata log had no room, and waits for some.
     pub(crate) fn lacks_room(&self) -> bool {
         self.lock().lacks_room()
@@ -349,6 +374,13 @@ impl<E: Env> Partition<E> {
 impl<E: Env> Inner<E> {
     pub(super) fn fail(&mut self, why: &str) {
         self.take_offline(why, Trouble::Failing);
+    }
+
+    /// Notes a place in the metadata log that a snapshot is to replace.
+    fn note_flaw(&mut self, at: Offset, why: &str) {
+        self.troubles.flaw = self.troubles.flaw.max(Some(at));
+        let what = format!("{}: {why}", self.dir());
+        self.troubles.log(&what);
     }
 
     /// Reports damage in the file at `from`.
@@ -481,18 +513,21 @@ impl<E: Env> Inner<E> {
     /// Judges a read at or behind `from` that has failed, and says what its client is told.
     pub(super) fn cannot_read(&mut self, from: Offset, e: &io::Error) -> ErrorCode {
         let Ok(log) = &self.log else { return ErrorCode::KafkaStorageError };
-        let what = format!("{}: reading from offset {from} on failed: {e}", log.dir());
+        let why = format!("reading from offset {from} on failed: {e}");
+        let what = format!("{}: {why}", log.dir());
+        let is_quorum = matches!(self.role, Role::Quorum { .. });
         let next = log.behind_first_segment(from);
         let trouble = Trouble::of(e);
         match trouble {
             Trouble::Exhausted | Trouble::Full => self.troubles.log(&what),
-            // The readers of the metadata log ask again.
-            Trouble::Failing | Trouble::Refused if matches!(self.role, Role::Quorum { .. }) => {
-                self.troubles.log(&what);
-            }
-            Trouble::Damaged if matches!(self.role, Role::Quorum { .. }) => {
+            Trouble::Damaged if is_quorum && self.high_watermark <= from => {
                 tracing::error!("{what}; the metadata log is offline");
                 self.fail(&what);
+            }
+            // The readers of the metadata log ask again.
+            _ if is_quorum => {
+                self.note_flaw(from, &why);
+                return ErrorCode::KafkaStorageError;
             }
             Trouble::Failing | Trouble::Refused
                 if self.troubles.lost != Some(from) && self.is_read_again(from) =>

@@ -1,0 +1,64 @@
+//! Damage in the metadata log or its snapshots that this node has replayed already. The image in memory has all that it said: a
+//! new snapshot takes the place of what is damaged, and nodes that lack that part fetch the snapshot.
+
+use std::{
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use ottla_core::{
+    env::Env,
+    types::{Mono, Offset},
+};
+
+use super::Quorum;
+use crate::ground::NO_PANIC;
+
+/// The pause after a snapshot that could not be written: a node that waits for it asks all the time.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The damage that waits for a new snapshot, beside what the partition knows of the log.
+#[derive(Default)]
+pub(super) struct Mending {
+    /// The task that applies metadata is to look at the damage.
+    pub(super) is_asked: AtomicBool,
+    /// A snapshot is damaged.
+    pub(super) has_flawed_snapshot: AtomicBool,
+    failed_at: Mutex<Option<Mono>>,
+}
+
+impl<E: Env> Quorum<E> {
+    /// Wakes the task that applies metadata, if damage was found.
+    pub(crate) fn mend_soon(&self) {
+        if self.partition.flaw().is_some() || self.mending.has_flawed_snapshot.load(Ordering::SeqCst) {
+            self.mending.is_asked.store(true, Ordering::SeqCst);
+            self.committed.notify_one();
+        }
+    }
+
+    /// Whether a snapshot that ends at `replayed` would take the place of damage.
+    pub(super) fn needs_mending(&self, replayed: Offset) -> bool {
+        let failed_at = *self.mending.failed_at.lock().expect(NO_PANIC);
+        // The damaged segment goes once the log starts behind it. The last one does so only while nothing follows the snapshot.
+        let is_of_use = |flaw| flaw < replayed && (self.log_start() <= flaw || self.ends().0 == replayed);
+        failed_at.is_none_or(|at| PAUSE <= self.env.now().since(at))
+            && (self.partition.flaw().is_some_and(is_of_use)
+                || self.mending.has_flawed_snapshot.load(Ordering::SeqCst))
+    }
+
+    /// Lets the log start behind the snapshot that was written for that; says whether it does.
+    pub(super) fn mend(&self, snapshot: Option<Offset>) -> bool {
+        *self.mending.failed_at.lock().expect(NO_PANIC) = snapshot.is_none().then(|| self.env.now());
+        let Some(end) = snapshot else { return false };
+        self.mending.has_flawed_snapshot.store(false, Ordering::SeqCst);
+        self.partition.advance_start(end);
+        self.env.trace(format_args!("mends the metadata log up to {end}"));
+        tracing::warn!(
+            "the metadata up to offset {end} was written again from memory, in place of what could not be read"
+        );
+        true
+    }
+}
