@@ -399,7 +399,7 @@ impl<D: Disk> Segment<D> {
             return self.times.cut(disk, |_| true);
         };
         let (position, relative) = (first.position, first.base_offset - self.base);
-        self.offsets.cut(disk, |entry| u64::from(entry.position) < position)?;
+        self.offsets.cut(disk, |e| u64::from(e.position) < position && i64::from(e.relative) < relative)?;
         self.times.cut(disk, |entry| i64::from(entry.relative) < relative)?;
         self.file(disk)?.set_len(position)?;
         (self.size, self.readable, self.end) = (position, position, self.base);

@@ -550,6 +550,27 @@ fn a_damaged_index_is_made_anew_from_its_segment() {
     assert_eq!(read(), whole);
 }
 
+/// A raised offset in an entry ended every start after a crash with a broken assertion.
+#[test]
+fn no_wrong_bit_in_an_index_keeps_a_log_from_opening_after_a_crash() {
+    let config = Arc::new(LogConfig { segment_bytes: 100_000, ..CONFIG });
+    let known = Known { recovery_point: Offset(12), ..Known::default() };
+    for (ending, bit) in ["index", "timeindex"].into_iter().flat_map(|e| (0..320).map(move |bit| (e, bit))) {
+        let (disk, mut twin) = (MemDisk::default(), Twin::default());
+        let mut log = Log::create(disk.clone(), DIR, config.clone(), Offset(0), NOW).unwrap();
+        (0..12).for_each(|n| append(&mut log, &mut twin, 1, 100, n));
+        let set = log.checkpoint_set().unwrap();
+        sync(&mut log, &disk, set);
+        (12..15).for_each(|n| append(&mut log, &mut twin, 1, 100, n));
+        let path = segment::path(DIR, Offset(0), ending);
+        let mut bytes = crate::env::disk::read_file(&disk, &path).unwrap().unwrap();
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        drop(disk.submit(&disk.open(&path, OpenMode::Existing).unwrap(), 0, &mut vec![bytes.into()]));
+        let (log, report) = Log::open(disk.clone(), DIR, config.clone(), known, NOW).unwrap();
+        assert_eq!((log.log_end(), report.cut_bytes), (Offset(15), 0), "bit {bit} of the {ending}");
+    }
+}
+
 #[test]
 fn a_missing_time_index_is_made_anew_from_its_segment() {
     let (disk, open) = closed_cleanly(CONFIG);

@@ -283,6 +283,12 @@ impl<D: Disk> Opening<'_, D> {
         segment.end = segment.base + entry.map_or(0, |e| i64::from(e.relative));
         loop {
             let verdict = step("reading a segment", reader.next(expected, self.epoch))?;
+            let is_entrys = matches!(&verdict, Next::Batch(batch) if batch.last_offset == segment.end);
+            if expected.is_none() && !is_entrys {
+                // The index may be what is damaged: the segment itself tells.
+                *segment = Segment::unindexed(self.dir, segment.base, size, segment.created);
+                return self.scan(segment, size, next);
+            }
             match verdict {
                 Next::End => break,
                 Next::Batch(batch) => {
