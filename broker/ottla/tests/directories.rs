@@ -510,6 +510,34 @@ fn a_lost_directory_takes_no_records() {
     node.stop();
 }
 
+/// Records went into the old directory, or behind a hole, and were acknowledged.
+#[test]
+fn a_partition_that_is_changed_under_its_broker_takes_no_records() {
+    let moved: fn(&Path) = |dir| {
+        fs::rename(dir.join("orders-0"), dir.join("old")).expect("it is there");
+        let copied =
+            std::process::Command::new("cp").current_dir(dir).args(["-a", "old", "orders-0"]).status();
+        assert!(copied.expect("there is cp").success());
+    };
+    let emptied: fn(&Path) = |dir| write(dir, &[("orders-0/00000000000000000000.log", "")]);
+    for change in [moved, emptied] {
+        let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
+        let _node = serving(dir.path(), at);
+        ottla(at, &["topic", "create", "orders", "-p", "1"], "");
+        let checkpoint = dir.path().join("recovery-point-offset-checkpoint");
+        // Behind its first checkpoint the file stays open.
+        while !fs::read_to_string(&checkpoint).is_ok_and(|text| text.contains("orders")) {
+            assert!(acknowledges(at, "kept"));
+        }
+        assert!(acknowledges(at, "kept"));
+        change(dir.path());
+        let began = std::time::Instant::now();
+        while acknowledges(at, "lost") {
+            assert!(began.elapsed() < Duration::from_secs(30), "the change is not noticed");
+        }
+    }
+}
+
 #[test]
 fn a_broker_whose_files_are_deleted_ends() {
     let parent = tempfile::tempdir().expect("a directory");

@@ -97,11 +97,6 @@ pub trait File: Clone + Send + Sync + 'static {
         Ok(None)
     }
 
-    /// Whether the file still has its name: what is written to one that was removed is lost.
-    fn is_linked(&self) -> bool {
-        true
-    }
-
     /// Keeps room on the disk for the file's bytes up to position `until`, whatever others write. Its length stays. Says
     /// whether the disk could; where it cannot, a write finds out whether there is room.
     fn reserve(&self, _until: u64) -> bool {
@@ -224,6 +219,12 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// A number that changes when the file system is mounted anew, which empties its page cache; 0 if the disk cannot tell.
     fn mount_id(&self) -> u64 {
         0
+    }
+
+    /// Whether `path` still leads to an open file, and that has at least `bytes`. What is written to a file that another program
+    /// has removed, replaced or emptied is lost.
+    fn holds(&self, _path: &str, _file: &Self::File, _bytes: u64) -> bool {
+        true
     }
 
     /// Makes durable what other programs have written into the directory, and blocks meanwhile. Nobody else writes to a disk

@@ -422,7 +422,7 @@ impl<D: Disk> Log<D> {
         let mut placed = Placed::of(&view, self.active().size, batch.len());
         assert!(self.log_end <= placed.base_offset, "LOG-3");
         // Before anything is noted: without a descriptor the log stays as it is.
-        self.segments.last().expect("a log has an active segment").file(&self.disk)?;
+        self.segments.last().expect("a log has an active segment").open_to_append(&self.disk)?;
         let mut limits = self.config.roll_limits();
         limits.bytes = limits.bytes.min(self.disk.file_max_bytes());
         if self.active().is_full(&placed, now, &limits) {

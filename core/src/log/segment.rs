@@ -204,15 +204,28 @@ impl<D: Disk> Segment<D> {
         self.file.lock().expect("no thread panics with the lock")
     }
 
-    /// Whether its file has its name still; keeps no file open for the look.
+    /// Whether its file has its name and its batches still; keeps no file open for the look.
     ///
     /// # Errors
     /// The disk cannot open it.
     pub fn is_in_place(&self, disk: &D) -> io::Result<bool> {
+        let holds = |file: &D::File| disk.holds(&self.path, file, self.readable);
         match &*self.held() {
-            Some(file) => Ok(file.is_linked()),
-            None => disk.open(&self.path, OpenMode::Existing).map(|_| true),
+            Some(file) => Ok(holds(file)),
+            None => disk.open(&self.path, OpenMode::Existing).map(|file| holds(&file)),
         }
+    }
+
+    /// Opens its file for more batches, unless it is open. Behind a file that has become shorter they would follow a hole.
+    ///
+    /// # Errors
+    /// The disk cannot open it; or, as [`io::ErrorKind::NotFound`], the file lacks batches.
+    pub(super) fn open_to_append(&self, disk: &D) -> io::Result<()> {
+        if self.is_open() || disk.holds(&self.path, &self.file(disk)?, self.readable) {
+            return Ok(());
+        }
+        self.close();
+        Err(io::Error::new(io::ErrorKind::NotFound, format!("{} is shorter than it was written", self.path)))
     }
 
     /// Whether its file is open.

@@ -107,11 +107,6 @@ impl File for TokioFile {
         Ok(Some(Timestamp(since.as_millis() as i64)))
     }
 
-    fn is_linked(&self) -> bool {
-        // A disk behind a network fails for a moment, which says nothing about the file's name.
-        rustix::fs::fstat(&self.0).map_or_else(|e| e != rustix::io::Errno::STALE, |found| 0 < found.st_nlink)
-    }
-
     fn reserve(&self, until: u64) -> bool {
         let reserve = || rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, 0, until);
         rustix::io::retry_on_intr(reserve).is_ok()
@@ -435,6 +430,10 @@ impl Disk for TokioDisk {
 
     fn file_max_bytes(&self) -> u64 {
         self.file_max_bytes
+    }
+
+    fn holds(&self, path: &str, file: &TokioFile, bytes: u64) -> bool {
+        self.home.holds(path, &file.0, bytes)
     }
 
     fn sync_foreign(&self) -> io::Result<()> {

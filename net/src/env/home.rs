@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use rustix::{fs::FlockOperation, io::Errno};
+use rustix::{
+    fs::{AtFlags, FlockOperation},
+    io::Errno,
+};
 
 /// How often a directory's lock is tried while another has it, and the pause between.
 const LOCK_TRIES: u32 = 20;
@@ -83,6 +86,19 @@ impl Home {
     /// The mount that the directory was locked in, or 0.
     pub(super) fn mount_id(&self) -> u64 {
         self.opened.get().map_or(0, |opened| opened.mount)
+    }
+
+    /// Whether a path in the directory leads to an open file of at least `bytes`. Allocates nothing.
+    pub(super) fn holds(&self, path: &str, file: &fs::File, bytes: u64) -> bool {
+        let Some(opened) = self.opened.get() else { return true };
+        match (rustix::fs::statat(&opened.dir, path, AtFlags::SYMLINK_NOFOLLOW), rustix::fs::fstat(file)) {
+            (Ok(named), Ok(open)) => {
+                (named.st_dev, named.st_ino) == (open.st_dev, open.st_ino) && bytes <= open.st_size as u64
+            }
+            (Err(Errno::NOENT | Errno::NOTDIR), _) | (_, Err(Errno::STALE)) => false,
+            // A disk behind a network fails for a moment, which says nothing about the file.
+            _ => true,
+        }
     }
 
     /// Checks that the path still leads to the directory that was locked.

@@ -171,7 +171,8 @@ impl<E: Env> Partition<E> {
         let Ok(log) = &inner.log else { return };
         let found = log.is_in_place();
         if found.as_ref().is_ok_and(|is_there| !is_there) {
-            inner.has_lost_files("its last segment was deleted", &io::ErrorKind::NotFound.into());
+            inner
+                .has_lost_files("its last segment is not as it was written", &io::ErrorKind::NotFound.into());
         } else if let Err(e) = found {
             inner.has_lost_files("opening its last segment failed", &e);
         }
@@ -449,7 +450,7 @@ impl<E: Env> Inner<E> {
         let is_lost = e.kind() == io::ErrorKind::NotFound && !matches!(self.role, Role::Quorum { .. });
         if is_lost && self.log.is_ok() {
             tracing::error!(
-                "{}: {what}: somebody has removed the files of this log; this copy is given up, and fetched again if another broker \
+                "{}: {what}: somebody has removed or changed the files of this log; this copy is given up, and fetched again if another broker \
                  has one",
                 self.dir()
             );
