@@ -411,11 +411,15 @@ fn a_partition_that_no_broker_may_open_holds_up_no_other() {
     (1..=3).for_each(|node| cluster.stop(node));
     let logs = [1, 2, 3].map(|node| cluster.dir(node).join(LOG));
     let set_mode = |mode| {
-        for log in &logs {
+        for log in &logs[..2] {
             fs::set_permissions(log, fs::Permissions::from_mode(mode)).expect("it is ours");
         }
     };
     set_mode(0o444);
+    // On the third node the file lies on another disk.
+    let elsewhere = cluster.parent.path().join("segment");
+    fs::rename(&logs[2], &elsewhere).expect("it is there");
+    std::os::unix::fs::symlink(&elsewhere, &logs[2]).expect("the name is free");
     cluster.start_nodes(&[1, 2, 3]);
     TokioEnv::run(1, async |env| {
         let client = cluster.client(&env);
@@ -426,6 +430,7 @@ fn a_partition_that_no_broker_may_open_holds_up_no_other() {
         let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         producer.deliver(ProducerRecord::new("other", "x")).await.expect("it is served");
         set_mode(0o644);
+        fs::rename(&elsewhere, &logs[2]).expect("it is there");
         until_so(&env, &client, is_whole).await;
         let stored = producer.deliver(ProducerRecord::new(TOPIC, "x")).await.expect("it is served");
         assert_eq!(stored.offset, 100);

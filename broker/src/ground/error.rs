@@ -75,7 +75,9 @@ impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             StartError::Refused(why) => f.write_str(why),
-            StartError::Failed { doing, source } if source.kind() == io::ErrorKind::PermissionDenied => {
+            StartError::Failed { doing, source }
+                if source.kind() == io::ErrorKind::PermissionDenied && source.raw_os_error().is_some() =>
+            {
                 write!(f, "{doing} failed: {source}: give all files in log.dirs to this user with chown -R")
             }
             StartError::Failed { doing, source }

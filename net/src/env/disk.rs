@@ -31,6 +31,7 @@ use ottla_core::{
 };
 use rustix::{
     fs::{FallocateFlags, OFlags},
+    io::Errno,
     process::{Resource, getrlimit},
 };
 use tokio::sync::oneshot;
@@ -321,6 +322,19 @@ fn move_files(from: &Path, to: &Path) -> io::Result<()> {
     fs::remove_dir(from)
 }
 
+/// Names a path that is a link or a directory. Like a lack of permission, that concerns this file and not the disk.
+fn no_file(path: &Path, e: io::Error) -> io::Error {
+    let what = match Errno::from_io_error(&e) {
+        Some(Errno::LOOP) => "a symbolic link, which only a partition's whole directory may be",
+        Some(Errno::ISDIR) => "a directory",
+        _ => return e,
+    };
+    io::Error::new(
+        io::ErrorKind::PermissionDenied,
+        format!("{} is {what}: put the file itself there", path.display()),
+    )
+}
+
 /// Whether a directory is that of a topic's partition: neither the log directory itself, nor the metadata log.
 fn is_partition(dir: &str) -> bool {
     !dir.is_empty() && dir.strip_suffix("-0") != Some(METADATA_TOPIC)
@@ -361,7 +375,10 @@ impl Disk for TokioDisk {
         options.custom_flags(OFlags::NOFOLLOW.bits() as i32);
         let (claim, path) = (claim_of(parent(path)), self.path(path));
         let open = || self.reserve.open(|| options.open(&path));
-        self.room.give(claim, open).map(|file| TokioFile(Arc::new(file), claim))
+        self.room
+            .give(claim, open)
+            .map(|file| TokioFile(Arc::new(file), claim))
+            .map_err(|e| no_file(&path, e))
     }
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
