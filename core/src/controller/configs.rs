@@ -245,7 +245,8 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
         Record::TopicConfig(records::TopicConfig { topic_id: topic.id.0.to_vec(), name, value })
     };
     let mut records: Vec<Record> = changed.map(config).collect();
-    let mut then = image.clone();
+    // One request may change thousands of topics.
+    let mut then = image.excerpt(topic);
     records.iter().for_each(|record| then.replay(record));
     let decide = |then: &Image, decide: fn(&Image, &TopicImage) -> Vec<Record>| {
         then.topic_by_id(topic.id).map_or(Vec::new(), |topic| decide(then, topic))
@@ -382,6 +383,27 @@ mod tests {
         assert_eq!(changed("nonsense", ConfigChange::Set("1".into())), Err(40));
         assert_eq!(changed("nonsense", ConfigChange::Delete).map(|all| all.len()), Ok(2));
         assert_eq!(after(alter_configs(&image(), Subject::Topic("u"), &[])), Err(3));
+    }
+
+    /// The whole image was copied for each topic: a change of 5,000 held the controller for 15 s.
+    #[test]
+    fn a_change_of_one_topic_takes_no_longer_among_many() {
+        let took = |others: u32| {
+            let mut image = image();
+            for n in 0..others {
+                let id = [&n.to_be_bytes()[..], &[0; 12]].concat();
+                image.replay(&Record::Topic(records::Topic { id, name: format!("other-{n}") }));
+            }
+            let change = [(MIN_IN_SYNC.to_owned(), ConfigChange::Set("2".into()))];
+            #[allow(clippy::disallowed_methods)]
+            let once = |_| {
+                let began = std::time::Instant::now();
+                assert!(alter_configs(&image, Subject::Topic("t"), &change).is_ok());
+                began.elapsed()
+            };
+            (0..100).map(once).min().unwrap()
+        };
+        assert!(took(5_000) < 10 * took(0));
     }
 
     #[test]

@@ -266,6 +266,23 @@ impl Image {
         (wanted.max(1) as usize).min(replicas.max(1))
     }
 
+    /// Returns an image with one topic, the brokers and their settings: enough to decide about that topic, and quick to make
+    /// however many others there are.
+    pub(super) fn excerpt(&self, topic: &TopicImage) -> Image {
+        let name = topic.name.to_string();
+        let of_brokers = self.configs.range((BROKER, String::new())..(BROKER + 1, String::new()));
+        Image {
+            names: [(topic.id, name.clone())].into(),
+            topics: [(name, Arc::new(topic.clone()))].into(),
+            brokers: self.brokers.clone(),
+            partition_count: topic.partitions.len(),
+            cluster_id: self.cluster_id.clone(),
+            features: self.features.clone(),
+            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect(),
+            ..*self
+        }
+    }
+
     fn by_id(&mut self, id: &[u8]) -> &mut TopicImage {
         let name = self.names.get(&uuid(id)).expect("META-1: a record names a topic that exists");
         let topic = self.topics.get_mut(name).expect("META-1: names and topics agree");
