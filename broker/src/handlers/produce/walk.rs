@@ -1,6 +1,7 @@
 //! The fields of a produce request, read in place.
 
 use bytes::{Buf, BytesMut};
+use ottla_core::limits::{STRING_LENGTH_MAX_BYTES, TAGGED_FIELDS_MAX};
 use ottla_net::wire::DecodeError;
 
 /// Reads fields of a produce request without allocating.
@@ -40,7 +41,13 @@ impl Walk {
 
     pub(super) fn length(&mut self, short: bool, compact: bool) -> Result<Option<usize>, DecodeError> {
         if compact {
-            return Ok((self.uvarint()? as usize).checked_sub(1));
+            return match (self.uvarint()? as usize).checked_sub(1) {
+                // No answer could repeat such a string.
+                Some(length) if short && STRING_LENGTH_MAX_BYTES < length => {
+                    Err(DecodeError::Length(length as i64))
+                }
+                length => Ok(length),
+            };
         }
         let length = if short { i64::from(self.i16()?) } else { i64::from(self.i32()?) };
         Ok(usize::try_from(length).ok())
@@ -64,7 +71,7 @@ impl Walk {
             return Ok(());
         }
         let count = self.uvarint()?;
-        if ottla_core::limits::TAGGED_FIELDS_MAX < count {
+        if TAGGED_FIELDS_MAX < count {
             return Err(DecodeError::TooMany(count.into()));
         }
         for _ in 0..count {
@@ -73,5 +80,21 @@ impl Walk {
             self.split(size)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The name of a topic was taken, and writing it into the answer ended the broker.
+    #[test]
+    fn a_compact_string_is_no_longer_than_any_other() {
+        let length = |first, short| {
+            Walk { frame: BytesMut::from(&[first, 0x80, 2][..]), flexible: true }.length(short, true)
+        };
+        assert!(matches!(length(0x80, true), Ok(Some(STRING_LENGTH_MAX_BYTES))));
+        assert!(matches!(length(0x81, true), Err(DecodeError::Length(32_768))));
+        assert!(matches!(length(0x81, false), Ok(Some(32_768))));
     }
 }
