@@ -2,9 +2,11 @@
 
 /// Largest request, in bytes. Kafka's `socket.request.max.bytes` at its default.
 pub const REQUEST_SIZE_MAX_BYTES: usize = 100 * 1024 * 1024;
-/// Longest answer that a client reads, and longest batch that a log can have: settings allow more than the usual request. The
-/// first bytes that a server of TLS, HTTP or Redis sends would be a greater length.
+/// Longest answer that a client reads: settings allow more than the usual request. The first bytes that a server of TLS, HTTP or
+/// Redis sends would be a greater length.
 pub const ANSWER_SIZE_MAX_BYTES: usize = 300 * 1024 * 1024;
+/// Longest batch that a log takes, and most bytes that a follower asks for, whatever the settings say: it must read the answer.
+pub const RECORDS_MAX_BYTES: usize = 280 * 1024 * 1024;
 /// Most elements in an array of the wire.
 pub const ARRAY_LENGTH_MAX: usize = 1_000_000;
 /// Most elements for which memory is taken before they were read.
@@ -101,3 +103,5 @@ const _: () = assert!(RECEIVE_BUFFER_BYTES < REQUEST_SIZE_MAX_BYTES);
 const _: () = assert!(ARRAY_AHEAD_MAX < ARRAY_LENGTH_MAX);
 const _: () = assert!(RECEIVE_BUFFER_IDLE_BYTES < RECEIVE_BUFFER_BYTES);
 const _: () = assert!(PARTITIONS_PER_REQUEST_MAX < PARTITIONS_MAX);
+// The answer to a fetch has less than 100 bytes for each partition beside its records.
+const _: () = assert!(RECORDS_MAX_BYTES + 100 * PARTITIONS_MAX <= ANSWER_SIZE_MAX_BYTES);

@@ -15,7 +15,11 @@ pub use running::{changes_at_run_time, check_running};
 pub use sources::{Read, VARIABLE_PREFIX};
 
 use self::unknown::unknown;
-use crate::{limits::STRING_LENGTH_MAX_BYTES, log::LogConfig, record::Codec};
+use crate::{
+    limits::{RECORDS_MAX_BYTES, STRING_LENGTH_MAX_BYTES},
+    log::LogConfig,
+    record::Codec,
+};
 
 /// The type of a setting's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -615,7 +619,7 @@ impl BrokerConfig {
             min_compaction_lag_ms: number("min.compaction.lag.ms"),
             max_compaction_lag_ms: number("max.compaction.lag.ms"),
             delete_retention_ms: number("delete.retention.ms"),
-            max_message_bytes: number("max.message.bytes") as usize,
+            max_message_bytes: (number("max.message.bytes") as usize).min(RECORDS_MAX_BYTES),
             log_append_time: text("message.timestamp.type") == "LogAppendTime",
             timestamp_before_max_ms: number("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: number("message.timestamp.after.max.ms"),
@@ -663,6 +667,12 @@ mod tests {
             Some("A://log-1:9092,controller://ka-1:1")
         );
         assert_eq!(completed("A://ka-1:9092,CONTROLLER://ka-1:9093"), None);
+    }
+
+    #[test]
+    fn no_setting_allows_a_batch_that_a_follower_cannot_fetch() {
+        let largest = [("max.message.bytes".to_owned(), i32::MAX.to_string())].into();
+        assert_eq!(BrokerConfig::default().log_config(&largest).max_message_bytes, RECORDS_MAX_BYTES);
     }
 
     #[test]
