@@ -186,10 +186,9 @@ impl Disk for WatchedDisk {
     fn check(&self) -> io::Result<()> {
         self.inner.check()
     }
-    fn holds(&self, path: &str, file: &Self::File, bytes: u64) -> bool {
-        self.0.holds(path, &file.0, bytes)
+    fn holds(&self, path: &str, file: &TokioFile, bytes: u64) -> bool {
+        self.inner.holds(path, file, bytes)
     }
-
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<TokioFile> {
         self.inner.open(path, mode)
     }

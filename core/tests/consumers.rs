@@ -383,6 +383,16 @@ impl World {
     }
 }
 
+/// Short-lived groups each kept a copy of all metadata, until their offsets expired.
+#[test]
+fn a_group_that_is_empty_keeps_no_metadata() {
+    let mut world = World::new();
+    world.beat(0, false);
+    assert_eq!(Arc::strong_count(&world.image), 2);
+    world.leave(0);
+    assert_eq!(Arc::strong_count(&world.image), 1);
+}
+
 proptest! {
     #[test]
     fn a_partition_is_in_one_hand_and_the_group_becomes_stable(steps in steps()) {

@@ -11,7 +11,7 @@ use ottla_core::{
         assignor::Assignor,
         consumer::{ConsumerConfig, Migration},
     },
-    limits::TRANSACTIONAL_IDS_MAX,
+    limits::{RECORDS_MAX_BYTES, TRANSACTIONAL_IDS_MAX},
     raft::Timing,
     transaction::TransactionConfig,
 };
@@ -292,8 +292,8 @@ impl ReplicationSettings {
             silence_max: fetch_timeout.min(wait_max + SILENCE_MAX),
             fetch_timeout,
             fetch_max_bytes: number("replica.fetch.max.bytes") as i32,
-            response_max_bytes: number("replica.fetch.response.max.bytes")
-                .min(ottla_core::limits::RECORDS_MAX_BYTES as i64) as i32,
+            response_max_bytes: number("replica.fetch.response.max.bytes").min(RECORDS_MAX_BYTES as i64)
+                as i32,
             wait_max_ms,
             min_bytes: number("replica.fetch.min.bytes") as i32,
             leader_bytes_per_s: rate("leader.replication.throttled.rate"),

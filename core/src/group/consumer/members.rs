@@ -254,6 +254,10 @@ impl Group<'_> {
         member_tombstones(id).into_iter().for_each(|change| self.change(change));
         self.forget_regex(&regex);
         self.change(Change::Epoch(Some((self.stored.epoch + 1, self.stored.hash))));
+        if self.stored.members.is_empty() {
+            // An empty group stays for days, and each would keep the metadata of its last moment.
+            self.live.image = None;
+        }
     }
 }
 
