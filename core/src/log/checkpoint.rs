@@ -1,8 +1,9 @@
 //! Kafka's per-directory checkpoints: a text file with an offset for each partition
 //! (`recovery-point-offset-checkpoint`, `log-start-offset-checkpoint`).
 //!
-//! The format has no checksum. Where a number that is too large would remove records, each line has an *echo*: the same line
-//! with a mark behind the topic's name. Earlier releases take an echo for a partition that is gone.
+//! The format has no checksum. A number that is too large would remove records, or make a sound log look damaged. So each
+//! line has an *echo*: the same line with a mark behind the topic's name. Earlier releases take an echo for a partition that is
+//! gone.
 
 use std::collections::BTreeMap;
 
@@ -25,21 +26,17 @@ const ECHO: char = '#';
 /// An offset for each partition, by topic and partition number.
 pub type Offsets = BTreeMap<(String, i32), Offset>;
 
-/// Prints the file: version 0, the count, then `topic partition offset` lines.
+/// Prints the file: version 0, the count, then `topic partition offset` lines, each with its echo.
 pub fn print(offsets: &Offsets) -> String {
-    let lines: String = offsets
-        .iter()
-        .map(|((topic, partition), offset)| format!("{topic} {partition} {offset}\n"))
-        .collect();
-    format!("0\n{}\n{lines}", offsets.len())
+    let twice = |((topic, partition), offset): (&(String, i32), &Offset)| {
+        format!("{topic} {partition} {offset}\n{topic}{ECHO} {partition} {offset}\n")
+    };
+    format!("0\n{}\n{}", 2 * offsets.len(), offsets.iter().map(twice).collect::<String>())
 }
 
-/// Prints the file with an echo of each line.
-pub fn print_echoed(offsets: &Offsets) -> String {
-    let echo = |((topic, partition), offset): (&(String, i32), &Offset)| {
-        ((format!("{topic}{ECHO}"), *partition), *offset)
-    };
-    print(&offsets.clone().into_iter().chain(offsets.iter().map(echo)).collect())
+/// Returns the sum of all offsets in the file, echoes included; 0 if it is malformed.
+pub fn sum(text: &str) -> i64 {
+    parse_lines(text).unwrap_or_default().values().fold(0, |sum, offset| sum.wrapping_add(offset.0))
 }
 
 /// The lines of a file, compared with their echoes.
@@ -99,7 +96,8 @@ mod tests {
     fn what_is_printed_is_read_and_a_cut_file_is_not() {
         let offsets = Offsets::from([(("a.b".to_owned(), 3), Offset(17)), (("c".to_owned(), 0), Offset(0))]);
         let text = print(&offsets);
-        assert_eq!(text, "0\n2\na.b 3 17\nc 0 0\n");
+        assert_eq!(text, "0\n4\na.b 3 17\na.b# 3 17\nc 0 0\nc# 0 0\n");
+        assert_eq!(parse("0\n2\na.b 3 17\nc 0 0\n").as_ref(), Some(&offsets), "as earlier releases wrote it");
         assert_eq!(parse(&text), Some(offsets));
         assert_eq!(parse("0\n2\na.b 3 17\n"), None);
     }
@@ -107,8 +105,7 @@ mod tests {
     #[test]
     fn no_wrong_bit_raises_an_offset_that_has_an_echo() {
         let offsets = Offsets::from([(("a".to_owned(), 1), Offset(1000)), (("c".to_owned(), 0), Offset(4))]);
-        let text = print_echoed(&offsets);
-        assert_eq!(text, "0\n4\na 1 1000\na# 1 1000\nc 0 4\nc# 0 4\n");
+        let text = print(&offsets);
         assert_eq!(compare(&text), Some(Compared { certain: offsets.clone(), doubtful: Offsets::new() }));
         for bit in 0..8 * text.len() {
             let mut bytes = text.clone().into_bytes();

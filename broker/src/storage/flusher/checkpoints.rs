@@ -252,9 +252,7 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn write_offsets(&self, file: &'static str, offsets: &Offsets) -> io::Result<()> {
-        let removes_records = matches!(file, checkpoint::LOG_START_FILE | checkpoint::COMPACTED_FILE);
-        let print = if removes_records { checkpoint::print_echoed } else { checkpoint::print };
-        let written = replace_file(&self.disk, file, print(offsets).into()).await;
+        let written = replace_file(&self.disk, file, checkpoint::print(offsets).into()).await;
         if let Err(e) = &written {
             tracing::error!("writing {file} failed: {e}");
         }

@@ -54,8 +54,7 @@ const CLEAN_ONCE: &[u8] = b"{\"version\":0}";
 pub(crate) fn clean_marker<D: Disk>(disk: &D) -> io::Result<String> {
     let text = |file: &str| Ok::<_, io::Error>(String::from_utf8(read_file(disk, file)?.unwrap_or_default()));
     let epoch = text(EPOCH_FILE)?.unwrap_or_default();
-    let points = text(checkpoint::RECOVERY_POINT_FILE)?.ok().and_then(|text| checkpoint::parse(&text));
-    let held = points.unwrap_or_default().values().fold(0i64, |sum, end| sum.wrapping_add(end.0));
+    let held = checkpoint::sum(&text(checkpoint::RECOVERY_POINT_FILE)?.unwrap_or_default());
     Ok(format!("{{\"version\":0,\"brokerEpoch\":\"{}\",\"held\":{held}}}", epoch.trim()))
 }
 
