@@ -223,6 +223,7 @@ impl<D: Disk> Log<D> {
             config: &config,
             report: Report { strays, ..Report::default() },
             epoch: LeaderEpoch(-1),
+            last_epoch: None,
             written: Vec::new(),
         };
         let mut segments = opening.segments(&bases, now)?;
@@ -250,7 +251,7 @@ impl<D: Disk> Log<D> {
         if segments.is_empty() {
             segments.push(step("making a segment", Segment::create(&disk, dir, known.log_start, now))?);
         }
-        let (mut report, written) = (opening.report, opening.written);
+        let Opening { mut report, written, last_epoch, .. } = opening;
         let mut log = Log::assemble(disk, dir, config, segments);
         log.beside_closed = written;
         log.snapshots = snapshots;
@@ -263,6 +264,10 @@ impl<D: Disk> Log<D> {
         }
         // Read epochs and producers from where their checkpoints end, not from the beginning of the log.
         log.load_epochs(!is_copy)?;
+        if last_epoch.is_some() && last_epoch < log.epochs.latest() {
+            // The file has no checksum. With an epoch that no batch has, this log would pass for the newest.
+            log.distrust_epochs()?;
+        }
         log.drop_later_snapshots()?;
         let census = log.load_producers()?;
         if log.snapshots.last().is_some_and(|at| log.aborted.lacks(&census, *at, &log.segments)) {

@@ -408,7 +408,8 @@ impl<D: Disk> Segment<D> {
     pub fn cut(&mut self, disk: &D, to: Offset) -> io::Result<()> {
         let Some(first) = (if self.end <= to { None } else { self.find(disk, to)? }) else {
             // The segment is the active one again: load its indexes.
-            self.offsets.cut(disk, |_| true)?;
+            let end = self.end - self.base;
+            self.offsets.cut(disk, |entry| i64::from(entry.relative) < end)?;
             return self.times.cut(disk, |_| true);
         };
         let (position, relative) = (first.position, first.base_offset - self.base);

@@ -571,6 +571,16 @@ fn no_wrong_bit_in_an_index_keeps_a_log_from_opening_after_a_crash() {
     }
 }
 
+/// A broker refused to start because its log seemed ahead of the metadata, and a controller's seemed the newest.
+#[test]
+fn an_epoch_that_no_batch_has_is_not_believed() {
+    let (disk, open) = closed_cleanly(CONFIG);
+    let right = open(&disk).unwrap().epochs().latest();
+    let file = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();
+    drop(disk.submit(&file, 0, &mut vec!["0\n1\n80 0\n".into()]));
+    assert_eq!(open(&disk).unwrap().epochs().latest(), right);
+}
+
 #[test]
 fn a_missing_time_index_is_made_anew_from_its_segment() {
     let (disk, open) = closed_cleanly(CONFIG);

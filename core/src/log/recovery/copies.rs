@@ -125,9 +125,7 @@ fn the_epochs_of_a_copy_are_those_of_its_batches() {
     let epochs = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();
     drop(disk.submit(&epochs, 0, &mut vec!["0\n2\n0 0\n3 15\n".into()]));
     let end = |log: &Log<MemDisk>| log.epochs().end_of(LeaderEpoch(0), log.log_end());
-    let (mut log, _) = open(&disk, false).unwrap();
-    assert_eq!(end(&log), Some((LeaderEpoch(0), Offset(15))), "an original believes the file");
-    log.distrust_epochs().unwrap();
+    let (log, _) = open(&disk, false).unwrap();
     let (copy, _) = open(&disk, true).unwrap();
     for log in [&log, &copy] {
         assert_eq!(

@@ -25,6 +25,8 @@ pub(super) struct Opening<'a, D: Disk> {
     pub(super) report: Report,
     /// The last batch's leader epoch: epochs never go back.
     pub(super) epoch: LeaderEpoch,
+    /// The leader epoch of the last batch that was looked at, also in a segment that is believed.
+    pub(super) last_epoch: Option<LeaderEpoch>,
     /// Indexes that were made anew. After a power loss one of a segment's two would be the old one, unless they are synced.
     pub(super) written: Vec<String>,
 }
@@ -195,6 +197,7 @@ impl<D: Disk> Opening<'_, D> {
             }
             (end, last_at) = (batch.last_offset + 1, batch.position);
             reached = batch.position + batch.size;
+            self.last_epoch = Some(batch.leader_epoch);
             if max.is_none_or(|(t, _)| t < batch.max_timestamp) {
                 max = Some((batch.max_timestamp, batch.last_offset));
             }
@@ -298,7 +301,7 @@ impl<D: Disk> Opening<'_, D> {
                     } else {
                         segment.resume(&batch);
                     }
-                    self.epoch = batch.leader_epoch;
+                    (self.epoch, self.last_epoch) = (batch.leader_epoch, Some(batch.leader_epoch));
                     expected = Some(batch.last_offset + 1);
                 }
                 Next::Wrong { why, file_ends } if is_damage(segment.end, file_ends) => {
