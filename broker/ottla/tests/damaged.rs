@@ -403,6 +403,31 @@ fn a_topic_that_was_made_again_while_a_broker_was_away_is_not_damaged() {
     });
 }
 
+/// Records went into the old directory, or behind a hole, and the broker said nothing.
+#[test]
+fn a_copy_that_is_changed_under_its_leader_is_fetched_again() {
+    let moved: fn(&Path) = |dir| {
+        fs::rename(dir.join("facts-0"), dir.join("old")).expect("it is there");
+        let copied = Command::new("cp").current_dir(dir).args(["-a", "old", "facts-0"]).status();
+        assert!(copied.expect("there is cp").success());
+    };
+    let emptied: fn(&Path) = |dir| fs::write(dir.join(LOG), "").expect("it is there");
+    let mut cluster = Cluster::start();
+    TokioEnv::run(1, async |env| {
+        let (client, producer) = cluster.written(&env).await;
+        for change in [moved, emptied] {
+            let leader = until_so(&env, &client, is_whole).await.leader_id;
+            // The file is open then.
+            send(&producer, 100).await;
+            change(&cluster.dir(leader as usize));
+            send(&producer, 101).await;
+            let other = until_so(&env, &client, |p| is_whole(p) && p.leader_id != leader).await.leader_id;
+            assert!(cluster.log(leader as usize) == cluster.log(other as usize), "it was fetched again");
+        }
+    });
+    (1..=3).for_each(|node| cluster.stop(node));
+}
+
 /// All brokers were fenced, for all topics.
 #[test]
 fn a_partition_that_no_broker_may_open_holds_up_no_other() {

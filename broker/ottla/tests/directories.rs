@@ -510,31 +510,23 @@ fn a_lost_directory_takes_no_records() {
     node.stop();
 }
 
-/// Records went into the old directory, or behind a hole, and were acknowledged.
+/// The node ended at the next change of metadata, and did not start again.
 #[test]
-fn a_partition_that_is_changed_under_its_broker_takes_no_records() {
-    let moved: fn(&Path) = |dir| {
-        fs::rename(dir.join("orders-0"), dir.join("old")).expect("it is there");
-        let copied =
-            std::process::Command::new("cp").current_dir(dir).args(["-a", "old", "orders-0"]).status();
-        assert!(copied.expect("there is cp").success());
-    };
-    let emptied: fn(&Path) = |dir| write(dir, &[("orders-0/00000000000000000000.log", "")]);
-    for change in [moved, emptied] {
+fn a_metadata_log_that_is_removed_or_emptied_under_its_node_is_written_again() {
+    for is_removed in [true, false] {
         let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
-        let _node = serving(dir.path(), at);
-        ottla(at, &["topic", "create", "orders", "-p", "1"], "");
-        let checkpoint = dir.path().join("recovery-point-offset-checkpoint");
-        // Behind its first checkpoint the file stays open.
-        while !fs::read_to_string(&checkpoint).is_ok_and(|text| text.contains("orders")) {
-            assert!(acknowledges(at, "kept"));
-        }
-        assert!(acknowledges(at, "kept"));
-        change(dir.path());
-        let began = std::time::Instant::now();
-        while acknowledges(at, "lost") {
-            assert!(began.elapsed() < Duration::from_secs(30), "the change is not noticed");
-        }
+        let mut node = serving(dir.path(), at);
+        ottla(at, &["produce", "orders"], "kept\n");
+        let log = dir.path().join("__cluster_metadata-0/00000000000000000000.log");
+        if is_removed { fs::remove_file(log) } else { fs::write(log, "") }.expect("it is there");
+        let mut said =
+            BufReader::new(node.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
+        assert!(said.any(|line| line.contains("was written again from memory")));
+        ottla(at, &["produce", "later"], "kept\n");
+        node.stop();
+        let node = serving(dir.path(), at);
+        assert_eq!(["orders", "later"].map(|topic| ottla(at, &["consume", topic], "")), ["kept\n"; 2]);
+        node.stop();
     }
 }
 

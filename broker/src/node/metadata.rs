@@ -52,9 +52,7 @@ impl<E: Env> Broker<E> {
                     self.snapshot_metadata().await;
                 }
                 Err(why) => {
-                    tracing::error!(
-                        "{why}; this node no longer applies metadata. If another release wrote it, start that one"
-                    );
+                    tracing::error!("{why}; this node no longer applies metadata");
                     self.stopping.cancel();
                     self.quorum.ended.cancel();
                     return;

@@ -30,7 +30,6 @@ pub(super) async fn run<E: Env>(
             bytes += scrub(&env, &partition).await;
         }
         quorum.scrub_snapshots();
-        quorum.mend_soon();
         tracing::debug!(bytes, "logs read through");
         env.sleep_until(began + interval).await;
     }

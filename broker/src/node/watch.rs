@@ -42,6 +42,8 @@ impl<E: Env> Broker<E> {
         while self.stopping.run_until_cancelled(self.env.sleep(EVERY)).await.is_some() {
             let has_more = self.replicas.check_places(next, LOGS_AT_ONCE);
             next = if has_more { next + LOGS_AT_ONCE } else { 0 };
+            self.quorum.partition().check_place();
+            self.quorum.mend_soon();
         }
     }
 

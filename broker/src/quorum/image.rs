@@ -100,7 +100,10 @@ impl<E: Env> Quorum<E> {
                         self.env.sleep(READ_PAUSE).await;
                         continue;
                     }
-                    Err(Unreplayed::Unread(why) | Unreplayed::Unknown(why)) => return Err(why),
+                    Err(Unreplayed::Unread(why)) => return Err(why),
+                    Err(Unreplayed::Unknown(why)) => {
+                        return Err(format!("{why} (if another release wrote it, start that one)"));
+                    }
                 }
             }
             if self.mending.is_asked.swap(false, Ordering::SeqCst) {

@@ -17,7 +17,7 @@ use ottla_core::{
 use super::Quorum;
 use crate::ground::NO_PANIC;
 
-/// The pause after a snapshot that could not be written: a node that waits for it asks all the time.
+/// The pause between two tries: a node that waits for the snapshot asks all the time.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// The damage that waits for a new snapshot, beside what the partition knows of the log.
@@ -27,7 +27,13 @@ pub(super) struct Mending {
     pub(super) is_asked: AtomicBool,
     /// A snapshot is damaged.
     pub(super) has_flawed_snapshot: AtomicBool,
-    failed_at: Mutex<Option<Mono>>,
+    tried_at: Mutex<Option<Mono>>,
+}
+
+impl Mending {
+    pub(super) fn new(has_flawed_snapshot: bool) -> Mending {
+        Mending { has_flawed_snapshot: has_flawed_snapshot.into(), ..Mending::default() }
+    }
 }
 
 impl<E: Env> Quorum<E> {
@@ -41,17 +47,17 @@ impl<E: Env> Quorum<E> {
 
     /// Whether a snapshot that ends at `replayed` would take the place of damage.
     pub(super) fn needs_mending(&self, replayed: Offset) -> bool {
-        let failed_at = *self.mending.failed_at.lock().expect(NO_PANIC);
+        let tried_at = *self.mending.tried_at.lock().expect(NO_PANIC);
         // The damaged segment goes once the log starts behind it. The last one does so only while nothing follows the snapshot.
         let is_of_use = |flaw| flaw < replayed && (self.log_start() <= flaw || self.ends().0 == replayed);
-        failed_at.is_none_or(|at| PAUSE <= self.env.now().since(at))
+        tried_at.is_none_or(|at| PAUSE <= self.env.now().since(at))
             && (self.partition.flaw().is_some_and(is_of_use)
                 || self.mending.has_flawed_snapshot.load(Ordering::SeqCst))
     }
 
     /// Lets the log start behind the snapshot that was written for that; says whether it does.
     pub(super) fn mend(&self, snapshot: Option<Offset>) -> bool {
-        *self.mending.failed_at.lock().expect(NO_PANIC) = snapshot.is_none().then(|| self.env.now());
+        *self.mending.tried_at.lock().expect(NO_PANIC) = Some(self.env.now());
         let Some(end) = snapshot else { return false };
         self.mending.has_flawed_snapshot.store(false, Ordering::SeqCst);
         self.partition.advance_start(end);

@@ -56,7 +56,10 @@ pub(super) struct Snapshots {
 /// The snapshots that were found on the disk.
 pub(crate) struct Found {
     kept: Vec<Kept>,
+    /// The newest that is sound.
     pub(crate) newest: Option<Newest>,
+    /// One of them is damaged.
+    pub(super) has_flaw: bool,
 }
 
 fn path(id: LogEnd) -> String {
@@ -72,6 +75,7 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
     let dir = format!("{METADATA_TOPIC}-0");
     let names = disk.list(&dir).map_err(reading)?;
     let (mut kept, mut needless, mut beyond, mut newest) = (Vec::new(), Vec::new(), Vec::new(), None);
+    let mut flaw = None;
     for id in names.iter().filter_map(|name| snapshot::parse_file_name(name)) {
         if id.offset < start {
             needless.push(id);
@@ -81,12 +85,28 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
             beyond.push(id);
             continue;
         }
-        let (found, bytes) = read(disk, id)?;
-        kept.push(Kept { id, bytes, last: found.last });
-        // The names are sorted by the snapshots' ends, so that the last one is the newest.
-        newest = Some(found);
+        match read(disk, id) {
+            Ok((found, bytes)) => {
+                kept.push(Kept { id, bytes, last: found.last });
+                // The names are sorted by the snapshots' ends, so that the last one is the newest.
+                newest = Some(found);
+            }
+            // Another snapshot and the log behind it tell the same.
+            Err(e)
+                if read_file(disk, &path(id))
+                    .is_ok_and(|bytes| !snapshot::is_intact(&bytes.unwrap_or_default())) =>
+            {
+                tracing::error!("{} is damaged", path(id));
+                kept.push(Kept { id, bytes: 0, last: Timestamp(0) });
+                flaw = Some(e);
+            }
+            Err(e) => return Err(e),
+        }
     }
     if newest.is_none() && Offset(0) < start {
+        if let Some(e) = flaw {
+            return Err(e);
+        }
         return Err(StartError::Refused(format!(
             "{dir}: the log begins at {start}, and there is no snapshot of what was before: restore it from a backup, or \
              start this node with an empty directory"
@@ -106,7 +126,7 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
         disk.rename(&path, &aside).map_err(reading)?;
         tracing::warn!("{path} is now {aside}: the metadata log ends before it, at {end}");
     }
-    Ok(Found { kept, newest })
+    Ok(Found { kept, newest, has_flaw: flaw.is_some() })
 }
 
 pub(crate) fn read<D: Disk>(disk: &D, id: LogEnd) -> Result<(Newest, u64), StartError> {
@@ -115,8 +135,8 @@ pub(crate) fn read<D: Disk>(disk: &D, id: LogEnd) -> Result<(Newest, u64), Start
     let bytes = bytes.unwrap_or_default();
     let (image, members, last) = snapshot::read(&bytes, id).map_err(|why| {
         StartError::Refused(format!(
-            "{METADATA_TOPIC}-0: {why}. Start the newest release that this node has run. If the file is damaged, remove it \
-             where the log begins at 0. Else give this node an empty directory if most controllers have the metadata, or \
+            "{METADATA_TOPIC}-0: {why}. Start the newest release that this node has run. If the file is damaged, \
+             give this node an empty directory if most controllers have the metadata, or \
              restore the file from a backup"
         ))
     })?;

@@ -86,3 +86,13 @@ fn metadata_that_a_scrub_finds_damaged_is_written_again() {
         });
     }
 }
+
+/// Any damaged snapshot stopped the start, though the log had all that it said.
+#[test]
+fn a_start_passes_over_a_damaged_snapshot() {
+    run(1, 0, |world| async move {
+        let client = with_topics(&world, &SNAPSHOTS[..1]).await;
+        rot(&world, NODES[0], ".checkpoint", 1);
+        restart(&world, 1, &SNAPSHOTS[..1], &client).await;
+    });
+}

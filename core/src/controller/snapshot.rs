@@ -73,7 +73,7 @@ pub fn write(image: &Image, members: &Membership, id: LogEnd, last: Timestamp) -
 /// Whether a snapshot consists of whole batches whose checksums hold.
 pub fn is_intact(bytes: &[u8]) -> bool {
     let intact = batches(bytes).map_while(|(_, batch)| batch.size().filter(|_| batch.is_intact()));
-    intact.sum::<usize>() == bytes.len()
+    !bytes.is_empty() && intact.sum::<usize>() == bytes.len()
 }
 
 /// Reads a snapshot: the image, the voters, and the time of the last record that it covers.

@@ -97,6 +97,11 @@ pub trait File: Clone + Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Whether zeros stand where its first bytes were: another program has emptied it, and it was written to since.
+    fn begins_with_hole(&self) -> bool {
+        false
+    }
+
     /// Keeps room on the disk for the file's bytes up to position `until`, whatever others write. Its length stays. Says
     /// whether the disk could; where it cannot, a write finds out whether there is room.
     fn reserve(&self, _until: u64) -> bool {

@@ -349,6 +349,11 @@ impl<D: Disk> Log<D> {
         self.segments.last().expect("a log has an active segment").is_in_place(&self.disk)
     }
 
+    /// Where records are missing because the file that is appended to was emptied between two writes.
+    pub fn hole(&self) -> Option<Offset> {
+        self.segments.last().filter(|s| self.log_start <= s.base && s.has_hole()).map(|s| s.base)
+    }
+
     /// Returns the log's size in bytes, writes in flight included.
     pub fn size_bytes(&self) -> u64 {
         self.segments.iter().map(|s| s.size).sum()

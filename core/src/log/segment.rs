@@ -216,6 +216,11 @@ impl<D: Disk> Segment<D> {
         }
     }
 
+    /// Whether its file is open, and was emptied between two writes.
+    pub(super) fn has_hole(&self) -> bool {
+        0 < self.readable && self.held().as_ref().is_some_and(File::begins_with_hole)
+    }
+
     /// Opens its file for more batches, unless it is open. Behind a file that has become shorter they would follow a hole.
     ///
     /// # Errors

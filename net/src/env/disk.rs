@@ -108,6 +108,11 @@ impl File for TokioFile {
         Ok(Some(Timestamp(since.as_millis() as i64)))
     }
 
+    fn begins_with_hole(&self) -> bool {
+        let mut first = [0; 16];
+        self.0.read_exact_at(&mut first, 0).is_ok() && first == [0; 16]
+    }
+
     fn reserve(&self, until: u64) -> bool {
         let reserve = || rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, 0, until);
         rustix::io::retry_on_intr(reserve).is_ok()

@@ -169,12 +169,19 @@ impl<E: Env> Partition<E> {
     pub(crate) fn check_place(&self) {
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return };
-        let found = log.is_in_place();
-        if found.as_ref().is_ok_and(|is_there| !is_there) {
-            inner
-                .has_lost_files("its last segment is not as it was written", &io::ErrorKind::NotFound.into());
-        } else if let Err(e) = found {
-            inner.has_lost_files("opening its last segment failed", &e);
+        let (found, hole, last) = (log.is_in_place(), log.hole(), log.completed_end() + -1);
+        let (what, e) = match found {
+            Ok(true) => {
+                if let Some(from) = hole {
+                    inner.found_damaged(from, &io::Error::new(io::ErrorKind::InvalidData, "it was emptied"));
+                }
+                return;
+            }
+            Ok(false) => ("its last segment is not as it was written", io::ErrorKind::NotFound.into()),
+            Err(e) => ("opening its last segment failed", e),
+        };
+        if !inner.has_lost_files(what, &e) && e.kind() == io::ErrorKind::NotFound {
+            inner.note_flaw(last, what);
         }
     }
 
@@ -321,7 +328,16 @@ impl<E: Env> Partition<E> {
 
     /// Begins to read a segment through that begins at `from` or later. What cannot be opened now is read the next time.
     pub(crate) fn scrub(&self, from: Offset) -> Option<Scrub<E::Disk>> {
-        self.lock().log.as_ref().ok()?.scrub(from).ok()?
+        let mut inner = self.lock();
+        let log = inner.log.as_ref().ok()?;
+        let from = from.max(log.first_base());
+        let is_missing = |e: &io::Error| e.kind() == io::ErrorKind::NotFound;
+        log.scrub(from).unwrap_or_else(|e| {
+            if is_missing(&e) {
+                inner.cannot_read(from, &e);
+            }
+            None
+        })
     }
 
     /// Notes that a segment could not be read through.
