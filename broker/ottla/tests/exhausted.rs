@@ -108,7 +108,6 @@ fn a_log_may_have_more_segments_than_the_process_may_have_files() {
     let server = start(server.terminate(), 0);
     let mut client = TcpStream::connect(&server.address).expect("it listens");
     read_all(&mut client);
-    assert_accepted(&ask(&mut client, &produce(0, &batch(100, 100).0)));
 
     // A backup of the running broker: none of its segments counts as synced.
     let (dir, backup) = (server.terminate(), directory());
@@ -116,7 +115,11 @@ fn a_log_may_have_more_segments_than_the_process_may_have_files() {
     assert!(copied.expect("there is cp").success());
     std::fs::remove_file(backup.path().join("data/.kafka_cleanshutdown")).expect("the stop was clean");
     let server = start(backup, 0);
-    read_all(&mut TcpStream::connect(&server.address).expect("it listens"));
+    for server in [server, start(dir, 0)] {
+        let mut client = TcpStream::connect(&server.address).expect("it listens");
+        read_all(&mut client);
+        assert_accepted(&ask(&mut client, &produce(0, &batch(100, 100).0)));
+    }
 }
 
 /// Whether recovery begins at the end of the log.
