@@ -251,14 +251,9 @@ impl TopicName {
         &self.0
     }
 
-    /// Whether another name would share its metric's name: Kafka's metrics turn dots into underscores.
-    pub fn collides(&self, other: &str) -> bool {
-        self.0.len() == other.len()
-            && self
-                .0
-                .bytes()
-                .zip(other.bytes())
-                .all(|(a, b)| a == b || matches!((a, b), (b'.', b'_') | (b'_', b'.')))
+    /// The name in Kafka's metrics, which turn dots into underscores. No two topics may share it.
+    pub fn in_metrics(&self) -> String {
+        self.0.replace('.', "_")
     }
 }
 
@@ -314,7 +309,6 @@ mod tests {
             assert!(TopicName::new(name).is_err(), "{name:?}");
         }
         assert!(TopicName::new(&"x".repeat(249)).is_ok());
-        assert!(TopicName::new("a.b").unwrap().collides("a_b"));
-        assert!(!TopicName::new("a.b").unwrap().collides("a-b"));
+        assert_eq!(TopicName::new("a.b-c").unwrap().in_metrics(), "a_b-c");
     }
 }

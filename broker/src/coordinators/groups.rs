@@ -30,6 +30,9 @@ use crate::{
     },
 };
 
+/// Coordinators that forget a topic before other tasks get their turn.
+const SHARDS_AT_ONCE: u32 = 8;
+
 /// A coordinator of the groups of one partition.
 pub(crate) type GroupDriver<E> = ShardDriver<E, GroupCoordinator>;
 
@@ -199,7 +202,11 @@ impl<E: Env> Groups<E> {
 
     /// Deletes the offsets that groups have committed for a deleted topic.
     pub(crate) async fn forget_topic(self: Arc<Self>, topic: String, id: Uuid) {
-        for driver in self.start_all() {
+        for (n, driver) in (1u32..).zip(self.start_all()) {
+            // Thousands of topics may go at once, each with such a task.
+            if n.is_multiple_of(SHARDS_AT_ONCE) {
+                self.common.env.yield_now().await;
+            }
             if let Err(why) = driver.ask(Request::TopicDeleted(topic.clone(), Some(id))).await {
                 tracing::debug!("offsets of {topic}, which was deleted, stay until they expire: {why}");
             }

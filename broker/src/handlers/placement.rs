@@ -1,6 +1,9 @@
 //! ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments: who leads partitions, and where they are.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use ottla_core::{
     controller::{Image, Refusal, TopicImage, partitions::Election, reassign::current},
@@ -216,10 +219,10 @@ impl<E: Env> Broker<E> {
         request: &ListPartitionReassignmentsRequest,
     ) -> ListPartitionReassignmentsResponse {
         let mut response = ListPartitionReassignmentsResponse { error_message: None, ..Default::default() };
-        let is_asked = |topic: &str, index: i32| match &request.topics {
-            None => true,
-            Some(topics) => topics.iter().any(|t| *t.name == *topic && t.partition_indexes.contains(&index)),
-        };
+        let topics = request.topics.iter().flatten();
+        let named: BTreeSet<(&str, i32)> =
+            topics.flat_map(|t| t.partition_indexes.iter().map(|index| (&*t.name, *index))).collect();
+        let is_asked = |topic: &str, index: i32| request.topics.is_none() || named.contains(&(topic, index));
         let listed = self.channel.here.look(|image| {
             let mut topics = Vec::new();
             for topic in image.topics() {

@@ -313,17 +313,19 @@ impl<E: Env> Broker<E> {
         let (mut moved, mut topics) = (Vec::new(), Vec::new());
         // A partition that stands more than once counts once, with its last offset.
         let mut wanted: Vec<(&Str, Vec<(i32, i64)>)> = Vec::new();
+        let (mut topic_at, mut partition_at) = (BTreeMap::new(), BTreeMap::new());
         for topic in &request.topics {
             for p in &topic.partitions {
-                let at = wanted.iter().position(|(name, _)| *name == &topic.name).unwrap_or_else(|| {
+                let at = *topic_at.entry(&topic.name).or_insert_with(|| {
                     wanted.push((&topic.name, Vec::new()));
                     wanted.len() - 1
                 });
                 let partitions = &mut wanted[at].1;
-                match partitions.iter_mut().find(|(index, _)| *index == p.partition_index) {
-                    Some((_, offset)) => *offset = p.offset,
-                    None => partitions.push((p.partition_index, p.offset)),
-                }
+                let place = *partition_at.entry((at, p.partition_index)).or_insert_with(|| {
+                    partitions.push((p.partition_index, p.offset));
+                    partitions.len() - 1
+                });
+                partitions[place].1 = p.offset;
             }
         }
         for (name, wanted) in wanted {

@@ -50,9 +50,9 @@ pub fn create_topics(
     new: &[(NewTopic, Uuid)],
     defaults: TopicDefaults,
 ) -> (Vec<Record>, Vec<Result<(), Refusal>>) {
-    let (mut records, mut made) = (Vec::new(), 0);
+    let (mut records, mut made, taken) = (Vec::new(), 0, names_in_metrics(image));
     let decide = |(new, id): &(NewTopic, Uuid)| {
-        let topic = create_topic(image, new, defaults, *id)?;
+        let topic = create_topic(image, &taken, new, defaults, *id)?;
         let count = topic.iter().filter(|r| matches!(r, Record::Partition(_))).count();
         check_room(image, made + count)?;
         made += count;
@@ -63,8 +63,18 @@ pub fn create_topics(
     (records, outcomes)
 }
 
+/// The topics by their names in metrics; of two that share one, the first.
+fn names_in_metrics(image: &Image) -> BTreeMap<String, &TopicName> {
+    let mut taken = BTreeMap::new();
+    for topic in image.topics() {
+        taken.entry(topic.name.in_metrics()).or_insert(&topic.name);
+    }
+    taken
+}
+
 fn create_topic(
     image: &Image,
+    taken: &BTreeMap<String, &TopicName>,
     new: &NewTopic,
     defaults: TopicDefaults,
     id: Uuid,
@@ -79,10 +89,10 @@ fn create_topic(
             format!("Topic '{name}' is the cluster's own log, and is not made by clients."),
         );
     }
-    if let Some(other) = image.topics().find(|t| name.collides(t.name.as_str())) {
+    if let Some(other) = taken.get(&name.in_metrics()) {
         return refuse(
             ErrorCode::InvalidTopicException,
-            format!("Topic '{name}' collides with existing topic: {}", other.name),
+            format!("Topic '{name}' collides with existing topic: {other}"),
         );
     }
     for (key, value) in &new.configs {
@@ -343,7 +353,9 @@ mod tests {
         let mut image = Image::default();
         let broker = records::RegisterBroker { node: 1, incarnation: vec![0; 16], ..Default::default() };
         image.replay(&Record::RegisterBroker(broker));
-        for record in create_topic(&image, &topic("a.b", 3, 1), DEFAULTS, Uuid([7; 16])).unwrap() {
+        for record in
+            create_topic(&image, &BTreeMap::new(), &topic("a.b", 3, 1), DEFAULTS, Uuid([7; 16])).unwrap()
+        {
             image.replay(&record);
         }
         image
@@ -356,7 +368,9 @@ mod tests {
     #[test]
     fn a_topic_that_cannot_be_is_refused_with_kafkas_code() {
         let code = |new: NewTopic| {
-            create_topic(&image(), &new, DEFAULTS, Uuid([1; 16])).map(|r| r.len()).map_err(|r| r.code.code())
+            create_topic(&image(), &names_in_metrics(&image()), &new, DEFAULTS, Uuid([1; 16]))
+                .map(|r| r.len())
+                .map_err(|r| r.code.code())
         };
         assert_eq!(code(topic("a", -1, -1)), Ok(3));
         assert_eq!(code(topic("a/b", 1, 1)), Err(17));

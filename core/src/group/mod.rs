@@ -311,10 +311,7 @@ impl Shard for GroupCoordinator {
                 let is_its = |offset: &CommittedOffset| {
                     id.is_none_or(|id| offset.topic_id == Uuid::ZERO || offset.topic_id == id)
                 };
-                for group in self.offsets.groups() {
-                    let ended = self.offsets.tombstones(group, |of, _, offset| of == topic && is_its(offset));
-                    out.decision.records.extend(ended);
-                }
+                out.decision.records.extend(self.offsets.tombstones_in(&topic, is_its));
                 let is_open = |key: &records::OffsetKey, offset: &_| key.topic == topic && is_its(offset);
                 out.decision.records.extend(self.open.tombstones(&self.offsets, is_open));
                 Answer::Done

@@ -60,6 +60,20 @@ impl Offsets {
             .collect()
     }
 
+    /// The tombstones of all groups' offsets in a topic, as far as `ends` accepts them. Looks at no offset of another topic.
+    pub fn tombstones_in(&self, topic: &str, ends: impl Fn(&CommittedOffset) -> bool) -> Vec<Record> {
+        let (first, last) = ((topic.to_owned(), i32::MIN), (topic.to_owned(), i32::MAX));
+        let mut records = Vec::new();
+        for (group, committed) in &self.0 {
+            for ((topic, partition), _) in committed.range(&first..=&last).filter(|(_, offset)| ends(offset))
+            {
+                let key = OffsetKey { group: group.clone(), topic: topic.clone(), partition: *partition };
+                records.push(Record::Offset(key, None));
+            }
+        }
+        records
+    }
+
     /// The records that bring offsets back to the ends of logs that lack what was committed; `end_of` tells where the log of a
     /// partition ends, if that is known.
     pub fn beyond(&self, end_of: impl Fn(&str, i32, &CommittedOffset) -> Option<i64>) -> Vec<Record> {

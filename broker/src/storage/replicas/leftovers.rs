@@ -79,10 +79,13 @@ pub(crate) fn is_replaced(name: &str) -> bool {
     unused_index(name, REPLACED).is_some()
 }
 
-/// Whether a name is one that [`unused`] gives to this partition.
-pub(super) fn is_of(name: &str, topic: &str, index: i32) -> bool {
+/// Returns a test for whether one of these names is one that [`unused`] gives to a partition.
+pub(super) fn any_is_of<'a>(names: impl Iterator<Item = &'a String>) -> impl Fn(&str, i32) -> bool {
     let place = |name: &str| name.rsplit_once('.').map(|(place, _)| place.to_owned());
-    place(name) == place(&unused(topic, index, Uuid::ZERO, DELETED))
+    let places: BTreeSet<_> = names.map(|name| place(name)).collect();
+    move |topic, index| {
+        !places.is_empty() && places.contains(&place(&unused(topic, index, Uuid::ZERO, DELETED)))
+    }
 }
 
 /// The topic and the number in the name of a partition's directory.

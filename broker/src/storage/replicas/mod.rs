@@ -28,7 +28,7 @@ use ottla_core::{
     types::{NodeId, Offset, PartitionId, Uuid},
 };
 
-use self::leftovers::{Strays, is_of};
+use self::leftovers::{Strays, any_is_of};
 pub(crate) use self::{
     checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, log_starts},
     delta::Delta,
@@ -45,7 +45,9 @@ use crate::{
 
 /// Logs that are synced at once when they are opened.
 const SYNCED_AT_ONCE: usize = 128;
-/// Sealed segments that are synced with them.
+/// Topics, or partitions of one, that are made before other tasks get their turn.
+const MADE_AT_ONCE: usize = 64;
+/// Sealed segments that are synced with the logs that are opened.
 const SEALED_AT_ONCE: usize = 32;
 const _: () = assert!(SYNCED_AT_ONCE + SEALED_AT_ONCE < DESCRIPTORS_RESERVED);
 
@@ -292,13 +294,13 @@ impl<E: Env> ReplicaManager<E> {
     /// The partitions that have no directory yet: the one of an earlier topic with their name was there, and the checkpoints
     /// speak of that.
     fn cleared(&self, image: &Image, strays: &Strays) -> Vec<(String, i32)> {
-        let gone: Vec<&String> = strays.discarded.iter().chain(&strays.moved).collect();
+        let is_gone = any_is_of(strays.discarded.iter().chain(&strays.moved));
         let mut cleared = Vec::new();
-        for topic in image.topics().filter(|_| !gone.is_empty()) {
+        for topic in image.topics() {
             let name = topic.name.as_str();
             for (index, _) in self.mine(topic) {
                 let is_held = || is_dir(&self.disk, &directory(name, index)).unwrap_or(true);
-                if gone.iter().any(|stray| is_of(stray, name, index)) && !is_held() {
+                if is_gone(name, index) && !is_held() {
                     cleared.push((name.to_owned(), index));
                 }
             }
@@ -627,7 +629,8 @@ impl<E: Env> ReplicaManager<E> {
     pub(crate) async fn apply(&self, delta: &Delta, image: &Image) -> Vec<Arc<Partition<E>>> {
         let mut changed: Vec<_> = delta.removed.iter().flat_map(|id| self.remove_topic(*id)).collect();
         self.expect_roles(delta, image);
-        for (id, indexes) in &delta.touched {
+        for (n, (id, indexes)) in (1usize..).zip(&delta.touched) {
+            self.pause_after_many(n).await;
             let Some(topic) = image.topic_by_id(*id) else { continue };
             let is_touched = |index: i32| indexes.as_ref().is_none_or(|some| some.contains(&index));
             let numbers = 0..topic.partitions.len() as i32;
@@ -645,6 +648,13 @@ impl<E: Env> ReplicaManager<E> {
             }
         }
         changed
+    }
+
+    /// Lets heartbeats go out while thousands of directories are made.
+    async fn pause_after_many(&self, done: usize) {
+        if done.is_multiple_of(MADE_AT_ONCE) {
+            self.env.yield_now().await;
+        }
     }
 
     /// Stops appends to all partitions that are about to get another part.
@@ -680,6 +690,7 @@ impl<E: Env> ReplicaManager<E> {
         let is_forgotten = self.forget_earlier(&name, &missing).await;
         let mut made = Partitions::new();
         for index in missing {
+            self.pause_after_many(made.len() + 1).await;
             let made_now = if is_forgotten { self.make(topic, index, Offset(0)) } else { Err(unforgotten()) };
             let log = made_now.inspect_err(|offline| {
                 tracing::error!("{name}-{index} cannot be made: {}", offline.why);
