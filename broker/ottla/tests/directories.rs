@@ -402,6 +402,25 @@ fn a_wrong_log_start_removes_no_records() {
     }
 }
 
+/// The directory passed for an earlier topic's. An empty log took its place, and the other replicas cut theirs to match.
+#[test]
+fn a_wrong_character_in_a_topics_id_costs_no_records() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let (dir, at) = (parent.path(), port());
+    let node = serving(dir, at);
+    ottla(at, &["produce", "orders"], "kept\n");
+    node.stop();
+    let file = dir.join("orders-0/partition.metadata");
+    let right = fs::read(&file).expect("each partition has it");
+    let (mut wrong, within) = (right.clone(), right.len() - 10);
+    wrong[within] = if right[within] == b'A' { b'z' } else { b'A' };
+    fs::write(&file, wrong).expect("it is written");
+    let node = serving(dir, at);
+    assert_eq!(ottla(at, &["consume", "orders"], ""), "kept\n");
+    node.stop();
+    assert_eq!(fs::read(&file).expect("it is there"), right);
+}
+
 #[test]
 fn metadata_from_a_backup_is_made_to_agree_with_the_logs() {
     let parent = tempfile::tempdir().expect("a directory");

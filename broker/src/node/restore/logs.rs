@@ -41,7 +41,7 @@ use crate::{
         settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC},
     },
     quorum::METADATA_TOPIC,
-    storage::replicas::{PARTITION_FILE, directory, is_deleted, is_replaced, read_id, split},
+    storage::replicas::{PARTITION_FILE, directory, is_deleted, is_id_of, is_replaced, read_id, split},
 };
 
 /// Records of a coordinator that are written in one batch.
@@ -149,7 +149,7 @@ impl Logs {
             let id = step("reading a topic's id", &path, id)?.and_then(|file| read_id(&file));
             let is_it = |known: &&TopicImage| {
                 usize::try_from(index).is_ok_and(|index| index < known.partitions.len())
-                    && id.is_none_or(|id| id == known.id)
+                    && id.is_none_or(|id| is_id_of(id, known))
             };
             let Some(known) = image.topic(topic).filter(is_it) else {
                 self.notes.push(format!("{path}/{dir} is not used: the metadata has no such partition"));

@@ -9,7 +9,7 @@ use std::{
 
 use ottla_core::{
     controller::{
-        Image, METADATA_TOPIC,
+        Image, METADATA_TOPIC, TopicImage,
         records::{Record, uuid},
     },
     env::{
@@ -102,6 +102,12 @@ pub(crate) fn read_id(file: &[u8]) -> Option<Uuid> {
     text.trim_end().parse().ok()
 }
 
+/// Whether an id that was read is a topic's. Its file has no checksum: a wrong character changes two bytes at most, and ids
+/// that were drawn are never that close.
+pub(crate) fn is_id_of(read: Uuid, topic: &TopicImage) -> bool {
+    read.0.iter().zip(topic.id.0).filter(|(read, own)| **read != *own).count() <= 2
+}
+
 impl<E: Env> ReplicaManager<E> {
     /// Moves directories aside of which the metadata knows no partition here. The broker has served with the
     /// metadata up to `served`.
@@ -129,7 +135,7 @@ impl<E: Env> ReplicaManager<E> {
                 }
                 continue;
             };
-            let is_same = known.is_some_and(|known| known.id == id);
+            let is_same = known.is_some_and(|known| is_id_of(id, known));
             if is_same && is_mine {
                 continue;
             }

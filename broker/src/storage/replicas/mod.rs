@@ -32,7 +32,7 @@ use self::leftovers::{Strays, any_is_of};
 pub(crate) use self::{
     checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, log_starts},
     delta::Delta,
-    leftovers::{is_deleted, is_replaced, read_id, split},
+    leftovers::{is_deleted, is_id_of, is_replaced, read_id, split},
 };
 use crate::{
     ground::{NO_PANIC, StartError, published::Published, settings::Settings},
@@ -471,12 +471,12 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Writes the topic's id again where a crash came before its first sync. Without it, a later topic of the same name would
+    /// Writes the topic's id again where it is damaged, or a crash came before its first sync. Without it, a later topic of the same name would
     /// take the log for its own.
     fn mend_id(&self, topic: &TopicImage, log: &mut Log<E::Disk>) {
         let path = format!("{}/{PARTITION_FILE}", log.dir());
-        let is_lost =
-            read_file(&self.disk, &path).is_ok_and(|file| file.and_then(|file| read_id(&file)).is_none());
+        let is_lost = read_file(&self.disk, &path)
+            .is_ok_and(|file| file.and_then(|file| read_id(&file)) != Some(topic.id));
         if is_lost && let Err(e) = log.write_beside(PARTITION_FILE, metadata_file(topic.id).into()) {
             tracing::warn!(
                 "{path} has no topic's id, and cannot be written: {e}; the next start tries again"
@@ -502,7 +502,7 @@ impl<E: Env> ReplicaManager<E> {
     /// The disk cannot read; or another topic has the directory, as names in either case are the same.
     fn is_own(&self, topic: &TopicImage, dir: &str) -> io::Result<bool> {
         let id = read_file(&self.disk, &format!("{dir}/{PARTITION_FILE}"))?.and_then(|file| read_id(&file));
-        let Some(id) = id.filter(|id| *id != topic.id) else { return Ok(true) };
+        let Some(id) = id.filter(|id| !is_id_of(*id, topic)) else { return Ok(true) };
         let Some(other) = self.published.latest().topic_by_id(id).map(|other| other.name.clone()) else {
             return Ok(false);
         };
