@@ -2,7 +2,8 @@
 //!
 //! A segment whose markers abort nothing has no such file. The entries of all segments are in memory, 32 bytes each; the files
 //! are Kafka's: entries of 34 bytes, by where their markers lie. They are believed below the last snapshot of the producers,
-//! from which the rest is found again. That snapshot counts them, so that a start notices a file that is missing or too short.
+//! from which the rest is found again. That snapshot counts and sums them, so that a start notices a file that is missing, too
+//! short or damaged.
 
 use std::io;
 
@@ -90,23 +91,37 @@ impl AbortedIndex {
         self.entries.partition_point(|entry| entry.last < base)
     }
 
-    /// Counts the entries of each segment that has any: its base, end, size and count, 8 bytes each.
+    /// Counts the entries of each segment that has any: its base, end, size and count, 8 bytes each. A second such row has their
+    /// checksum, and the base with all bits inverted: earlier releases take it for a segment that is gone.
     pub(super) fn census<D: Disk>(&self, segments: &[Segment<D>]) -> Vec<u8> {
-        let rows = segments.iter().map(|s| [s.base.0, s.end.0, s.size as i64, self.count(s.base, s.end)]);
-        rows.filter(|[.., count]| 0 < *count).flatten().flat_map(i64::to_be_bytes).collect()
+        let rows = segments.iter().filter(|s| 0 < self.count(s.base, s.end)).flat_map(|s| {
+            let (base, end, size) = (s.base, s.end, s.size as i64);
+            [[base.0, end.0, size, self.count(base, end)], [!base.0, end.0, size, self.sum(base, end)]]
+        });
+        rows.flatten().flat_map(i64::to_be_bytes).collect()
     }
 
-    /// Whether entries are missing of a census that was taken at an offset. Segments that were removed or compacted since do
-    /// not count.
+    /// Whether entries are missing or others than in a census that was taken at an offset. Segments that were removed or
+    /// compacted since do not count.
     pub(super) fn lacks<D: Disk>(&self, census: &[u8], taken_at: Offset, segments: &[Segment<D>]) -> bool {
         census.as_chunks().0.as_chunks().0.iter().any(|row| {
-            let [base, end, size, count] = row.map(i64::from_be_bytes);
-            let (base, end, size) = (Offset(base), Offset(end), size as u64);
+            let [first, end, size, noted] = row.map(i64::from_be_bytes);
+            let (base, end, size) = (Offset(first.max(!first)), Offset(end), size as u64);
             let Ok(at) = segments.binary_search_by_key(&base, |s| s.base) else { return false };
             // The segment that was active may have grown.
             let is_same = segments[at].size == size || end == taken_at && size < segments[at].size;
-            is_same && self.count(base, end) < count
+            is_same && if first < 0 { self.sum(base, end) != noted } else { self.count(base, end) < noted }
         })
+    }
+
+    fn sum(&self, from: Offset, to: Offset) -> i64 {
+        let (mut sum, mut bytes) = (crc32fast::Hasher::new(), Vec::with_capacity(ENTRY_BYTES));
+        for entry in self.entries[self.before(from)..].iter().take_while(|entry| entry.last < to) {
+            bytes.clear();
+            entry.write(&mut bytes);
+            sum.update(&bytes);
+        }
+        sum.finalize().into()
     }
 
     fn count(&self, from: Offset, to: Offset) -> i64 {
@@ -206,6 +221,31 @@ mod tests {
     fn entry(producer: i64, first: i64, last: i64, last_stable: i64) -> Aborted {
         let [first, last, last_stable] = [first, last, last_stable].map(Offset);
         Aborted { producer: ProducerId(producer), first, last, last_stable }
+    }
+
+    /// One wrong bit made committed records look aborted, and compaction then removed them.
+    #[test]
+    fn a_census_notices_any_wrong_bit_of_an_entry() {
+        let disk = MemDisk::default();
+        disk.create_dir("t-0").unwrap();
+        let mut segment = Segment::create(&disk, "t-0", Offset(0), crate::types::Timestamp(0)).unwrap();
+        segment.end = Offset(100);
+        let (segments, mut index) = ([segment], AbortedIndex::default());
+        [entry(1, 5, 20, 10), entry(2, 10, 90, 91)].into_iter().for_each(|entry| index.push(entry));
+        let (file, census) =
+            (index.persist(&disk, "t-0", |_| Offset(0)).unwrap().remove(0), index.census(&segments));
+        let whole = read_file(&disk, &segment::path("t-0", Offset(0), segment::TXNINDEX)).unwrap().unwrap();
+        for bit in 0..8 * whole.len() {
+            let mut bytes = whole.clone();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            begin_write(&disk, &file, 0, bytes.into()).unwrap();
+            let read = AbortedIndex::load(&disk, "t-0", &[Offset(0)]).unwrap();
+            assert_eq!(
+                read.lacks(&census, Offset(100), &segments),
+                read.entries != index.entries,
+                "bit {bit}"
+            );
+        }
     }
 
     #[test]
