@@ -308,7 +308,11 @@ impl<E: Env> Quorum<E> {
         });
         let end = quorum.ends().0;
         quorum.read_members(from, end).map_err(|why| match quorum.partition.offline() {
-            Some(damage) => opening::refusal(topology, &damage),
+            Some(damage) => {
+                let epochs =
+                    "If only leader-epoch-checkpoint beside it is wrong, it is enough to remove that file";
+                opening::refusal(topology, &format_args!("{damage}. {epochs}"))
+            }
             None => StartError::Refused(why),
         })?;
         Ok(quorum)

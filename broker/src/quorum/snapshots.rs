@@ -92,11 +92,8 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
                 newest = Some(found);
             }
             // Another snapshot and the log behind it tell the same.
-            Err(e)
-                if read_file(disk, &path(id))
-                    .is_ok_and(|bytes| !snapshot::is_intact(&bytes.unwrap_or_default())) =>
-            {
-                tracing::error!("{} is damaged", path(id));
+            Err(e) if is_flawed(disk, id) => {
+                tracing::error!("{} is damaged, or cannot be read", path(id));
                 kept.push(Kept { id, bytes: 0, last: Timestamp(0) });
                 flaw = Some(e);
             }
@@ -127,6 +124,13 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
         tracing::warn!("{path} is now {aside}: the metadata log ends before it, at {end}");
     }
     Ok(Found { kept, newest, has_flaw: flaw.is_some() })
+}
+
+fn is_flawed<D: Disk>(disk: &D, id: LogEnd) -> bool {
+    match read_file(disk, &path(id)) {
+        Ok(bytes) => !snapshot::is_intact(&bytes.unwrap_or_default()),
+        Err(e) => Trouble::of(&e) == Trouble::Failing && e.kind() != std::io::ErrorKind::PermissionDenied,
+    }
 }
 
 pub(crate) fn read<D: Disk>(disk: &D, id: LogEnd) -> Result<(Newest, u64), StartError> {

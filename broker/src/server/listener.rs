@@ -73,7 +73,8 @@ pub(crate) async fn listen_http<E: Env>(
 ) -> Result<Option<(ListenerOf<E>, String)>, StartError> {
     const SETTING: &str = HTTP_LISTENER;
     let Some((at, host)) = http_address(config)? else { return Ok(None) };
-    match env.network().listen(at).await {
+    let everywhere = if host.is_empty() { "0.0.0.0" } else { "" };
+    match env.network().listen(&format!("{everywhere}{at}")).await {
         Ok(listener) => Ok(Some((listener, host.trim_matches(['[', ']']).to_owned()))),
         Err(e) if e.kind() == io::ErrorKind::AddrInUse && config.given(SETTING).is_none() => {
             tracing::warn!("{SETTING}: {at} is in use; there are no metrics: give another address, or none");

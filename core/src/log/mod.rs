@@ -351,7 +351,7 @@ impl<D: Disk> Log<D> {
 
     /// Where records are missing because the file that is appended to was emptied between two writes.
     pub fn hole(&self) -> Option<Offset> {
-        self.segments.last().filter(|s| self.log_start <= s.base && s.has_hole()).map(|s| s.base)
+        self.segments.last().filter(|s| s.has_hole()).map(|s| s.base)
     }
 
     /// Returns the log's size in bytes, writes in flight included.

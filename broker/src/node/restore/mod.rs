@@ -259,7 +259,11 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
             return Ok(None);
         };
         let parsed = std::str::from_utf8(&bytes).ok().and_then(checkpoint::compare);
-        let damaged = || StartError::Refused(format!("{path}/{file} is damaged: copy the directory again"));
+        let damaged = || {
+            StartError::Refused(format!(
+                "{path}/{file} is damaged: copy the directory again, or remove the file"
+            ))
+        };
         parsed.map(Some).ok_or_else(damaged)
     };
     let log_starts =

@@ -42,13 +42,15 @@ pub(super) struct Troubles {
     lost: Option<Offset>,
     /// The last offset of the metadata log that could not be read.
     flaw: Option<Offset>,
+    /// The segment that was last found emptied.
+    hole: Option<Offset>,
     /// A leader lacked acknowledged records that this copy has.
     has_rescued: bool,
 }
 
 impl Troubles {
     pub(super) fn new(damaged: Arc<Notify>) -> Troubles {
-        Troubles { damaged, count: 0, unread: None, lost: None, flaw: None, has_rescued: false }
+        Troubles { damaged, count: 0, unread: None, lost: None, flaw: None, hole: None, has_rescued: false }
     }
 
     /// Logs the first, the second, the fourth, the eighth and so on: a client may ask again and again.
@@ -172,7 +174,7 @@ impl<E: Env> Partition<E> {
         let (found, hole, last) = (log.is_in_place(), log.hole(), log.completed_end() + -1);
         let (what, e) = match found {
             Ok(true) => {
-                if let Some(from) = hole {
+                if let Some(from) = hole.filter(|from| inner.troubles.hole.replace(*from) != hole) {
                     inner.found_damaged(from, &io::Error::new(io::ErrorKind::InvalidData, "it was emptied"));
                 }
                 return;

@@ -119,9 +119,14 @@ impl Checkpoints {
     ) -> Result<Checkpoints, StartError> {
         let is_copy = original::is_copy(disk, had_lock)?;
         let damaged = |file: &str| {
+            let cost = match file {
+                checkpoint::LOG_START_FILE => "records that were deleted on request may come back",
+                checkpoint::RECOVERY_POINT_FILE => "all logs are read through, and end before any damage",
+                _ => "records that were acknowledged before a sync may be missing unnoticed",
+            };
             StartError::Refused(format!(
-                "{file} is damaged: restore it from a backup of this directory. If other brokers have all partitions, start \
-                 with an empty directory instead"
+                "{file} is damaged. If other brokers have all partitions, start with an empty directory. Else remove the file \
+                 and {CLEAN_FILE}: {cost}"
             ))
         };
         let compared = |file: &str| {
