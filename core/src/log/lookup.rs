@@ -300,7 +300,14 @@ impl<D: Disk> Log<D> {
         let segment = &self.segments[self.segment_of(from)];
         let end =
             segment.offsets.behind(&self.disk, |entry| u64::from(entry.position) < slice.at + slice.len)?;
-        let end = end.map_or(segment.end, |entry| segment.base + i64::from(entry.relative) + 1);
+        let last = end.map(|entry| segment.base + i64::from(entry.relative));
+        // An entry whose offset is too low would leave aborted records unnamed.
+        let is_behind = |last: &Offset| {
+            segment
+                .find(&self.disk, *last)
+                .is_ok_and(|found| found.is_some_and(|batch| slice.at + slice.len <= batch.position))
+        };
+        let end = last.filter(is_behind).map_or(segment.end, |last| last + 1);
         Ok(self.aborted.between(from, end))
     }
 
@@ -324,7 +331,14 @@ impl<D: Disk> Log<D> {
             // Every batch up to the entry's offset has smaller timestamps than the one looked for.
             let entry = segment.times.floor(&self.disk, timestamp.saturating_sub(1))?;
             let offset = segment.base + entry.map_or(0, |e| e.relative.into());
-            let Some(first) = segment.find(&self.disk, offset.max(from))? else { continue };
+            let mut first = segment.find(&self.disk, offset.max(from))?;
+            if entry.is_some_and(|e| {
+                from < offset && first.is_none_or(|batch| batch.max_timestamp != e.timestamp)
+            }) {
+                // The entry is damaged, and may lead past the record.
+                first = segment.find(&self.disk, from)?;
+            }
+            let Some(first) = first else { continue };
             let (mut found, mut next, mut seen) = (None, from, 0);
             segment.walk(&self.disk, first.position, |_, batch| {
                 if limit <= batch.base_offset || seen == LOOKUP_BATCHES_MAX {

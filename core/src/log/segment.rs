@@ -345,10 +345,11 @@ impl<D: Disk> Segment<D> {
         }
     }
 
-    /// The first batch whose last offset is at least `offset`.
+    /// The first batch whose last offset is at least `offset`. No checksum covers the offset of a batch, or the index: each must
+    /// confirm the other.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], that batch or the index has a wrong offset.
     pub fn find(&self, disk: &D, offset: Offset) -> io::Result<Option<Placed>> {
         let relative = (offset - self.base).max(0);
         let (floor, after) = self.offsets.around(disk, relative)?;
@@ -363,16 +364,27 @@ impl<D: Disk> Segment<D> {
             let mut header = [0; HEADER_BYTES];
             let read = self.file(disk)?.read_at(after.position.into(), &mut header)?;
             let placed = self.placed(&header[..read], after.position.into())?.1;
-            if placed.base_offset <= offset {
+            if placed.base_offset <= offset && placed.last_offset == self.base + i64::from(after.relative) {
                 return Ok(Some(placed));
             }
         }
-        let mut found = None;
-        self.walk(disk, from, |_, placed| {
-            found = (offset <= placed.last_offset).then_some(*placed);
-            found.is_none()
+        let mut indexed = floor.map(|entry| self.base + i64::from(entry.relative));
+        let (mut next, mut last) = (self.base, None);
+        self.walk(disk, from, |view, placed| {
+            next = indexed.take().unwrap_or(next + i64::from(view.last_offset_delta())) + 1;
+            last = Some(*placed);
+            next <= offset
         })?;
-        Ok(found)
+        match last {
+            Some(batch) if batch.last_offset != next + -1 => {
+                let message = format!(
+                    "the batch at byte {} of {} is not where its offset belongs",
+                    batch.position, self.path
+                );
+                Err(io::Error::new(io::ErrorKind::InvalidData, message))
+            }
+            _ => Ok(last.filter(|_| offset < next)),
+        }
     }
 
     /// Shows `visit` the header of each batch that can be read from position `from` on, while it says to go on. Of a marker it

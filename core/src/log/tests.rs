@@ -581,6 +581,60 @@ fn an_epoch_that_no_batch_has_is_not_believed() {
     assert_eq!(open(&disk).unwrap().epochs().latest(), right);
 }
 
+/// Readers skipped records, searches by time came late, and a start removed sound segments.
+#[test]
+fn no_wrong_bit_of_an_offset_or_an_index_gives_a_wrong_answer() {
+    let known = Known { recovery_point: Offset(48), clean: true, ..Known::default() };
+    let config = Arc::new(LogConfig { segment_bytes: 1_500, ..CONFIG });
+    for (ending, bit) in
+        ["log", "index", "timeindex"].into_iter().flat_map(|e| (0..400).map(move |bit| (e, bit)))
+    {
+        let (disk, mut twin) = (MemDisk::default(), Twin::default());
+        let mut log = Log::create(disk.clone(), DIR, config.clone(), Offset(0), NOW).unwrap();
+        (0..24).for_each(|n| append(&mut log, &mut twin, 2, 50, 1_000 + 10 * n));
+        log.finish();
+        let set = log.checkpoint_set().unwrap();
+        sync(&mut log, &disk, set);
+        let place = |log: &Log<MemDisk>, from| {
+            let mut slice =
+                log.read(Offset(from), 0, true, Offset(48))?.ok_or(io::ErrorKind::UnexpectedEof)?;
+            slice.check(Offset(from)).map(|()| slice.at)
+        };
+        let times = |log: &Log<MemDisk>| -> Vec<_> {
+            (0..24)
+                .map(|n| {
+                    find_timestamp(log, 1_000 + 10 * n).map(|found| found.map(|found| found.offset)).ok()
+                })
+                .collect()
+        };
+        let places: Vec<u64> = (0..48).map(|from| place(&log, from).unwrap()).collect();
+        let (right, names) = (times(&log), disk.list(DIR).unwrap());
+        let path = segment::path(DIR, Offset(0), ending);
+        let mut bytes = crate::env::disk::read_file(&disk, &path).unwrap().unwrap();
+        let batch = crate::record::batch::batches(&bytes).nth(bit / 8).filter(|_| ending == "log");
+        // Of a batch, the last byte of its offset.
+        let at = if ending == "log" { batch.map(|(at, _)| at + 7) } else { Some(bit / 8) };
+        let Some(byte) = at.and_then(|at| bytes.get_mut(at)) else { continue };
+        *byte ^= 1 << (bit % 8);
+        drop(disk.submit(&disk.open(&path, OpenMode::Existing).unwrap(), 0, &mut vec![bytes.into()]));
+        let opened = Log::open(disk.clone(), DIR, config.clone(), known, NOW);
+        assert_eq!(disk.list(DIR).unwrap(), names, "bit {bit} of the {ending}");
+        let Ok((log, _)) = opened else { continue };
+        for (from, right) in (0..).zip(places) {
+            assert!(
+                place(&log, from).ok().is_none_or(|at| at == right),
+                "bit {bit} of the {ending}: offset {from}"
+            );
+        }
+        if ending == "index" {
+            assert!(
+                times(&log).iter().zip(&right).all(|(found, right)| found.is_none() || found == right),
+                "bit {bit}"
+            );
+        }
+    }
+}
+
 #[test]
 fn a_missing_time_index_is_made_anew_from_its_segment() {
     let (disk, open) = closed_cleanly(CONFIG);
