@@ -421,6 +421,21 @@ fn a_wrong_character_in_a_topics_id_costs_no_records() {
     assert_eq!(fs::read(&file).expect("it is there"), right);
 }
 
+/// The node waited for ever for a majority of controllers.
+#[test]
+fn a_single_node_with_a_wrong_directory_id_is_told_the_right_one() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let (dir, at) = (parent.path(), port());
+    serving(dir, at).stop();
+    let text = fs::read_to_string(dir.join("meta.properties")).expect("it is there");
+    let right = text.lines().find(|line| line.starts_with("directory.id=")).expect("it has one");
+    write(dir, &[("meta.properties", &text.replace(right, "directory.id=JnJNUlvCb5T95epDWYxxIA"))]);
+    let said = Node::start(&alone(dir, at, &[])).refuses();
+    assert!(said.contains(right), "{said}");
+    write(dir, &[("meta.properties", &text)]);
+    serving(dir, at).stop();
+}
+
 #[test]
 fn metadata_from_a_backup_is_made_to_agree_with_the_logs() {
     let parent = tempfile::tempdir().expect("a directory");

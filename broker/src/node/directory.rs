@@ -150,7 +150,9 @@ pub(crate) fn find_directory<D: Disk>(
         return Ok(None);
     };
     let damaged = || {
-        StartError::Refused(format!("{dir}/{META_FILE} is damaged: restore it, or give another directory"))
+        StartError::Refused(format!(
+            "{dir}/{META_FILE} is damaged: restore it. Without a backup, remove it: the next start tells how to go on"
+        ))
     };
     let text = String::from_utf8(found).map_err(|_| damaged())?;
     let values: BTreeMap<String, String> =

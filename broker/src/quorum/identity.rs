@@ -230,6 +230,14 @@ impl<E: Env> Quorum<E> {
         let voters = &self.members().voters;
         let others = voters.nodes().filter(|node| *node != self.node);
         let others: Vec<String> = others.filter_map(|node| voters.address(node)).collect();
+        let is_other = others.is_empty() && self.members().is_formed && !voters.has(self.replica());
+        if let Some((node, voter)) = voters.iter().next().filter(|_| is_other) {
+            return Err(StartError::Refused(format!(
+                "meta.properties does not name the node that the metadata belongs to. If that file is damaged, write \
+                 node.id={node} and directory.id={} into it",
+                voter.directory
+            )));
+        }
         if others.is_empty() {
             return Ok(());
         }

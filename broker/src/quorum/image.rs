@@ -141,7 +141,9 @@ impl<E: Env> Quorum<E> {
         if *own == id {
             return Ok(());
         }
-        Err(format!("the metadata log is of cluster {id}, and this node of {own}"))
+        Err(format!(
+            "the metadata log is of cluster {id}, and this node of {own}, by cluster.id in its settings or in meta.properties"
+        ))
     }
 
     /// Uses the image of a snapshot, which ends later.

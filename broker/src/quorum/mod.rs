@@ -204,7 +204,10 @@ pub(crate) fn election_state<E: Env>(disk: &E::Disk) -> Result<Option<ElectionSt
         read_file(disk, ELECTION_FILE).map_err(|e| StartError::disk("reading the quorum's state", e))?;
     let read = |bytes: Vec<u8>| {
         QuorumState::from_file(&bytes).ok_or_else(|| {
-            StartError::Refused(format!("{ELECTION_FILE} is damaged: restore it from a backup of this node"))
+            StartError::Refused(format!(
+                "{ELECTION_FILE} is damaged. On a cluster's only controller, remove it. Else give this node an empty log directory, as \
+                 'Replace a disk' in docs/cluster.md tells"
+            ))
         })
     };
     bytes.map(read).transpose()

@@ -265,7 +265,8 @@ impl<E: Env> ReplicaManager<E> {
             return Err(StartError::Refused(format!(
                 "log.dirs: the metadata is older than the logs of {} partitions ({first} is one): it was restored from a \
                  backup, or copied while its broker was started again. Make them agree with `ottla restore --dir` \
-                 and this directory, in a cluster with the directories of all nodes (docs/backup.md)",
+                 and this directory, in a cluster with the directories of all nodes (docs/backup.md). If nothing was restored or \
+                 copied, {first} is damaged: move it out of log.dirs, and it is fetched again if another broker has it",
                 ahead.len()
             )));
         }
@@ -391,6 +392,14 @@ impl<E: Env> ReplicaManager<E> {
                         "{dir} ends at offset {end}: it was copied before its broker had written the records up to {}, \
                          which this copy lacks",
                         known.recovery_point
+                    );
+                }
+                if 0 < report.cut_bytes {
+                    tracing::warn!(
+                        "{dir} ends at offset {}: {} bytes behind it were torn or damaged, and are cut off. A crash leaves such bytes \
+                         of records that were not synced",
+                        log.log_end(),
+                        report.cut_bytes
                     );
                 }
                 if 0 < report.strays {
