@@ -189,11 +189,13 @@ impl<D: Disk> Opening<'_, D> {
         let (mut end, mut max, mut reached) = (segment.end, segment.max_timestamp, from);
         // The index of a segment that was compacted since says otherwise.
         let (mut is_its, mut last_at) = (true, from);
-        let (mut has_untimed, mut misplaced) = (false, None);
-        let walked = segment.walk(self.disk, from, |_, batch| {
-            let is_first_of_index = entry.is_some() && batch.position == from;
-            misplaced =
-                misplaced.or((!is_first_of_index && batch.base_offset != end).then_some(batch.position));
+        let (mut has_untimed, mut counted, mut is_in_place) = (false, segment.base, true);
+        let walked = segment.walk(self.disk, from, |view, batch| {
+            let is_indexed = entry.is_some() && batch.position == from;
+            is_in_place = is_indexed || batch.base_offset == end || batch.base_offset == counted;
+            counted =
+                if is_indexed { batch.last_offset } else { counted + i64::from(view.last_offset_delta()) }
+                    + 1;
             has_untimed |= batch.is_untimed();
             if let Some(entry) = entry.filter(|_| batch.position == from) {
                 is_its = batch.last_offset == segment.base + i64::from(entry.relative);
@@ -211,9 +213,9 @@ impl<D: Disk> Opening<'_, D> {
         if !is_its {
             return Err(self.damaged(segment.base, from, "its index is of another segment"));
         }
-        if let Some(position) = misplaced {
-            // With a raised offset the segment could pass for a compacted one, and later ones would be removed.
-            return Err(self.damaged(segment.base, position, "its offset does not follow its predecessor's"));
+        if !is_in_place {
+            // The last batch tells where the segment ends. With a raised offset, later segments would pass for compacted ones.
+            return Err(self.damaged(segment.base, last_at, "its offset does not follow its predecessor's"));
         }
         if reached != size {
             return Err(self.damaged(segment.base, reached, "the file does not end with a whole batch"));
