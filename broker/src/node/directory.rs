@@ -131,7 +131,7 @@ pub(crate) fn find_directory<D: Disk>(
             } else if is_ottlas {
                 format!(
                     "log.dirs: {dir} has lost its {META_FILE}. Take the file from a backup, or begin with an empty directory: see \
-                     'Replace a disk' in docs/cluster.md"
+                     'Replace a disk' in docs/cluster.md. Keep this one: it may have the only copy of a partition"
                 )
             } else {
                 format!(

@@ -273,7 +273,8 @@ impl<E: Env> Quorum<E> {
         }
         Err(StartError::Refused(format!(
             "{ELECTION_FILE} is missing: without it this node could vote twice in one election. Put it back. If it is lost, \
-             give the node an empty log directory, as 'Replace a disk' in docs/cluster.md tells; if most controllers have \
+             give the node an empty log directory, as 'Replace a disk' in docs/cluster.md tells, and keep this one: it may have \
+             the only copy of a partition. If most controllers have \
              lost theirs, see 'Most controllers are lost' in docs/repair.md"
         )))
     }

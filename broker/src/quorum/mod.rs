@@ -205,8 +205,9 @@ pub(crate) fn election_state<E: Env>(disk: &E::Disk) -> Result<Option<ElectionSt
     let read = |bytes: Vec<u8>| {
         QuorumState::from_file(&bytes).ok_or_else(|| {
             StartError::Refused(format!(
-                "{ELECTION_FILE} is damaged. On a cluster's only controller, remove it. Else give this node an empty log directory, as \
-                 'Replace a disk' in docs/cluster.md tells"
+                "{ELECTION_FILE} is damaged. On a node without a vote, or a cluster's only controller, remove it. Else let this \
+                 node begin with an empty directory ('Replace a disk' in docs/cluster.md). Keep this one: it may have the only copy \
+                 of a partition"
             ))
         })
     };
@@ -313,7 +314,7 @@ impl<E: Env> Quorum<E> {
         quorum.read_members(from, end).map_err(|why| match quorum.partition.offline() {
             Some(damage) => {
                 let epochs =
-                    "If only leader-epoch-checkpoint beside it is wrong, it is enough to remove that file";
+                    "First move leader-epoch-checkpoint and the .index files beside it elsewhere: only they may be wrong";
                 opening::refusal(topology, &format_args!("{damage}. {epochs}"))
             }
             None => StartError::Refused(why),
