@@ -13,8 +13,10 @@ use crate::{
     config::{self, BrokerConfig, Kind, Setting},
     errors::ErrorCode,
     limits::STRING_LENGTH_MAX_BYTES,
-    types::{NodeId, TopicName},
+    types::{NodeId, TopicName, is_internal},
 };
+
+const POLICY: &str = "cleanup.policy";
 
 /// A change to a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,7 +107,7 @@ pub fn check_inherited_policy(
     let inherited = for_all.or(broker.get("log.cleanup.policy")).unwrap_or("delete").trim();
     for (name, change) in changes {
         let is_edit = matches!(change, ConfigChange::Append(_) | ConfigChange::Subtract(_));
-        let is_policy = matches!(name.as_str(), "cleanup.policy" | "log.cleanup.policy");
+        let is_policy = matches!(name.as_str(), POLICY | "log.cleanup.policy");
         let is_inherited = subject.configs(image).is_some_and(|own| !own.contains_key(name));
         if is_edit && is_policy && is_inherited && inherited != "delete" {
             let why = format!("{name} is '{inherited}' by the broker's settings: set the whole value.");
@@ -239,6 +241,14 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
     let Some(topic) = image.topic(topic) else {
         return refuse(ErrorCode::UnknownTopicOrPartition, format!("The topic '{topic}' does not exist."));
     };
+    let is_dropped = topic.configs.contains_key(POLICY) && values.get(POLICY) == Some(&None);
+    if is_dropped && is_internal(topic.name.as_str()) {
+        let why = format!(
+            "{} would lose its {POLICY}, and retention would then remove what is still needed: give that setting too.",
+            topic.name
+        );
+        return refuse(ErrorCode::InvalidConfig, why);
+    }
     let (is_recounted, is_elected) = (values.contains_key(MIN_IN_SYNC), values.contains_key(UNCLEAN));
     let changed = values.into_iter().filter(|(name, value)| topic.configs.get(name) != value.as_ref());
     let config = |(name, value)| {
@@ -404,6 +414,23 @@ mod tests {
             (0..100).map(once).min().unwrap()
         };
         assert!(took(5_000) < 10 * took(0));
+    }
+
+    /// A request that replaced all settings of the topic let retention remove committed offsets.
+    #[test]
+    fn the_clusters_own_topics_lose_no_policy_in_passing() {
+        let (mut image, id, name) = (image(), vec![8; 16], "__consumer_offsets");
+        image.replay(&Record::Topic(records::Topic { id, name: name.into() }));
+        let compact = pairs(&[(POLICY, "compact")]);
+        replace_configs(&image, Subject::Topic(name), &compact).unwrap().iter().for_each(|r| image.replay(r));
+        assert_eq!(
+            after(replace_configs(&image, Subject::Topic(name), &pairs(&[(MIN_IN_SYNC, "2")]))),
+            Err(40)
+        );
+        assert!(
+            replace_configs(&image, Subject::Topic(name), &pairs(&[(MIN_IN_SYNC, "2"), (POLICY, "compact")]))
+                .is_ok()
+        );
     }
 
     #[test]
