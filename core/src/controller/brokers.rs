@@ -13,6 +13,8 @@
 //! A connection that is lost is news: its broker has a moment to send a heartbeat on another ([`Sessions`]).
 
 pub use super::sessions::Heartbeat;
+use std::collections::BTreeSet;
+
 use super::{
     BrokerImage, Image, Refusal, TopicImage,
     partitions::{
@@ -57,10 +59,13 @@ impl Registration {
     /// Returns the broker's doubt about its copy of a partition. An only copy is never in doubt, as it
     /// cannot be compared with another.
     fn doubts(&self) -> impl Fn(&TopicImage, i32) -> Doubt {
-        |topic, index| {
-            let is_named = |(id, indexes): &(Uuid, Vec<i32>)| *id == topic.id && indexes.contains(&index);
+        let places = |named: &[(Uuid, Vec<i32>)]| -> BTreeSet<(Uuid, i32)> {
+            named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).collect()
+        };
+        let (damaged, in_doubt) = (places(&self.damaged), places(&self.in_doubt));
+        move |topic, index| {
             let is_only_copy = topic.partitions[index as usize].replicas.len() == 1;
-            match (self.damaged.iter().any(is_named), self.in_doubt.iter().any(is_named)) {
+            match (damaged.contains(&(topic.id, index)), in_doubt.contains(&(topic.id, index))) {
                 (true, _) if !is_only_copy => Doubt::Damaged,
                 (_, true) if !is_only_copy => Doubt::Lacking,
                 _ => Doubt::None,

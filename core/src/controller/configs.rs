@@ -16,7 +16,7 @@ use crate::{
     types::{NodeId, TopicName, is_internal},
 };
 
-const POLICY: &str = "cleanup.policy";
+pub(super) const POLICY: &str = "cleanup.policy";
 
 /// A change to a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]

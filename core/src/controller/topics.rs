@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Image, Refusal, TopicImage,
+    configs::POLICY,
     placement::place,
     records::{self, Record},
     refuse,
@@ -12,7 +13,7 @@ use crate::{
     config,
     errors::ErrorCode,
     limits::{PARTITIONS_MAX, PARTITIONS_PER_REQUEST_MAX, PRODUCER_ID_BLOCK},
-    types::{NodeId, ProducerId, TopicName, Uuid},
+    types::{NodeId, ProducerId, TopicName, Uuid, is_internal},
 };
 
 /// The name of the metadata log, in directories and in requests of nodes: no topic has it.
@@ -113,7 +114,10 @@ fn create_topic(
         given_assignment(image, new)?
     };
     let mut records = vec![Record::Topic(records::Topic { id: id.0.to_vec(), name: new.name.clone() })];
-    records.extend(new.configs.iter().map(|(name, value)| {
+    // Without it, retention would remove offsets and transactions that are still needed.
+    let policy = (is_internal(&new.name) && !given.contains_key(POLICY))
+        .then(|| (POLICY.to_owned(), Some("compact".to_owned())));
+    records.extend(new.configs.iter().chain(&policy).map(|(name, value)| {
         Record::TopicConfig(records::TopicConfig {
             topic_id: id.0.to_vec(),
             name: name.clone(),
@@ -363,6 +367,14 @@ mod tests {
 
     fn topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
         NewTopic { name: name.into(), partitions, replication_factor, ..NewTopic::default() }
+    }
+
+    #[test]
+    fn an_internal_topic_that_is_made_by_hand_is_compacted() {
+        let (mut image, name) = (image(), "__consumer_offsets");
+        let (records, _) = create_topics(&image, &[(topic(name, 1, 1), Uuid([9; 16]))], DEFAULTS);
+        records.iter().for_each(|record| image.replay(record));
+        assert_eq!(image.topic(name).unwrap().configs[POLICY], "compact");
     }
 
     #[test]
