@@ -83,8 +83,9 @@ pub const GROUP_MAX_BYTES: usize = 16 * 1024 * 1024;
 pub const PROTOCOLS_MAX: usize = 1_000;
 /// Bytes of one answer about groups: what lies behind is refused.
 pub const GROUP_ANSWER_MAX_BYTES: usize = 64 * 1024 * 1024;
-/// Memory of a compiled regular expression of a subscription, in bytes.
-pub const REGEX_MAX_BYTES: usize = 512 * 1024;
+/// Memory of a compiled regular expression of a subscription, in bytes. The reversed one, which the fast engine needs too, may be
+/// 2.3 times as large as the 512 KiB that are meant.
+pub const REGEX_MAX_BYTES: usize = 1_280 * 1024;
 /// Regular expressions that the members of one group may name: each is searched in all topics.
 pub const REGEXES_MAX: usize = 100;
 /// Shortest time between two searches for the topics of a group's regular expressions, in milliseconds.

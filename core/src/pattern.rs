@@ -69,6 +69,10 @@ mod tests {
             matches(r"\Qa.b\E.*", "a.b-1") && !matches(r"\Qa.b\E.*", "axb"),
             "as Java's Pattern.quote writes"
         );
+        assert!(
+            matches(r"\pL{1,28}", "flights") && matches(".{1,1128}", "a"),
+            "the largest of earlier releases"
+        );
         assert!(matches("flights-.*", "flights-2013") && !matches("", "a"));
     }
 
