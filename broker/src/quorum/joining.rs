@@ -176,7 +176,7 @@ impl<E: Env> Quorum<E> {
             self.members.own.iter().all(|own| own.address() != at.address())
         };
         let mut is_told = false;
-        while found.len() < servers.len() && !self.stopping.is_cancelled() {
+        while !servers.iter().all(|server| found.contains_key(server)) && !self.stopping.is_cancelled() {
             if self.members().at.is_some() {
                 return;
             }
