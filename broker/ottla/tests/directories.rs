@@ -556,6 +556,11 @@ fn a_metadata_log_that_is_removed_or_emptied_under_its_node_is_written_again() {
         let mut said =
             BufReader::new(node.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
         assert!(said.any(|line| line.contains("was written again from memory")));
+        // A checkpoint later, a new segment takes the next record.
+        let is_new = |name: &String| name.ends_with(".log") && name != "00000000000000000000.log";
+        while !tree(&dir.path().join("__cluster_metadata-0")).keys().any(is_new) {
+            assert!(node.0.try_wait().expect("it is a child").is_none(), "the node has ended");
+        }
         ottla(at, &["produce", "later"], "kept\n");
         node.stop();
         let node = serving(dir.path(), at);
