@@ -79,7 +79,7 @@ pub(crate) fn is_replaced(name: &str) -> bool {
     unused_index(name, REPLACED).is_some()
 }
 
-/// Returns a test for whether one of these names is one that [`unused`] gives to a partition.
+/// Returns a test that tells whether a partition has a leftover among these names, as [`unused`] gives them.
 pub(super) fn any_is_of<'a>(names: impl Iterator<Item = &'a String>) -> impl Fn(&str, i32) -> bool {
     let place = |name: &str| name.rsplit_once('.').map(|(place, _)| place.to_owned());
     let places: BTreeSet<_> = names.map(|name| place(name)).collect();

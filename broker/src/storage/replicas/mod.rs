@@ -336,7 +336,7 @@ impl<E: Env> ReplicaManager<E> {
 
     async fn sync_sealed(&self, log: &mut Log<E::Disk>) -> io::Result<()> {
         while let Some(set) = log.oldest_set(SEALED_AT_ONCE)? {
-            // Whatever a sync fails with, the disk counts as failing.
+            // A failed sync counts as a failing disk, with any error.
             self.flusher.sync_opened(&set.files, &[]).await.map_err(io::Error::other)?;
             log.synced(&set);
         }
@@ -480,8 +480,8 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Writes the topic's id again where it is damaged, or a crash came before its first sync. Without it, a later topic of the same name would
-    /// take the log for its own.
+    /// Writes the topic's id again where it is damaged, or a crash came before its first sync. Without the id, a later topic of
+    /// the same name would take the log for its own.
     fn mend_id(&self, topic: &TopicImage, log: &mut Log<E::Disk>) {
         let path = format!("{}/{PARTITION_FILE}", log.dir());
         let is_lost = read_file(&self.disk, &path)
