@@ -129,7 +129,7 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
 fn is_flawed<D: Disk>(disk: &D, id: LogEnd) -> bool {
     match read_file(disk, &path(id)) {
         Ok(bytes) => !snapshot::is_intact(&bytes.unwrap_or_default()),
-        Err(e) => Trouble::of(&e) == Trouble::Failing && e.kind() != std::io::ErrorKind::PermissionDenied,
+        Err(e) => Trouble::of(&e) == Trouble::Failing && !Trouble::is_forbidden(&e),
     }
 }
 

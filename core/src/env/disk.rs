@@ -261,6 +261,11 @@ pub enum Trouble {
 }
 
 impl Trouble {
+    /// Whether a path may not be used as a file. Only an operator can change that, and other files are not concerned.
+    pub fn is_forbidden(error: &io::Error) -> bool {
+        matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::IsADirectory)
+    }
+
     /// Sorts an error by its cause.
     pub fn of(error: &io::Error) -> Trouble {
         // ENFILE and EMFILE have no kind of their own (open(2)).

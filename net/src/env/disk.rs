@@ -329,15 +329,15 @@ fn move_files(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Names a path that is a link or a directory. Like a lack of permission, that concerns this file and not the disk.
 fn no_file(path: &Path, e: io::Error) -> io::Error {
-    let what = match Errno::from_io_error(&e) {
-        Some(Errno::LOOP) => "a symbolic link, which only a partition's whole directory may be",
-        Some(Errno::ISDIR) => "a directory",
+    let (kind, what) = match Errno::from_io_error(&e) {
+        Some(Errno::LOOP) => (
+            io::ErrorKind::PermissionDenied,
+            "a symbolic link, which only a partition's whole directory may be",
+        ),
+        Some(Errno::ISDIR) => (io::ErrorKind::IsADirectory, "a directory"),
         _ => return e,
     };
-    io::Error::new(
-        io::ErrorKind::PermissionDenied,
-        format!("{} is {what}: put the file itself there", path.display()),
-    )
+    io::Error::new(kind, format!("{} is {what}: put the file itself there", path.display()))
 }
 
 /// Whether a directory is that of a topic's partition: neither the log directory itself, nor the metadata log.

@@ -431,7 +431,7 @@ impl<E: Env> ReplicaManager<E> {
             Offline::unopened(why, trouble, Checkpointed { recovery_point, log_start })
         };
         let failed = |why: String, e: &io::Error| Offline {
-            is_forbidden: e.kind() == io::ErrorKind::PermissionDenied,
+            is_forbidden: Trouble::is_forbidden(e),
             ..offline(why, Trouble::of(e))
         };
         // Leave a directory that cannot be listed as it is.
