@@ -17,6 +17,9 @@
 //! The way of one record: [`server`] reads frames, `handlers/produce` checks batches in place and hands them to their
 //! partition in [`storage`], which appends them in one write. The flusher syncs, followers fetch ([`replication`]), the high
 //! watermark rises, the connection is told and answers.
+//!
+//! A connection belongs to one core. No `std::sync::Mutex` is held across an await. Every `tokio::sync::Mutex` is, for work that one
+//! task at a time may do.
 
 mod broker;
 mod controller;

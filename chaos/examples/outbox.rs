@@ -2,6 +2,14 @@
 //!
 //! The shop notes an order in its own file before it publishes it, and how many it has published afterwards. If it ends between
 //! the two, it publishes the order again. With `ASKS_THE_TOPIC` it looks first what the topic has.
+//!
+//! In production the environment is `ottla_client::TokioEnv`. Outside this repository a package needs `ottla-chaos`, `ottla-sim`,
+//! `ottla-client` and `ottla-core` as dependencies, by path or from a git URL, and in its `.cargo/config.toml`:
+//!
+//! ```toml
+//! [build]
+//! rustflags = ["--cfg", "madsim", "--cfg", "tokio_unstable"]
+//! ```
 
 use std::{io, time::Duration};
 

@@ -1,4 +1,8 @@
 //! Every bound, in one place, with its unit and its reason. Relations between bounds are checked at compile time.
+//!
+//! Bounds of transactional ids and of groups are shared evenly by the partitions of their internal topics. Indexes and snapshots of
+//! partitions may take half of the room and of the inodes that are reserved on a disk. To decompress a batch takes 64 KiB and the
+//! codec's window, or a whole batch for raw snappy.
 
 /// Largest request, in bytes. Kafka's `socket.request.max.bytes` at its default.
 pub const REQUEST_SIZE_MAX_BYTES: usize = 100 * 1024 * 1024;

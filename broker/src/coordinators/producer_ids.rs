@@ -1,4 +1,7 @@
 //! Ids for producers: a broker takes them from the controller in blocks.
+//!
+//! After a restore, ids lie far from those that the original gave out, so that no producer is taken for an earlier one. A node that is
+//! the only controller steps over ids after each restart, because a snapshot of its volume looks like the original.
 
 use std::{ops::Range, sync::Arc};
 

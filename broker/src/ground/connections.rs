@@ -1,4 +1,7 @@
 //! The open connections, and whether another one is let in.
+//!
+//! The 64 connections beyond the limits are for nodes, and for clients that ask for metadata or change settings and are idle for less
+//! than 5 s. Of the 32 descriptors that are kept for nodes, half serve brokers that share their listener with clients.
 
 use std::{
     collections::BTreeMap,

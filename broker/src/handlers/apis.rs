@@ -1,4 +1,8 @@
 //! The APIs of this release, one row each. The versions are those of the schema in `net`, where a row says no others.
+//!
+//! A new API needs a row here, a line in `call` of `handlers/mod.rs`, and a handler. An API of the controller also needs its refusal in
+//! `handlers/forwarded.rs`, and one of a coordinator its codes in `handlers/codes.rs`. An API without a schema needs a file in
+//! `net/schema` and `cargo codegen`. `cargo twin --api NAME` compares the result with Kafka's.
 
 use ottla_net::messages::ApiKey;
 

@@ -1,4 +1,7 @@
 //! To whom a log directory belongs: `meta.properties`.
+//!
+//! `ottla restore` draws a new `ottla.founder`, and writes `ottla.restored` beside it until the first start. Clusters of earlier
+//! releases have no founder.
 
 use std::{collections::BTreeMap, io};
 

@@ -1,5 +1,7 @@
 //! Snapshots of the metadata log: each node writes its own, lets go of the log behind them, and gives them to who is too
 //! far behind (KIP-630).
+//!
+//! Kafka's `metadata.*` settings say when a snapshot is written, and when the oldest is removed, with the log before the next one.
 
 use std::sync::{Arc, Mutex, atomic::Ordering};
 

@@ -4,6 +4,10 @@
 //! speak of, and its metadata older than both. The directory's note has the time at which the note's own file was made,
 //! which no copy takes along. The note is made again while the logs grow, so that a backup differs from its original even
 //! where it is copied over it.
+//!
+//! The time is in nanoseconds since 1970.
+//!
+//! A backup that is copied over its original is not recognised if the broker crashed within seconds of the backup's end.
 
 use ottla_core::{
     env::{Disk, File, OpenMode, disk::read_file},

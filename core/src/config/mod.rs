@@ -1,4 +1,7 @@
 //! Settings: Kafka's names, checked when they are read, with one place that says which are honoured.
+//!
+//! A new setting needs a row here, or a line in [`HONOURED`] if Kafka has the setting too. A part of the broker that reads the latest
+//! settings (`ground/settings.rs`) at each use follows changes at run time.
 
 pub mod kafka;
 mod properties;

@@ -13,6 +13,9 @@
 //! - A broker whose disk is full leads only if no other replica in sync, or eligible, has room. It leaves the in-sync set if
 //!   enough stay, as it would hold up every write that waits for all replicas in sync.
 //! - A reassignment is over once all that it adds are in sync; one that leaves fewer replicas, once all that stay are.
+//!
+//! Eligible replicas stay so until enough are in sync by the latest value of `min.insync.replicas`. If a new partition begins with
+//! too few in sync, all its other replicas are eligible.
 
 use std::collections::BTreeSet;
 

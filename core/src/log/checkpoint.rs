@@ -4,6 +4,8 @@
 //! The format has no checksum. A number that is too large would remove records, or make a sound log look damaged. So each
 //! line has an *echo*: the same line with a mark behind the topic's name. Earlier releases take an echo for a partition that is
 //! gone.
+//!
+//! If a line and its echo differ, the smaller offset counts. A log starts at its first segment if that lies between the two.
 
 use std::collections::BTreeMap;
 

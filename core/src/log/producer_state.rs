@@ -1,5 +1,9 @@
 //! The state of a partition's producers (KIP-98): enough to tell the next batch from a duplicate and from a
 //! gap, and where their open transactions begin. It is rebuilt from a snapshot and the batches after it.
+//!
+//! A snapshot is Kafka's version 1 and a trailer. The trailer begins with the earlier batches of each producer, so that retries are
+//! recognised after a restart. Then come base, end, size and number of aborted transactions of each segment that has any, and the
+//! same with the base inverted and their CRC-32. A `.txnindex` that is missing or differs is rebuilt from the markers.
 
 use std::collections::BTreeMap;
 

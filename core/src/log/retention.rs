@@ -1,4 +1,7 @@
 //! Deleting old records: which segments go, and how a log lets go of them.
+//!
+//! A record without a timestamp begins a new segment if the active one began with a timestamp. With `retention.ms=-1` it does not:
+//! under a later limit it may expire with its segment's newest timestamp, as in Kafka.
 
 use std::{fmt, io};
 

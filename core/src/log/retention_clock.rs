@@ -11,6 +11,15 @@
 //!
 //! While the clock is behind, what the broker stamps itself looks older than it is. Such a time is written down as a [`Lag`],
 //! so that a later process, whose clock is right again, knows how old those records are.
+//!
+//! | clock of the leader | effect |
+//! |---|---|
+//! | more than an hour ahead of the other brokers, or before 2024 (never set) | nothing is removed by time |
+//! | jumped ahead by more than an hour | the rule above, even if other brokers agree |
+//! | more than an hour behind the other brokers | their time expires offsets of groups, and checks producers' timestamps |
+//! | set late, as on machines without a battery | records, offsets and transactional ids from before age while the process runs |
+//! | was right while most others stepped back | their stamps age from the right time, if this broker saw the step: it looks every 10 s |
+//! | was ahead for a while | records beyond `message.timestamp.after.max.ms` do the same, and hold up no later ones |
 
 use crate::types::{Mono, Timestamp};
 

@@ -8,6 +8,9 @@
 //! [`Compaction`] reads and writes without the log's lock, which goes on meanwhile. What it returns is synced, and takes the
 //! place of the old segments by [`Log::replace`]; once that is synced too, the old files are removed. A crash in between leaves
 //! old segments beside a new one that covers them, which the next start sees.
+//!
+//! The base timestamp of an empty batch is 0 if a marker may have been among its offsets, else -1. Its largest timestamp is -1 if the
+//! first of its records had none, else 0.
 
 mod latest;
 mod pass;
