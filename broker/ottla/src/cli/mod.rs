@@ -6,6 +6,7 @@ mod consume;
 mod doctor;
 mod generate;
 mod group;
+mod lines;
 mod log;
 mod placement;
 mod printer;

@@ -3,8 +3,7 @@
 use std::{
     collections::VecDeque,
     fmt::Display,
-    io::{self, BufRead, Write, stdout},
-    thread,
+    io::{self, Write, stdout},
     time::Duration,
 };
 
@@ -21,9 +20,10 @@ use ottla_core::{
 };
 use ottla_net::env::TokioEnv;
 use serde_json::json;
-use tokio::sync::mpsc;
 
-use super::{Connect, Failure, Output, SAID_AFTER, check_partition, name_unreachable, topic::missing};
+use super::{
+    Connect, Failure, Output, SAID_AFTER, check_partition, lines::Lines, name_unreachable, topic::missing,
+};
 
 #[derive(Args)]
 pub(super) struct ProduceArguments {
@@ -54,11 +54,8 @@ const DELIVERED_WITHIN: Duration = Duration::from_secs(30);
 const LOOKS_EVERY: Duration = Duration::from_secs(1);
 /// How long a broker may take to create a topic that a client names.
 const CREATED_WITHIN: Duration = Duration::from_secs(5);
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// How much of a wrong line an error shows.
 const SHOWN_MAX_BYTES: usize = 60;
-/// Lines that are read before they can be sent.
-const LINES_AHEAD: usize = 1_000;
 
 /// A codec by its name.
 pub(super) fn codec(name: &str) -> Result<Codec, Failure> {
@@ -97,16 +94,16 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
     }
     let producer = Producer::create(client.clone(), config)?;
     name_hindrance(&producer, &env);
-    let mut lines = lines()?;
+    let mut lines = Lines::of(io::stdin())?;
     let (mut reports, mut count, mut wrong) = (VecDeque::new(), 0u64, None);
     loop {
         let next = match reports.front_mut() {
-            None => lines.recv().await,
+            None => lines.next(&env).await,
             Some(oldest) => {
                 // While no line comes, the answers do: the first failure ends the command.
                 let mut answer = None;
                 let answered = async { answer = Some(oldest.await) };
-                match until(answered, lines.recv()).await {
+                match until(answered, lines.next(&env)).await {
                     Some(next) => next,
                     None => {
                         taken(answer.expect("it has come"), count)?;
@@ -217,38 +214,8 @@ async fn partitions(client: &Client<TokioEnv>, topic: &str) -> Result<usize, Fai
     }
 }
 
-/// The lines of standard input. A thread of its own reads them, so that records are sent while the next one is typed.
-fn lines() -> io::Result<mpsc::Receiver<io::Result<Vec<u8>>>> {
-    let (sender, lines) = mpsc::channel(LINES_AHEAD);
-    let read = move || {
-        let (mut input, mut is_first) = (io::stdin().lock(), true);
-        loop {
-            let mut line = Vec::new();
-            let read = match input.read_until(b'\n', &mut line) {
-                Ok(0) => return,
-                // Some editors begin a file with it; it is no text.
-                Ok(_) if std::mem::take(&mut is_first) && line.starts_with(BYTE_ORDER_MARK) => {
-                    Ok(line.split_off(BYTE_ORDER_MARK.len()))
-                }
-                Ok(_) => Ok(line),
-                Err(e) => Err(e),
-            };
-            let is_over = read.is_err();
-            if sender.blocking_send(read).is_err() || is_over {
-                return;
-            }
-        }
-    };
-    thread::Builder::new().name("ottla-stdin".into()).spawn(read)?;
-    Ok(lines)
-}
-
-/// The record that a line stands for: its bytes without the line's end.
-fn record(mut line: Vec<u8>, arguments: &ProduceArguments) -> Result<ProducerRecord, Failure> {
-    for end in [b'\n', b'\r'] {
-        line.pop_if(|last| *last == end);
-    }
-    let mut value = Bytes::from(line);
+/// The record that a line stands for: its bytes, or a key and a value.
+fn record(mut value: Bytes, arguments: &ProduceArguments) -> Result<ProducerRecord, Failure> {
     let mut key = None;
     if let Some(separator) = &arguments.key_separator {
         let separator = separator.as_bytes();
