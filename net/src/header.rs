@@ -51,7 +51,7 @@ impl RequestHeader {
             client_id: r.nullable_string()?,
         };
         r.set_flexible(flexible);
-        r.tagged(|_, _| Ok(false))?;
+        r.skip_tags()?;
         Ok(header)
     }
 

@@ -319,6 +319,14 @@ impl Reader {
         }
         Ok(())
     }
+
+    /// Reads the end of a struct that has no known tagged field.
+    ///
+    /// # Errors
+    /// As [`Reader::tagged`].
+    pub fn skip_tags(&mut self) -> Result<(), DecodeError> {
+        self.tagged(|_, _| Ok(false))
+    }
 }
 
 /// Appends fields to a buffer.
@@ -458,7 +466,9 @@ impl<'a> Writer<'a> {
 
     /// Ends a struct that has no tagged field to write.
     pub fn no_tags(&mut self) {
-        self.tagged(|_| ());
+        if self.flexible {
+            self.uvarint(0);
+        }
     }
 }
 

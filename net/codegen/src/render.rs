@@ -89,11 +89,8 @@ fn print_read(out: &mut String, api: &Api, s: &Struct) {
             );
         }
     }
-    if api.flexible.is_some() {
-        let _ = writeln!(
-            out,
-            "            r.tagged(|tag, r| {{\n                let _ = &r;\n                match tag {{"
-        );
+    if s.fields.iter().any(|field| field.tag.is_some()) {
+        let _ = writeln!(out, "            r.tagged(|tag, r| {{\n                match tag {{");
         for field in &s.fields {
             if let Some((tag, versions)) = field.tag {
                 let guard = condition(api, versions).map(|c| format!(" if {c}")).unwrap_or_default();
@@ -101,8 +98,9 @@ fn print_read(out: &mut String, api: &Api, s: &Struct) {
             }
         }
         let _ = writeln!(out, "                    _ => return Ok(false),\n                }}");
-        let known = s.fields.iter().any(|f| f.tag.is_some());
-        let _ = writeln!(out, "{}            }})", if known { "                Ok(true)\n" } else { "" });
+        let _ = writeln!(out, "                Ok(true)\n            }})");
+    } else if api.flexible.is_some() {
+        let _ = writeln!(out, "            r.skip_tags()");
     } else {
         let _ = writeln!(out, "            Ok(())");
     }
@@ -154,8 +152,8 @@ fn print_encode(out: &mut String, api: &Api, s: &Struct) {
             let _ = writeln!(out, "            {}", guarded(api, versions, &write));
         }
     }
-    if api.flexible.is_some() {
-        let _ = writeln!(out, "            w.tagged(|tags| {{\n                let _ = &tags;");
+    if s.fields.iter().any(|field| field.tag.is_some()) {
+        let _ = writeln!(out, "            w.tagged(|tags| {{");
         for field in &s.fields {
             if let Some((tag, versions)) = field.tag {
                 let mut wanted = format!("*{} != {}", field.name, default(field));
@@ -170,6 +168,8 @@ fn print_encode(out: &mut String, api: &Api, s: &Struct) {
             }
         }
         let _ = writeln!(out, "            }});");
+    } else if api.flexible.is_some() {
+        let _ = writeln!(out, "            w.no_tags();");
     }
     let _ = writeln!(out, "        }}\n");
 }

@@ -37,12 +37,7 @@ pub mod request {
             self.producer_id = r.i64()?;
             self.producer_epoch = r.i16()?;
             self.group_id = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -52,9 +47,7 @@ pub mod request {
             w.i64(*producer_id);
             w.i16(*producer_epoch);
             w.string(group_id);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -98,12 +91,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -111,9 +99,7 @@ pub mod response {
             let Self { throttle_time_ms, error_code } = self;
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

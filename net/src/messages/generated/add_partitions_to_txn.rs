@@ -46,12 +46,7 @@ pub mod request {
             if v <= 3 { self.v3_and_below_producer_id = r.i64()?; }
             if v <= 3 { self.v3_and_below_producer_epoch = r.i16()?; }
             if v <= 3 { r.array_into(&mut self.v3_and_below_topics, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -62,9 +57,7 @@ pub mod request {
             if v <= 3 { w.i64(*v3_and_below_producer_id); }
             if v <= 3 { w.i16(*v3_and_below_producer_epoch); }
             if v <= 3 { w.array(v3_and_below_topics, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -120,12 +113,7 @@ pub mod request {
             if 4 <= v { self.producer_epoch = r.i16()?; }
             if 4 <= v { self.verify_only = r.bool()?; }
             if 4 <= v { r.array_into(&mut self.topics, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -136,9 +124,7 @@ pub mod request {
             if 4 <= v { w.i16(*producer_epoch); }
             if 4 <= v { w.bool(*verify_only); }
             if 4 <= v { w.array(topics, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -177,12 +163,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -190,9 +171,7 @@ pub mod request {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -245,12 +224,7 @@ pub mod response {
             if 4 <= v { self.error_code = r.i16()?; }
             if 4 <= v { r.array_into(&mut self.results_by_transaction, |r, x| x.read(r, v))?; }
             if v <= 3 { r.array_into(&mut self.results_by_topic_v3_and_below, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -260,9 +234,7 @@ pub mod response {
             if 4 <= v { w.i16(*error_code); }
             if 4 <= v { w.array(results_by_transaction, |w, x| x.encode(w, v)); }
             if v <= 3 { w.array(results_by_topic_v3_and_below, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -306,12 +278,7 @@ pub mod response {
             self.topic_results.clear();
             if 4 <= v { self.transactional_id = r.string()?; }
             if 4 <= v { r.array_into(&mut self.topic_results, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -319,9 +286,7 @@ pub mod response {
             let Self { transactional_id, topic_results } = self;
             if 4 <= v { w.string(transactional_id); }
             if 4 <= v { w.array(topic_results, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -357,12 +322,7 @@ pub mod response {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.results_by_partition, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -370,9 +330,7 @@ pub mod response {
             let Self { name, results_by_partition } = self;
             w.string(name);
             w.array(results_by_partition, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -408,12 +366,7 @@ pub mod response {
             let _ = v;
             self.partition_index = r.i32()?;
             self.partition_error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -421,9 +374,7 @@ pub mod response {
             let Self { partition_index, partition_error_code } = self;
             w.i32(*partition_index);
             w.i16(*partition_error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

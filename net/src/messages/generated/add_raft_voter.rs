@@ -46,12 +46,7 @@ pub mod request {
             self.voter_directory_id = r.uuid()?;
             r.array_into(&mut self.listeners, |r, x| x.read(r, v))?;
             if 1 <= v { self.ack_when_committed = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -63,9 +58,7 @@ pub mod request {
             w.uuid(*voter_directory_id);
             w.array(listeners, |w, x| x.encode(w, v));
             if 1 <= v { w.bool(*ack_when_committed); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -109,12 +102,7 @@ pub mod request {
             self.name = r.string()?;
             self.host = r.string()?;
             self.port = r.u16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -123,9 +111,7 @@ pub mod request {
             w.string(name);
             w.string(host);
             w.u16(*port);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -172,12 +158,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -186,9 +167,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

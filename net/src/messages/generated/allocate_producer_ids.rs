@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             self.broker_id = r.i32()?;
             self.broker_epoch = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { broker_id, broker_epoch } = self;
             w.i32(*broker_id);
             w.i64(*broker_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -94,12 +87,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.producer_id_start = r.i64()?;
             self.producer_id_len = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -109,9 +97,7 @@ pub mod response {
             w.i16(*error_code);
             w.i64(*producer_id_start);
             w.i32(*producer_id_len);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

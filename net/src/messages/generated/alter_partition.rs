@@ -33,12 +33,7 @@ pub mod request {
             self.broker_id = r.i32()?;
             self.broker_epoch = r.i64()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -47,9 +42,7 @@ pub mod request {
             w.i32(*broker_id);
             w.i64(*broker_epoch);
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -86,12 +79,7 @@ pub mod request {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -99,9 +87,7 @@ pub mod request {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -155,12 +141,7 @@ pub mod request {
             if 3 <= v { r.array_into(&mut self.new_isr_with_epochs, |r, x| x.read(r, v))?; }
             self.leader_recovery_state = r.i8()?;
             self.partition_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -172,9 +153,7 @@ pub mod request {
             if 3 <= v { w.array(new_isr_with_epochs, |w, x| x.encode(w, v)); }
             w.i8(*leader_recovery_state);
             w.i32(*partition_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -216,12 +195,7 @@ pub mod request {
             self.broker_epoch = -1;
             if 3 <= v { self.broker_id = r.i32()?; }
             if 3 <= v { self.broker_epoch = r.i64()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -229,9 +203,7 @@ pub mod request {
             let Self { broker_id, broker_epoch } = self;
             if 3 <= v { w.i32(*broker_id); }
             if 3 <= v { w.i64(*broker_epoch); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -277,12 +249,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -291,9 +258,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -334,12 +299,7 @@ pub mod response {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -347,9 +307,7 @@ pub mod response {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -405,12 +363,7 @@ pub mod response {
             r.array_into(&mut self.isr, |r, x| { *x = r.i32()?; Ok(()) })?;
             self.leader_recovery_state = r.i8()?;
             self.partition_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -423,9 +376,7 @@ pub mod response {
             w.array(isr, |w, x| w.i32(*x));
             w.i8(*leader_recovery_state);
             w.i32(*partition_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -25,21 +25,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.dirs, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { dirs } = self;
             w.array(dirs, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -74,12 +67,7 @@ pub mod request {
             let _ = v;
             self.path = r.string()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -87,9 +75,7 @@ pub mod request {
             let Self { path, topics } = self;
             w.string(path);
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -125,12 +111,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -138,9 +119,7 @@ pub mod request {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -182,12 +161,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.results, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -195,9 +169,7 @@ pub mod response {
             let Self { throttle_time_ms, results } = self;
             w.i32(*throttle_time_ms);
             w.array(results, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -237,12 +209,7 @@ pub mod response {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -250,9 +217,7 @@ pub mod response {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -288,12 +253,7 @@ pub mod response {
             let _ = v;
             self.partition_index = r.i32()?;
             self.error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -301,9 +261,7 @@ pub mod response {
             let Self { partition_index, error_code } = self;
             w.i32(*partition_index);
             w.i16(*error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             r.array_into(&mut self.deletions, |r, x| x.read(r, v))?;
             r.array_into(&mut self.upsertions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { deletions, upsertions } = self;
             w.array(deletions, |w, x| x.encode(w, v));
             w.array(upsertions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -80,12 +73,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             self.mechanism = r.i8()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -93,9 +81,7 @@ pub mod request {
             let Self { name, mechanism } = self;
             w.string(name);
             w.i8(*mechanism);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -143,12 +129,7 @@ pub mod request {
             self.iterations = r.i32()?;
             self.salt = r.bytes()?;
             self.salted_password = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -159,9 +140,7 @@ pub mod request {
             w.i32(*iterations);
             w.bytes(salt);
             w.bytes(salted_password);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -206,12 +185,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.results, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -219,9 +193,7 @@ pub mod response {
             let Self { throttle_time_ms, results } = self;
             w.i32(*throttle_time_ms);
             w.array(results, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -265,12 +237,7 @@ pub mod response {
             self.user = r.string()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -279,9 +246,7 @@ pub mod response {
             w.string(user);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -31,12 +31,7 @@ pub mod request {
             self.client_software_version = Str::new();
             if 3 <= v { self.client_software_name = r.string()?; }
             if 3 <= v { self.client_software_version = r.string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -44,9 +39,7 @@ pub mod request {
             let Self { client_software_name, client_software_version } = self;
             if 3 <= v { w.string(client_software_name); }
             if 3 <= v { w.string(client_software_version); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -110,7 +103,6 @@ pub mod response {
             r.array_into(&mut self.api_keys, |r, x| x.read(r, v))?;
             if 1 <= v { self.throttle_time_ms = r.i32()?; }
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 3 <= v => r.array_into(&mut self.supported_features, |r, x| x.read(r, v))?,
                     1 if 3 <= v => self.finalized_features_epoch = r.i64()?,
@@ -133,7 +125,6 @@ pub mod response {
             let _ = finalized_features;
             let _ = zk_migration_ready;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 3 <= v && *supported_features != Vec::new() { tags.put(0, |w| w.array(supported_features, |w, x| x.encode(w, v))); }
                 if 3 <= v && *finalized_features_epoch != -1 { tags.put(1, |w| w.i64(*finalized_features_epoch)); }
                 if 3 <= v && *finalized_features != Vec::new() { tags.put(2, |w| w.array(finalized_features, |w, x| x.encode(w, v))); }
@@ -187,12 +178,7 @@ pub mod response {
             self.api_key = r.i16()?;
             self.min_version = r.i16()?;
             self.max_version = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -201,9 +187,7 @@ pub mod response {
             w.i16(*api_key);
             w.i16(*min_version);
             w.i16(*max_version);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -247,12 +231,7 @@ pub mod response {
             if 3 <= v { self.name = r.string()?; }
             if 3 <= v { self.min_version = r.i16()?; }
             if 3 <= v { self.max_version = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -261,9 +240,7 @@ pub mod response {
             if 3 <= v { w.string(name); }
             if 3 <= v { w.i16(*min_version); }
             if 3 <= v { w.i16(*max_version); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -307,12 +284,7 @@ pub mod response {
             if 3 <= v { self.name = r.string()?; }
             if 3 <= v { self.max_version_level = r.i16()?; }
             if 3 <= v { self.min_version_level = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -321,9 +293,7 @@ pub mod response {
             if 3 <= v { w.string(name); }
             if 3 <= v { w.i16(*max_version_level); }
             if 3 <= v { w.i16(*min_version_level); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -39,12 +39,7 @@ pub mod request {
             if 1 <= v { self.voter_id = r.i32()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             if 1 <= v { r.array_into(&mut self.leader_endpoints, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -54,9 +49,7 @@ pub mod request {
             if 1 <= v { w.i32(*voter_id); }
             w.array(topics, |w, x| x.encode(w, v));
             if 1 <= v { w.array(leader_endpoints, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -94,12 +87,7 @@ pub mod request {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -107,9 +95,7 @@ pub mod request {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -154,12 +140,7 @@ pub mod request {
             if 1 <= v { self.voter_directory_id = r.uuid()?; }
             self.leader_id = r.i32()?;
             self.leader_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -169,9 +150,7 @@ pub mod request {
             if 1 <= v { w.uuid(*voter_directory_id); }
             w.i32(*leader_id);
             w.i32(*leader_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -216,12 +195,7 @@ pub mod request {
             if 1 <= v { self.name = r.string()?; }
             if 1 <= v { self.host = r.string()?; }
             if 1 <= v { self.port = r.u16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -230,9 +204,7 @@ pub mod request {
             if 1 <= v { w.string(name); }
             if 1 <= v { w.string(host); }
             if 1 <= v { w.u16(*port); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -280,7 +252,6 @@ pub mod response {
             self.error_code = r.i16()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 1 <= v => r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?,
                     _ => return Ok(false),
@@ -296,7 +267,6 @@ pub mod response {
             w.array(topics, |w, x| x.encode(w, v));
             let _ = node_endpoints;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 1 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
@@ -335,12 +305,7 @@ pub mod response {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -348,9 +313,7 @@ pub mod response {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -394,12 +357,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.leader_id = r.i32()?;
             self.leader_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -409,9 +367,7 @@ pub mod response {
             w.i16(*error_code);
             w.i32(*leader_id);
             w.i32(*leader_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -456,12 +412,7 @@ pub mod response {
             if 1 <= v { self.node_id = r.i32()?; }
             if 1 <= v { self.host = r.string()?; }
             if 1 <= v { self.port = r.u16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -470,9 +421,7 @@ pub mod response {
             if 1 <= v { w.i32(*node_id); }
             if 1 <= v { w.string(host); }
             if 1 <= v { w.u16(*port); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

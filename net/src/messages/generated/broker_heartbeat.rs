@@ -70,7 +70,6 @@ pub mod request {
             self.want_fence = r.bool()?;
             self.want_shut_down = r.bool()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 1 <= v => r.array_into(&mut self.offline_log_dirs, |r, x| { *x = r.uuid()?; Ok(()) })?,
                     1 if 2 <= v => self.cordoned_log_dirs = r.nullable_array(|r| Ok(r.uuid()?))?,
@@ -101,7 +100,6 @@ pub mod request {
             let _ = doubted_ms;
             let _ = newest_kind;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 1 <= v && *offline_log_dirs != Vec::new() { tags.put(0, |w| w.array(offline_log_dirs, |w, x| w.uuid(*x))); }
                 if 2 <= v && *cordoned_log_dirs != None { tags.put(1, |w| w.nullable_array(cordoned_log_dirs.as_deref(), |w, x| w.uuid(*x))); }
                 if *wall_clock_ms != -1 { tags.put(1000, |w| w.i64(*wall_clock_ms)); }
@@ -182,7 +180,6 @@ pub mod response {
             self.is_fenced = r.bool()?;
             self.should_shut_down = r.bool()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     1000 => self.clock_skew_ms = r.i64()?,
                     1001 => self.doubted_ms = r.i64()?,
@@ -203,7 +200,6 @@ pub mod response {
             let _ = clock_skew_ms;
             let _ = doubted_ms;
             w.tagged(|tags| {
-                let _ = &tags;
                 if *clock_skew_ms != -9223372036854775808 { tags.put(1000, |w| w.i64(*clock_skew_ms)); }
                 if *doubted_ms != 0 { tags.put(1001, |w| w.i64(*doubted_ms)); }
             });

@@ -69,7 +69,6 @@ pub mod request {
             if 2 <= v { r.array_into(&mut self.log_dirs, |r, x| { *x = r.uuid()?; Ok(()) })?; }
             if 3 <= v { self.previous_broker_epoch = r.i64()?; }
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     1000 => r.array_into(&mut self.in_doubt, |r, x| x.read(r, v))?,
                     1001 => self.founder = r.uuid()?,
@@ -94,7 +93,6 @@ pub mod request {
             let _ = in_doubt;
             let _ = founder;
             w.tagged(|tags| {
-                let _ = &tags;
                 if *in_doubt != Vec::new() { tags.put(1000, |w| w.array(in_doubt, |w, x| x.encode(w, v))); }
                 if *founder != Uuid::ZERO { tags.put(1001, |w| w.uuid(*founder)); }
             });
@@ -150,12 +148,7 @@ pub mod request {
             self.host = r.string()?;
             self.port = r.u16()?;
             self.security_protocol = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -165,9 +158,7 @@ pub mod request {
             w.string(host);
             w.u16(*port);
             w.i16(*security_protocol);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -209,12 +200,7 @@ pub mod request {
             self.name = r.string()?;
             self.min_supported_version = r.i16()?;
             self.max_supported_version = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -223,9 +209,7 @@ pub mod request {
             w.string(name);
             w.i16(*min_supported_version);
             w.i16(*max_supported_version);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -266,12 +250,7 @@ pub mod request {
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
             r.array_into(&mut self.damaged, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -280,9 +259,7 @@ pub mod request {
             w.uuid(*topic_id);
             w.array(partitions, |w, x| w.i32(*x));
             w.array(damaged, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -329,12 +306,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             self.broker_epoch = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -343,9 +315,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
             w.i64(*broker_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

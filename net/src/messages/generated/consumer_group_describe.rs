@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             r.array_into(&mut self.group_ids, |r, x| { *x = r.string()?; Ok(()) })?;
             self.include_authorized_operations = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { group_ids, include_authorized_operations } = self;
             w.array(group_ids, |w, x| w.string(x));
             w.bool(*include_authorized_operations);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -86,12 +79,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.groups, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -99,9 +87,7 @@ pub mod response {
             let Self { throttle_time_ms, groups } = self;
             w.i32(*throttle_time_ms);
             w.array(groups, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -169,12 +155,7 @@ pub mod response {
             self.assignor_name = r.string()?;
             r.array_into(&mut self.members, |r, x| x.read(r, v))?;
             self.authorized_operations = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -189,9 +170,7 @@ pub mod response {
             w.string(assignor_name);
             w.array(members, |w, x| x.encode(w, v));
             w.i32(*authorized_operations);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -271,12 +250,7 @@ pub mod response {
             self.assignment.read(r, v)?;
             self.target_assignment.read(r, v)?;
             if 1 <= v { self.member_type = r.i8()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -293,9 +267,7 @@ pub mod response {
             assignment.encode(w, v);
             target_assignment.encode(w, v);
             if 1 <= v { w.i8(*member_type); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -344,12 +316,7 @@ pub mod response {
             self.topic_id = r.uuid()?;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -358,9 +325,7 @@ pub mod response {
             w.uuid(*topic_id);
             w.string(topic_name);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -393,21 +358,14 @@ pub mod response {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.topic_partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_partitions } = self;
             w.array(topic_partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

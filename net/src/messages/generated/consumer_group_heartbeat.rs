@@ -62,12 +62,7 @@ pub mod request {
             if 1 <= v { self.subscribed_topic_regex = r.nullable_string()?; }
             self.server_assignor = r.nullable_string()?;
             self.topic_partitions = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -83,9 +78,7 @@ pub mod request {
             if 1 <= v { w.nullable_string(subscribed_topic_regex.as_deref()); }
             w.nullable_string(server_assignor.as_deref());
             w.nullable_array(topic_partitions.as_deref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -129,12 +122,7 @@ pub mod request {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -142,9 +130,7 @@ pub mod request {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -206,12 +192,7 @@ pub mod response {
             self.member_epoch = r.i32()?;
             self.heartbeat_interval_ms = r.i32()?;
             self.assignment = r.nullable_struct(|r| Message::decode(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -224,9 +205,7 @@ pub mod response {
             w.i32(*member_epoch);
             w.i32(*heartbeat_interval_ms);
             w.nullable_struct(assignment.as_ref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -267,21 +246,14 @@ pub mod response {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.topic_partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_partitions } = self;
             w.array(topic_partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -316,12 +288,7 @@ pub mod response {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -329,9 +296,7 @@ pub mod response {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -41,12 +41,7 @@ pub mod request {
             self.zk_migration_ready = r.bool()?;
             r.array_into(&mut self.listeners, |r, x| x.read(r, v))?;
             r.array_into(&mut self.features, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -57,9 +52,7 @@ pub mod request {
             w.bool(*zk_migration_ready);
             w.array(listeners, |w, x| x.encode(w, v));
             w.array(features, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -106,12 +99,7 @@ pub mod request {
             self.host = r.string()?;
             self.port = r.u16()?;
             self.security_protocol = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -121,9 +109,7 @@ pub mod request {
             w.string(host);
             w.u16(*port);
             w.i16(*security_protocol);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -165,12 +151,7 @@ pub mod request {
             self.name = r.string()?;
             self.min_supported_version = r.i16()?;
             self.max_supported_version = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -179,9 +160,7 @@ pub mod request {
             w.string(name);
             w.i16(*min_supported_version);
             w.i16(*max_supported_version);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -228,12 +207,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -242,9 +216,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

@@ -25,21 +25,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.creations, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { creations } = self;
             w.array(creations, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -94,12 +87,7 @@ pub mod request {
             self.host = r.string()?;
             self.operation = r.i8()?;
             self.permission_type = r.i8()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -112,9 +100,7 @@ pub mod request {
             w.string(host);
             w.i8(*operation);
             w.i8(*permission_type);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -161,12 +147,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.results, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -174,9 +155,7 @@ pub mod response {
             let Self { throttle_time_ms, results } = self;
             w.i32(*throttle_time_ms);
             w.array(results, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -216,12 +195,7 @@ pub mod response {
             let _ = v;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -229,9 +203,7 @@ pub mod response {
             let Self { error_code, error_message } = self;
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

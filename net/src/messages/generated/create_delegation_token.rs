@@ -39,12 +39,7 @@ pub mod request {
             if 3 <= v { self.owner_principal_name = r.nullable_string()?; }
             r.array_into(&mut self.renewers, |r, x| x.read(r, v))?;
             self.max_lifetime_ms = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -54,9 +49,7 @@ pub mod request {
             if 3 <= v { w.nullable_string(owner_principal_name.as_deref()); }
             w.array(renewers, |w, x| x.encode(w, v));
             w.i64(*max_lifetime_ms);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -94,12 +87,7 @@ pub mod request {
             let _ = v;
             self.principal_type = r.string()?;
             self.principal_name = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -107,9 +95,7 @@ pub mod request {
             let Self { principal_type, principal_name } = self;
             w.string(principal_type);
             w.string(principal_name);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -189,12 +175,7 @@ pub mod response {
             self.token_id = r.string()?;
             self.hmac = r.bytes()?;
             self.throttle_time_ms = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -211,9 +192,7 @@ pub mod response {
             w.string(token_id);
             w.bytes(hmac);
             w.i32(*throttle_time_ms);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

@@ -33,12 +33,7 @@ pub mod request {
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             self.timeout_ms = r.i32()?;
             self.validate_only = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -47,9 +42,7 @@ pub mod request {
             w.array(topics, |w, x| x.encode(w, v));
             w.i32(*timeout_ms);
             w.bool(*validate_only);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -98,12 +91,7 @@ pub mod request {
             self.replication_factor = r.i16()?;
             r.array_into(&mut self.assignments, |r, x| x.read(r, v))?;
             r.array_into(&mut self.configs, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -114,9 +102,7 @@ pub mod request {
             w.i16(*replication_factor);
             w.array(assignments, |w, x| x.encode(w, v));
             w.array(configs, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -155,12 +141,7 @@ pub mod request {
             let _ = v;
             self.partition_index = r.i32()?;
             r.array_into(&mut self.broker_ids, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -168,9 +149,7 @@ pub mod request {
             let Self { partition_index, broker_ids } = self;
             w.i32(*partition_index);
             w.array(broker_ids, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -206,12 +185,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             self.value = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -219,9 +193,7 @@ pub mod request {
             let Self { name, value } = self;
             w.string(name);
             w.nullable_string(value.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -263,12 +235,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -276,9 +243,7 @@ pub mod response {
             let Self { throttle_time_ms, topics } = self;
             w.i32(*throttle_time_ms);
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -347,7 +312,6 @@ pub mod response {
             if 5 <= v { self.replication_factor = r.i16()?; }
             if 5 <= v { self.configs = r.nullable_array(|r| Ok(Message::decode(r, v)?))?; }
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 5 <= v => self.topic_config_error_code = r.i16()?,
                     _ => return Ok(false),
@@ -368,7 +332,6 @@ pub mod response {
             if 5 <= v { w.i16(*replication_factor); }
             if 5 <= v { w.nullable_array(configs.as_deref(), |w, x| x.encode(w, v)); }
             w.tagged(|tags| {
-                let _ = &tags;
                 if 5 <= v && *topic_config_error_code != 0 { tags.put(0, |w| w.i16(*topic_config_error_code)); }
             });
         }
@@ -429,12 +392,7 @@ pub mod response {
             if 5 <= v { self.read_only = r.bool()?; }
             if 5 <= v { self.config_source = r.i8()?; }
             if 5 <= v { self.is_sensitive = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -445,9 +403,7 @@ pub mod response {
             if 5 <= v { w.bool(*read_only); }
             if 5 <= v { w.i8(*config_source); }
             if 5 <= v { w.bool(*is_sensitive); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

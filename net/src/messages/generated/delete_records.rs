@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             self.timeout_ms = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { topics, timeout_ms } = self;
             w.array(topics, |w, x| x.encode(w, v));
             w.i32(*timeout_ms);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -80,12 +73,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -93,9 +81,7 @@ pub mod request {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -131,12 +117,7 @@ pub mod request {
             let _ = v;
             self.partition_index = r.i32()?;
             self.offset = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -144,9 +125,7 @@ pub mod request {
             let Self { partition_index, offset } = self;
             w.i32(*partition_index);
             w.i64(*offset);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -188,12 +167,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -201,9 +175,7 @@ pub mod response {
             let Self { throttle_time_ms, topics } = self;
             w.i32(*throttle_time_ms);
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -243,12 +215,7 @@ pub mod response {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -256,9 +223,7 @@ pub mod response {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -298,12 +263,7 @@ pub mod response {
             self.partition_index = r.i32()?;
             self.low_watermark = r.i64()?;
             self.error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -312,9 +272,7 @@ pub mod response {
             w.i32(*partition_index);
             w.i64(*low_watermark);
             w.i16(*error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -35,12 +35,7 @@ pub mod request {
             if 6 <= v { r.array_into(&mut self.topics, |r, x| x.read(r, v))?; }
             if v <= 5 { r.array_into(&mut self.topic_names, |r, x| { *x = r.string()?; Ok(()) })?; }
             self.timeout_ms = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -49,9 +44,7 @@ pub mod request {
             if 6 <= v { w.array(topics, |w, x| x.encode(w, v)); }
             if v <= 5 { w.array(topic_names, |w, x| w.string(x)); }
             w.i32(*timeout_ms);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -90,12 +83,7 @@ pub mod request {
             self.topic_id = Uuid::ZERO;
             if 6 <= v { self.name = r.nullable_string()?; }
             if 6 <= v { self.topic_id = r.uuid()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -103,9 +91,7 @@ pub mod request {
             let Self { name, topic_id } = self;
             if 6 <= v { w.nullable_string(name.as_deref()); }
             if 6 <= v { w.uuid(*topic_id); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -147,12 +133,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.responses, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -160,9 +141,7 @@ pub mod response {
             let Self { throttle_time_ms, responses } = self;
             w.i32(*throttle_time_ms);
             w.array(responses, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -212,12 +191,7 @@ pub mod response {
             if 6 <= v { self.topic_id = r.uuid()?; }
             self.error_code = r.i16()?;
             if 5 <= v { self.error_message = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -227,9 +201,7 @@ pub mod response {
             if 6 <= v { w.uuid(*topic_id); }
             w.i16(*error_code);
             if 5 <= v { w.nullable_string(error_message.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -49,12 +49,7 @@ pub mod request {
             self.host_filter = r.nullable_string()?;
             self.operation = r.i8()?;
             self.permission_type = r.i8()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -67,9 +62,7 @@ pub mod request {
             w.nullable_string(host_filter.as_deref());
             w.i8(*operation);
             w.i8(*permission_type);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -124,12 +117,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
             r.array_into(&mut self.resources, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -139,9 +127,7 @@ pub mod response {
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
             w.array(resources, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -191,12 +177,7 @@ pub mod response {
             self.resource_name = r.string()?;
             self.pattern_type = r.i8()?;
             r.array_into(&mut self.acls, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -206,9 +187,7 @@ pub mod response {
             w.string(resource_name);
             w.i8(*pattern_type);
             w.array(acls, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -254,12 +233,7 @@ pub mod response {
             self.host = r.string()?;
             self.operation = r.i8()?;
             self.permission_type = r.i8()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -269,9 +243,7 @@ pub mod response {
             w.string(host);
             w.i8(*operation);
             w.i8(*permission_type);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

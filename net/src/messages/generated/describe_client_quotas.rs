@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             r.array_into(&mut self.components, |r, x| x.read(r, v))?;
             self.strict = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { components, strict } = self;
             w.array(components, |w, x| x.encode(w, v));
             w.bool(*strict);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -84,12 +77,7 @@ pub mod request {
             self.entity_type = r.string()?;
             self.match_type = r.i8()?;
             self.match_value = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -98,9 +86,7 @@ pub mod request {
             w.string(entity_type);
             w.i8(*match_type);
             w.nullable_string(match_value.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -151,12 +137,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
             self.entries = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -166,9 +147,7 @@ pub mod response {
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
             w.nullable_array(entries.as_deref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -210,12 +189,7 @@ pub mod response {
             let _ = v;
             r.array_into(&mut self.entity, |r, x| x.read(r, v))?;
             r.array_into(&mut self.values, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -223,9 +197,7 @@ pub mod response {
             let Self { entity, values } = self;
             w.array(entity, |w, x| x.encode(w, v));
             w.array(values, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -261,12 +233,7 @@ pub mod response {
             let _ = v;
             self.entity_type = r.string()?;
             self.entity_name = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -274,9 +241,7 @@ pub mod response {
             let Self { entity_type, entity_name } = self;
             w.string(entity_type);
             w.nullable_string(entity_name.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -312,12 +277,7 @@ pub mod response {
             let _ = v;
             self.key = r.string()?;
             self.value = r.f64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -325,9 +285,7 @@ pub mod response {
             let Self { key, value } = self;
             w.string(key);
             w.f64(*value);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -44,7 +44,6 @@ pub mod request {
             if 1 <= v { self.endpoint_type = r.i8()?; }
             if 2 <= v { self.include_fenced_brokers = r.bool()?; }
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     1000 => self.about_node = r.i32()?,
                     1001 => self.about_directory = r.uuid()?,
@@ -63,7 +62,6 @@ pub mod request {
             let _ = about_node;
             let _ = about_directory;
             w.tagged(|tags| {
-                let _ = &tags;
                 if *about_node != -1 { tags.put(1000, |w| w.i32(*about_node)); }
                 if *about_directory != Uuid::ZERO { tags.put(1001, |w| w.uuid(*about_directory)); }
             });
@@ -153,7 +151,6 @@ pub mod response {
             r.array_into(&mut self.brokers, |r, x| x.read(r, v))?;
             self.cluster_authorized_operations = r.i32()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     1000 => self.node_id = r.i32()?,
                     1001 => self.directory_id = r.uuid()?,
@@ -181,7 +178,6 @@ pub mod response {
             let _ = incarnation_id;
             let _ = last_broker_epoch;
             w.tagged(|tags| {
-                let _ = &tags;
                 if *node_id != -1 { tags.put(1000, |w| w.i32(*node_id)); }
                 if *directory_id != Uuid::ZERO { tags.put(1001, |w| w.uuid(*directory_id)); }
                 if *incarnation_id != Uuid::ZERO { tags.put(1002, |w| w.uuid(*incarnation_id)); }
@@ -249,12 +245,7 @@ pub mod response {
             self.port = r.i32()?;
             self.rack = r.nullable_string()?;
             if 2 <= v { self.is_fenced = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -265,9 +256,7 @@ pub mod response {
             w.i32(*port);
             w.nullable_string(rack.as_deref());
             if 2 <= v { w.bool(*is_fenced); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

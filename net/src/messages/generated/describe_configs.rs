@@ -34,12 +34,7 @@ pub mod request {
             r.array_into(&mut self.resources, |r, x| x.read(r, v))?;
             self.include_synonyms = r.bool()?;
             if 3 <= v { self.include_documentation = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -48,9 +43,7 @@ pub mod request {
             w.array(resources, |w, x| x.encode(w, v));
             w.bool(*include_synonyms);
             if 3 <= v { w.bool(*include_documentation); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -91,12 +84,7 @@ pub mod request {
             self.resource_type = r.i8()?;
             self.resource_name = r.string()?;
             self.configuration_keys = r.nullable_array(|r| Ok(r.string()?))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -105,9 +93,7 @@ pub mod request {
             w.i8(*resource_type);
             w.string(resource_name);
             w.nullable_array(configuration_keys.as_deref(), |w, x| w.string(x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -150,12 +136,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.results, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -163,9 +144,7 @@ pub mod response {
             let Self { throttle_time_ms, results } = self;
             w.i32(*throttle_time_ms);
             w.array(results, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -217,12 +196,7 @@ pub mod response {
             self.resource_type = r.i8()?;
             self.resource_name = r.string()?;
             r.array_into(&mut self.configs, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -233,9 +207,7 @@ pub mod response {
             w.i8(*resource_type);
             w.string(resource_name);
             w.array(configs, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -300,12 +272,7 @@ pub mod response {
             r.array_into(&mut self.synonyms, |r, x| x.read(r, v))?;
             if 3 <= v { self.config_type = r.i8()?; }
             if 3 <= v { self.documentation = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -319,9 +286,7 @@ pub mod response {
             w.array(synonyms, |w, x| x.encode(w, v));
             if 3 <= v { w.i8(*config_type); }
             if 3 <= v { w.nullable_string(documentation.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -367,12 +332,7 @@ pub mod response {
             self.name = r.string()?;
             self.value = r.nullable_string()?;
             self.source = r.i8()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -381,9 +341,7 @@ pub mod response {
             w.string(name);
             w.nullable_string(value.as_deref());
             w.i8(*source);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

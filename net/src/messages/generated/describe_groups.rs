@@ -30,12 +30,7 @@ pub mod request {
             self.include_authorized_operations = false;
             r.array_into(&mut self.groups, |r, x| { *x = r.string()?; Ok(()) })?;
             if 3 <= v { self.include_authorized_operations = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -43,9 +38,7 @@ pub mod request {
             let Self { groups, include_authorized_operations } = self;
             w.array(groups, |w, x| w.string(x));
             if 3 <= v { w.bool(*include_authorized_operations); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -88,12 +81,7 @@ pub mod response {
             self.throttle_time_ms = 0;
             if 1 <= v { self.throttle_time_ms = r.i32()?; }
             r.array_into(&mut self.groups, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -101,9 +89,7 @@ pub mod response {
             let Self { throttle_time_ms, groups } = self;
             if 1 <= v { w.i32(*throttle_time_ms); }
             w.array(groups, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -169,12 +155,7 @@ pub mod response {
             self.protocol_data = r.string()?;
             r.array_into(&mut self.members, |r, x| x.read(r, v))?;
             if 3 <= v { self.authorized_operations = r.i32()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -188,9 +169,7 @@ pub mod response {
             w.string(protocol_data);
             w.array(members, |w, x| x.encode(w, v));
             if 3 <= v { w.i32(*authorized_operations); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -249,12 +228,7 @@ pub mod response {
             self.client_host = r.string()?;
             self.member_metadata = r.bytes()?;
             self.member_assignment = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -266,9 +240,7 @@ pub mod response {
             w.string(client_host);
             w.bytes(member_metadata);
             w.bytes(member_assignment);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -25,21 +25,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topics = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topics } = self;
             w.nullable_array(topics.as_deref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -74,12 +67,7 @@ pub mod request {
             let _ = v;
             self.topic = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -87,9 +75,7 @@ pub mod request {
             let Self { topic, partitions } = self;
             w.string(topic);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -136,12 +122,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             if 3 <= v { self.error_code = r.i16()?; }
             r.array_into(&mut self.results, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -150,9 +131,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             if 3 <= v { w.i16(*error_code); }
             w.array(results, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -212,12 +191,7 @@ pub mod response {
             if 4 <= v { self.total_bytes = r.i64()?; }
             if 4 <= v { self.usable_bytes = r.i64()?; }
             if 5 <= v { self.is_cordoned = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -229,9 +203,7 @@ pub mod response {
             if 4 <= v { w.i64(*total_bytes); }
             if 4 <= v { w.i64(*usable_bytes); }
             if 5 <= v { w.bool(*is_cordoned); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -271,12 +243,7 @@ pub mod response {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -284,9 +251,7 @@ pub mod response {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -330,12 +295,7 @@ pub mod response {
             self.partition_size = r.i64()?;
             self.offset_lag = r.i64()?;
             self.is_future_key = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -345,9 +305,7 @@ pub mod response {
             w.i64(*partition_size);
             w.i64(*offset_lag);
             w.bool(*is_future_key);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

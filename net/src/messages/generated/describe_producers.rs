@@ -25,21 +25,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topics } = self;
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -74,12 +67,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partition_indexes, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -87,9 +75,7 @@ pub mod request {
             let Self { name, partition_indexes } = self;
             w.string(name);
             w.array(partition_indexes, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -131,12 +117,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -144,9 +125,7 @@ pub mod response {
             let Self { throttle_time_ms, topics } = self;
             w.i32(*throttle_time_ms);
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -186,12 +165,7 @@ pub mod response {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -199,9 +173,7 @@ pub mod response {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -245,12 +217,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
             r.array_into(&mut self.active_producers, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -260,9 +227,7 @@ pub mod response {
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
             w.array(active_producers, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -316,12 +281,7 @@ pub mod response {
             self.last_timestamp = r.i64()?;
             self.coordinator_epoch = r.i32()?;
             self.current_txn_start_offset = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -333,9 +293,7 @@ pub mod response {
             w.i64(*last_timestamp);
             w.i32(*coordinator_epoch);
             w.i64(*current_txn_start_offset);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

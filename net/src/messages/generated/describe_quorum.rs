@@ -25,21 +25,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topics } = self;
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -74,12 +67,7 @@ pub mod request {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -87,9 +75,7 @@ pub mod request {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -121,21 +107,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition_index = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index } = self;
             w.i32(*partition_index);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -186,12 +165,7 @@ pub mod response {
             if 2 <= v { self.error_message = r.nullable_string()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             if 2 <= v { r.array_into(&mut self.nodes, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -201,9 +175,7 @@ pub mod response {
             if 2 <= v { w.nullable_string(error_message.as_deref()); }
             w.array(topics, |w, x| x.encode(w, v));
             if 2 <= v { w.array(nodes, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -241,12 +213,7 @@ pub mod response {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -254,9 +221,7 @@ pub mod response {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -317,12 +282,7 @@ pub mod response {
             self.high_watermark = r.i64()?;
             r.array_into(&mut self.current_voters, |r, x| x.read(r, v))?;
             r.array_into(&mut self.observers, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -336,9 +296,7 @@ pub mod response {
             w.i64(*high_watermark);
             w.array(current_voters, |w, x| x.encode(w, v));
             w.array(observers, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -382,12 +340,7 @@ pub mod response {
             self.listeners.clear();
             if 2 <= v { self.node_id = r.i32()?; }
             if 2 <= v { r.array_into(&mut self.listeners, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -395,9 +348,7 @@ pub mod response {
             let Self { node_id, listeners } = self;
             if 2 <= v { w.i32(*node_id); }
             if 2 <= v { w.array(listeners, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -440,12 +391,7 @@ pub mod response {
             if 2 <= v { self.name = r.string()?; }
             if 2 <= v { self.host = r.string()?; }
             if 2 <= v { self.port = r.u16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -454,9 +400,7 @@ pub mod response {
             if 2 <= v { w.string(name); }
             if 2 <= v { w.string(host); }
             if 2 <= v { w.u16(*port); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -508,12 +452,7 @@ pub mod response {
             self.log_end_offset = r.i64()?;
             if 1 <= v { self.last_fetch_timestamp = r.i64()?; }
             if 1 <= v { self.last_caught_up_timestamp = r.i64()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -524,9 +463,7 @@ pub mod response {
             w.i64(*log_end_offset);
             if 1 <= v { w.i64(*last_fetch_timestamp); }
             if 1 <= v { w.i64(*last_caught_up_timestamp); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

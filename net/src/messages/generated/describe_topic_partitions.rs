@@ -33,12 +33,7 @@ pub mod request {
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             self.response_partition_limit = r.i32()?;
             self.cursor = r.nullable_struct(|r| Message::decode(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -47,9 +42,7 @@ pub mod request {
             w.array(topics, |w, x| x.encode(w, v));
             w.i32(*response_partition_limit);
             w.nullable_struct(cursor.as_ref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -82,21 +75,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name } = self;
             w.string(name);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -131,12 +117,7 @@ pub mod request {
             let _ = v;
             self.topic_name = r.string()?;
             self.partition_index = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -144,9 +125,7 @@ pub mod request {
             let Self { topic_name, partition_index } = self;
             w.string(topic_name);
             w.i32(*partition_index);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -192,12 +171,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             self.next_cursor = r.nullable_struct(|r| Message::decode(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -206,9 +180,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             w.array(topics, |w, x| x.encode(w, v));
             w.nullable_struct(next_cursor.as_ref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -265,12 +237,7 @@ pub mod response {
             self.is_internal = r.bool()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
             self.topic_authorized_operations = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -282,9 +249,7 @@ pub mod response {
             w.bool(*is_internal);
             w.array(partitions, |w, x| x.encode(w, v));
             w.i32(*topic_authorized_operations);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -352,12 +317,7 @@ pub mod response {
             self.eligible_leader_replicas = r.nullable_array(|r| Ok(r.i32()?))?;
             self.last_known_elr = r.nullable_array(|r| Ok(r.i32()?))?;
             r.array_into(&mut self.offline_replicas, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -372,9 +332,7 @@ pub mod response {
             w.nullable_array(eligible_leader_replicas.as_deref(), |w, x| w.i32(*x));
             w.nullable_array(last_known_elr.as_deref(), |w, x| w.i32(*x));
             w.array(offline_replicas, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -417,12 +375,7 @@ pub mod response {
             let _ = v;
             self.topic_name = r.string()?;
             self.partition_index = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -430,9 +383,7 @@ pub mod response {
             let Self { topic_name, partition_index } = self;
             w.string(topic_name);
             w.i32(*partition_index);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

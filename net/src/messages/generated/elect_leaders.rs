@@ -34,12 +34,7 @@ pub mod request {
             if 1 <= v { self.election_type = r.i8()?; }
             self.topic_partitions = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
             self.timeout_ms = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -48,9 +43,7 @@ pub mod request {
             if 1 <= v { w.i8(*election_type); }
             w.nullable_array(topic_partitions.as_deref(), |w, x| x.encode(w, v));
             w.i32(*timeout_ms);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -87,12 +80,7 @@ pub mod request {
             let _ = v;
             self.topic = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -100,9 +88,7 @@ pub mod request {
             let Self { topic, partitions } = self;
             w.string(topic);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -149,12 +135,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             if 1 <= v { self.error_code = r.i16()?; }
             r.array_into(&mut self.replica_election_results, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -163,9 +144,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             if 1 <= v { w.i16(*error_code); }
             w.array(replica_election_results, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -206,12 +185,7 @@ pub mod response {
             let _ = v;
             self.topic = r.string()?;
             r.array_into(&mut self.partition_result, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -219,9 +193,7 @@ pub mod response {
             let Self { topic, partition_result } = self;
             w.string(topic);
             w.array(partition_result, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -261,12 +233,7 @@ pub mod response {
             self.partition_id = r.i32()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -275,9 +242,7 @@ pub mod response {
             w.i32(*partition_id);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

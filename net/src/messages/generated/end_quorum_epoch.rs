@@ -34,12 +34,7 @@ pub mod request {
             self.cluster_id = r.nullable_string()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             if 1 <= v { r.array_into(&mut self.leader_endpoints, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -48,9 +43,7 @@ pub mod request {
             w.nullable_string(cluster_id.as_deref());
             w.array(topics, |w, x| x.encode(w, v));
             if 1 <= v { w.array(leader_endpoints, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -87,12 +80,7 @@ pub mod request {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -100,9 +88,7 @@ pub mod request {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -152,12 +138,7 @@ pub mod request {
             self.leader_epoch = r.i32()?;
             if v <= 0 { r.array_into(&mut self.preferred_successors, |r, x| { *x = r.i32()?; Ok(()) })?; }
             if 1 <= v { r.array_into(&mut self.preferred_candidates, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -168,9 +149,7 @@ pub mod request {
             w.i32(*leader_epoch);
             if v <= 0 { w.array(preferred_successors, |w, x| w.i32(*x)); }
             if 1 <= v { w.array(preferred_candidates, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -211,12 +190,7 @@ pub mod request {
             self.candidate_directory_id = Uuid::ZERO;
             if 1 <= v { self.candidate_id = r.i32()?; }
             if 1 <= v { self.candidate_directory_id = r.uuid()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -224,9 +198,7 @@ pub mod request {
             let Self { candidate_id, candidate_directory_id } = self;
             if 1 <= v { w.i32(*candidate_id); }
             if 1 <= v { w.uuid(*candidate_directory_id); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -269,12 +241,7 @@ pub mod request {
             if 1 <= v { self.name = r.string()?; }
             if 1 <= v { self.host = r.string()?; }
             if 1 <= v { self.port = r.u16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -283,9 +250,7 @@ pub mod request {
             if 1 <= v { w.string(name); }
             if 1 <= v { w.string(host); }
             if 1 <= v { w.u16(*port); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -333,7 +298,6 @@ pub mod response {
             self.error_code = r.i16()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 1 <= v => r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?,
                     _ => return Ok(false),
@@ -349,7 +313,6 @@ pub mod response {
             w.array(topics, |w, x| x.encode(w, v));
             let _ = node_endpoints;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 1 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
@@ -388,12 +351,7 @@ pub mod response {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -401,9 +359,7 @@ pub mod response {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -447,12 +403,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.leader_id = r.i32()?;
             self.leader_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -462,9 +413,7 @@ pub mod response {
             w.i16(*error_code);
             w.i32(*leader_id);
             w.i32(*leader_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -509,12 +458,7 @@ pub mod response {
             if 1 <= v { self.node_id = r.i32()?; }
             if 1 <= v { self.host = r.string()?; }
             if 1 <= v { self.port = r.u16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -523,9 +467,7 @@ pub mod response {
             if 1 <= v { w.i32(*node_id); }
             if 1 <= v { w.string(host); }
             if 1 <= v { w.u16(*port); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -37,12 +37,7 @@ pub mod request {
             self.producer_id = r.i64()?;
             self.producer_epoch = r.i16()?;
             self.committed = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -52,9 +47,7 @@ pub mod request {
             w.i64(*producer_id);
             w.i16(*producer_epoch);
             w.bool(*committed);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -108,12 +101,7 @@ pub mod response {
             self.error_code = r.i16()?;
             if 5 <= v { self.producer_id = r.i64()?; }
             if 5 <= v { self.producer_epoch = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -123,9 +111,7 @@ pub mod response {
             w.i16(*error_code);
             if 5 <= v { w.i64(*producer_id); }
             if 5 <= v { w.i16(*producer_epoch); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

@@ -33,12 +33,7 @@ pub mod request {
             self.request_data = r.bytes()?;
             self.request_principal = r.nullable_bytes()?;
             self.client_host_address = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -47,9 +42,7 @@ pub mod request {
             w.bytes(request_data);
             w.nullable_bytes(request_principal.as_deref());
             w.bytes(client_host_address);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -92,12 +85,7 @@ pub mod response {
             let _ = v;
             self.response_data = r.nullable_bytes()?;
             self.error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -105,9 +93,7 @@ pub mod response {
             let Self { response_data, error_code } = self;
             w.nullable_bytes(response_data.as_deref());
             w.i16(*error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

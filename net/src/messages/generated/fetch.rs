@@ -79,7 +79,6 @@ pub mod request {
             if 7 <= v { r.array_into(&mut self.forgotten_topics_data, |r, x| x.read(r, v))?; }
             if 11 <= v { self.rack_id = r.string()?; }
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 12 <= v => self.cluster_id = r.nullable_string()?,
                     1 if 15 <= v => self.replica_state.read(r, v)?,
@@ -107,7 +106,6 @@ pub mod request {
             if 11 <= v { w.string(rack_id); }
             let _ = founder;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 12 <= v && *cluster_id != None { tags.put(0, |w| w.nullable_string(cluster_id.as_deref())); }
                 if 15 <= v && *replica_state != ReplicaState::default() { tags.put(1, |w| replica_state.encode(w, v)); }
                 if 12 <= v && *founder != Uuid::ZERO { tags.put(1000, |w| w.uuid(*founder)); }
@@ -160,12 +158,7 @@ pub mod request {
             self.replica_epoch = -1;
             if 15 <= v { self.replica_id = r.i32()?; }
             if 15 <= v { self.replica_epoch = r.i64()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -173,9 +166,7 @@ pub mod request {
             let Self { replica_id, replica_epoch } = self;
             if 15 <= v { w.i32(*replica_id); }
             if 15 <= v { w.i64(*replica_epoch); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -217,12 +208,7 @@ pub mod request {
             if v <= 12 { self.topic = r.string()?; }
             if 13 <= v { self.topic_id = r.uuid()?; }
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -231,9 +217,7 @@ pub mod request {
             if v <= 12 { w.string(topic); }
             if 13 <= v { w.uuid(*topic_id); }
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -298,7 +282,6 @@ pub mod request {
             if 5 <= v { self.log_start_offset = r.i64()?; }
             self.partition_max_bytes = r.i32()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 17 <= v => self.replica_directory_id = r.uuid()?,
                     1 if 18 <= v => self.high_watermark = r.i64()?,
@@ -320,7 +303,6 @@ pub mod request {
             let _ = replica_directory_id;
             let _ = high_watermark;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 17 <= v && *replica_directory_id != Uuid::ZERO { tags.put(0, |w| w.uuid(*replica_directory_id)); }
                 if 18 <= v && *high_watermark != 9223372036854775807 { tags.put(1, |w| w.i64(*high_watermark)); }
             });
@@ -372,12 +354,7 @@ pub mod request {
             if (7..=12).contains(&v) { self.topic = r.string()?; }
             if 13 <= v { self.topic_id = r.uuid()?; }
             if 7 <= v { r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -386,9 +363,7 @@ pub mod request {
             if (7..=12).contains(&v) { w.string(topic); }
             if 13 <= v { w.uuid(*topic_id); }
             if 7 <= v { w.array(partitions, |w, x| w.i32(*x)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -446,7 +421,6 @@ pub mod response {
             if 7 <= v { self.session_id = r.i32()?; }
             r.array_into(&mut self.responses, |r, x| x.read(r, v))?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 16 <= v => r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?,
                     _ => return Ok(false),
@@ -464,7 +438,6 @@ pub mod response {
             w.array(responses, |w, x| x.encode(w, v));
             let _ = node_endpoints;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 16 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
@@ -515,12 +488,7 @@ pub mod response {
             if v <= 12 { self.topic = r.string()?; }
             if 13 <= v { self.topic_id = r.uuid()?; }
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -529,9 +497,7 @@ pub mod response {
             if v <= 12 { w.string(topic); }
             if 13 <= v { w.uuid(*topic_id); }
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -607,7 +573,6 @@ pub mod response {
             if 11 <= v { self.preferred_read_replica = r.i32()?; }
             self.records = r.nullable_bytes()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 12 <= v => self.diverging_epoch.read(r, v)?,
                     1 if 12 <= v => self.current_leader.read(r, v)?,
@@ -633,7 +598,6 @@ pub mod response {
             if 11 <= v { w.i32(*preferred_read_replica); }
             w.nullable_bytes(records.as_deref());
             w.tagged(|tags| {
-                let _ = &tags;
                 if 12 <= v && *diverging_epoch != EpochEndOffset::default() { tags.put(0, |w| diverging_epoch.encode(w, v)); }
                 if 12 <= v && *current_leader != LeaderIdAndEpoch::default() { tags.put(1, |w| current_leader.encode(w, v)); }
                 if 12 <= v && *snapshot_id != SnapshotId::default() { tags.put(2, |w| snapshot_id.encode(w, v)); }
@@ -684,12 +648,7 @@ pub mod response {
             self.end_offset = -1;
             if 12 <= v { self.epoch = r.i32()?; }
             if 12 <= v { self.end_offset = r.i64()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -697,9 +656,7 @@ pub mod response {
             let Self { epoch, end_offset } = self;
             if 12 <= v { w.i32(*epoch); }
             if 12 <= v { w.i64(*end_offset); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -737,12 +694,7 @@ pub mod response {
             self.leader_epoch = -1;
             if 12 <= v { self.leader_id = r.i32()?; }
             if 12 <= v { self.leader_epoch = r.i32()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -750,9 +702,7 @@ pub mod response {
             let Self { leader_id, leader_epoch } = self;
             if 12 <= v { w.i32(*leader_id); }
             if 12 <= v { w.i32(*leader_epoch); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -788,12 +738,7 @@ pub mod response {
             let _ = v;
             self.end_offset = r.i64()?;
             self.epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -801,9 +746,7 @@ pub mod response {
             let Self { end_offset, epoch } = self;
             w.i64(*end_offset);
             w.i32(*epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -839,12 +782,7 @@ pub mod response {
             let _ = v;
             self.producer_id = r.i64()?;
             self.first_offset = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -852,9 +790,7 @@ pub mod response {
             let Self { producer_id, first_offset } = self;
             w.i64(*producer_id);
             w.i64(*first_offset);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -902,12 +838,7 @@ pub mod response {
             if 16 <= v { self.host = r.string()?; }
             if 16 <= v { self.port = r.i32()?; }
             if 16 <= v { self.rack = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -917,9 +848,7 @@ pub mod response {
             if 16 <= v { w.string(host); }
             if 16 <= v { w.i32(*port); }
             if 16 <= v { w.nullable_string(rack.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

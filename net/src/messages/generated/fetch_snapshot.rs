@@ -38,7 +38,6 @@ pub mod request {
             self.max_bytes = r.i32()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 => self.cluster_id = r.nullable_string()?,
                     _ => return Ok(false),
@@ -55,7 +54,6 @@ pub mod request {
             w.i32(*max_bytes);
             w.array(topics, |w, x| x.encode(w, v));
             w.tagged(|tags| {
-                let _ = &tags;
                 if *cluster_id != None { tags.put(0, |w| w.nullable_string(cluster_id.as_deref())); }
             });
         }
@@ -95,12 +93,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -108,9 +101,7 @@ pub mod request {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -159,7 +150,6 @@ pub mod request {
             self.snapshot_id.read(r, v)?;
             self.position = r.i64()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 1 <= v => self.replica_directory_id = r.uuid()?,
                     _ => return Ok(false),
@@ -177,7 +167,6 @@ pub mod request {
             w.i64(*position);
             let _ = replica_directory_id;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 1 <= v && *replica_directory_id != Uuid::ZERO { tags.put(0, |w| w.uuid(*replica_directory_id)); }
             });
         }
@@ -218,12 +207,7 @@ pub mod request {
             let _ = v;
             self.end_offset = r.i64()?;
             self.epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -231,9 +215,7 @@ pub mod request {
             let Self { end_offset, epoch } = self;
             w.i64(*end_offset);
             w.i32(*epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -284,7 +266,6 @@ pub mod response {
             self.error_code = r.i16()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 1 <= v => r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?,
                     _ => return Ok(false),
@@ -301,7 +282,6 @@ pub mod response {
             w.array(topics, |w, x| x.encode(w, v));
             let _ = node_endpoints;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 1 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
@@ -345,12 +325,7 @@ pub mod response {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -358,9 +333,7 @@ pub mod response {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -417,7 +390,6 @@ pub mod response {
             self.position = r.i64()?;
             self.unaligned_records = r.bytes()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 => self.current_leader.read(r, v)?,
                     _ => return Ok(false),
@@ -437,7 +409,6 @@ pub mod response {
             w.i64(*position);
             w.bytes(unaligned_records);
             w.tagged(|tags| {
-                let _ = &tags;
                 if *current_leader != LeaderIdAndEpoch::default() { tags.put(0, |w| current_leader.encode(w, v)); }
             });
         }
@@ -480,12 +451,7 @@ pub mod response {
             let _ = v;
             self.end_offset = r.i64()?;
             self.epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -493,9 +459,7 @@ pub mod response {
             let Self { end_offset, epoch } = self;
             w.i64(*end_offset);
             w.i32(*epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -531,12 +495,7 @@ pub mod response {
             let _ = v;
             self.leader_id = r.i32()?;
             self.leader_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -544,9 +503,7 @@ pub mod response {
             let Self { leader_id, leader_epoch } = self;
             w.i32(*leader_id);
             w.i32(*leader_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -589,12 +546,7 @@ pub mod response {
             if 1 <= v { self.node_id = r.i32()?; }
             if 1 <= v { self.host = r.string()?; }
             if 1 <= v { self.port = r.u16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -603,9 +555,7 @@ pub mod response {
             if 1 <= v { w.i32(*node_id); }
             if 1 <= v { w.string(host); }
             if 1 <= v { w.u16(*port); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

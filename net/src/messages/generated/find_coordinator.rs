@@ -36,12 +36,7 @@ pub mod request {
             if v <= 3 { self.key = r.string()?; }
             if 1 <= v { self.key_type = r.i8()?; }
             if 4 <= v { r.array_into(&mut self.coordinator_keys, |r, x| { *x = r.string()?; Ok(()) })?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -50,9 +45,7 @@ pub mod request {
             if v <= 3 { w.string(key); }
             if 1 <= v { w.i8(*key_type); }
             if 4 <= v { w.array(coordinator_keys, |w, x| w.string(x)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -122,12 +115,7 @@ pub mod response {
             if v <= 3 { self.host = r.string()?; }
             if v <= 3 { self.port = r.i32()?; }
             if 4 <= v { r.array_into(&mut self.coordinators, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -140,9 +128,7 @@ pub mod response {
             if v <= 3 { w.string(host); }
             if v <= 3 { w.i32(*port); }
             if 4 <= v { w.array(coordinators, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -209,12 +195,7 @@ pub mod response {
             if 4 <= v { self.port = r.i32()?; }
             if 4 <= v { self.error_code = r.i16()?; }
             if 4 <= v { self.error_message = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -226,9 +207,7 @@ pub mod response {
             if 4 <= v { w.i32(*port); }
             if 4 <= v { w.i16(*error_code); }
             if 4 <= v { w.nullable_string(error_message.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

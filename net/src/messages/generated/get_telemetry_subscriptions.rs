@@ -25,21 +25,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.client_instance_id = r.uuid()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { client_instance_id } = self;
             w.uuid(*client_instance_id);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -108,12 +101,7 @@ pub mod response {
             self.telemetry_max_bytes = r.i32()?;
             self.delta_temporality = r.bool()?;
             r.array_into(&mut self.requested_metrics, |r, x| { *x = r.string()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -128,9 +116,7 @@ pub mod response {
             w.i32(*telemetry_max_bytes);
             w.bool(*delta_temporality);
             w.array(requested_metrics, |w, x| w.string(x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

@@ -38,12 +38,7 @@ pub mod request {
             self.generation_id = r.i32()?;
             self.member_id = r.string()?;
             if 3 <= v { self.group_instance_id = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -53,9 +48,7 @@ pub mod request {
             w.i32(*generation_id);
             w.string(member_id);
             if 3 <= v { w.nullable_string(group_instance_id.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -100,12 +93,7 @@ pub mod response {
             self.throttle_time_ms = 0;
             if 1 <= v { self.throttle_time_ms = r.i32()?; }
             self.error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -113,9 +101,7 @@ pub mod response {
             let Self { throttle_time_ms, error_code } = self;
             if 1 <= v { w.i32(*throttle_time_ms); }
             w.i16(*error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

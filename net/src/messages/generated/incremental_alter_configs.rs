@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             r.array_into(&mut self.resources, |r, x| x.read(r, v))?;
             self.validate_only = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { resources, validate_only } = self;
             w.array(resources, |w, x| x.encode(w, v));
             w.bool(*validate_only);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -84,12 +77,7 @@ pub mod request {
             self.resource_type = r.i8()?;
             self.resource_name = r.string()?;
             r.array_into(&mut self.configs, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -98,9 +86,7 @@ pub mod request {
             w.i8(*resource_type);
             w.string(resource_name);
             w.array(configs, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -141,12 +127,7 @@ pub mod request {
             self.name = r.string()?;
             self.config_operation = r.i8()?;
             self.value = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -155,9 +136,7 @@ pub mod request {
             w.string(name);
             w.i8(*config_operation);
             w.nullable_string(value.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -200,12 +179,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.responses, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -213,9 +187,7 @@ pub mod response {
             let Self { throttle_time_ms, responses } = self;
             w.i32(*throttle_time_ms);
             w.array(responses, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -263,12 +235,7 @@ pub mod response {
             self.error_message = r.nullable_string()?;
             self.resource_type = r.i8()?;
             self.resource_name = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -278,9 +245,7 @@ pub mod response {
             w.nullable_string(error_message.as_deref());
             w.i8(*resource_type);
             w.string(resource_name);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

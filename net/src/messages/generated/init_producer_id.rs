@@ -49,12 +49,7 @@ pub mod request {
             if 3 <= v { self.producer_epoch = r.i16()?; }
             if 6 <= v { self.enable2_pc = r.bool()?; }
             if 6 <= v { self.keep_prepared_txn = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -66,9 +61,7 @@ pub mod request {
             if 3 <= v { w.i16(*producer_epoch); }
             if 6 <= v { w.bool(*enable2_pc); }
             if 6 <= v { w.bool(*keep_prepared_txn); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -132,12 +125,7 @@ pub mod response {
             self.producer_epoch = r.i16()?;
             if 6 <= v { self.ongoing_txn_producer_id = r.i64()?; }
             if 6 <= v { self.ongoing_txn_producer_epoch = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -149,9 +137,7 @@ pub mod response {
             w.i16(*producer_epoch);
             if 6 <= v { w.i64(*ongoing_txn_producer_id); }
             if 6 <= v { w.i16(*ongoing_txn_producer_epoch); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             self.group_id = r.string()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { group_id, topics } = self;
             w.string(group_id);
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -80,12 +73,7 @@ pub mod request {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -93,9 +81,7 @@ pub mod request {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -135,12 +121,7 @@ pub mod request {
             self.partition = r.i32()?;
             self.state_epoch = r.i32()?;
             self.start_offset = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -149,9 +130,7 @@ pub mod request {
             w.i32(*partition);
             w.i32(*state_epoch);
             w.i64(*start_offset);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -190,21 +169,14 @@ pub mod response {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.results, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { results } = self;
             w.array(results, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -239,12 +211,7 @@ pub mod response {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -252,9 +219,7 @@ pub mod response {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -294,12 +259,7 @@ pub mod response {
             self.partition = r.i32()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -308,9 +268,7 @@ pub mod response {
             w.i32(*partition);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -56,12 +56,7 @@ pub mod request {
             self.protocol_type = r.string()?;
             r.array_into(&mut self.protocols, |r, x| x.read(r, v))?;
             if 8 <= v { self.reason = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -75,9 +70,7 @@ pub mod request {
             w.string(protocol_type);
             w.array(protocols, |w, x| x.encode(w, v));
             if 8 <= v { w.nullable_string(reason.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -119,12 +112,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             self.metadata = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -132,9 +120,7 @@ pub mod request {
             let Self { name, metadata } = self;
             w.string(name);
             w.bytes(metadata);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -207,12 +193,7 @@ pub mod response {
             if 9 <= v { self.skip_assignment = r.bool()?; }
             self.member_id = r.string()?;
             r.array_into(&mut self.members, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -227,9 +208,7 @@ pub mod response {
             if 9 <= v { w.bool(*skip_assignment); }
             w.string(member_id);
             w.array(members, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -281,12 +260,7 @@ pub mod response {
             self.member_id = r.string()?;
             if 5 <= v { self.group_instance_id = r.nullable_string()?; }
             self.metadata = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -295,9 +269,7 @@ pub mod response {
             w.string(member_id);
             if 5 <= v { w.nullable_string(group_instance_id.as_deref()); }
             w.bytes(metadata);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

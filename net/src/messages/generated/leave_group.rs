@@ -35,12 +35,7 @@ pub mod request {
             self.group_id = r.string()?;
             if v <= 2 { self.member_id = r.string()?; }
             if 3 <= v { r.array_into(&mut self.members, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -49,9 +44,7 @@ pub mod request {
             w.string(group_id);
             if v <= 2 { w.string(member_id); }
             if 3 <= v { w.array(members, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -95,12 +88,7 @@ pub mod request {
             if 3 <= v { self.member_id = r.string()?; }
             if 3 <= v { self.group_instance_id = r.nullable_string()?; }
             if 5 <= v { self.reason = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -109,9 +97,7 @@ pub mod request {
             if 3 <= v { w.string(member_id); }
             if 3 <= v { w.nullable_string(group_instance_id.as_deref()); }
             if 5 <= v { w.nullable_string(reason.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -160,12 +146,7 @@ pub mod response {
             if 1 <= v { self.throttle_time_ms = r.i32()?; }
             self.error_code = r.i16()?;
             if 3 <= v { r.array_into(&mut self.members, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -174,9 +155,7 @@ pub mod response {
             if 1 <= v { w.i32(*throttle_time_ms); }
             w.i16(*error_code);
             if 3 <= v { w.array(members, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -224,12 +203,7 @@ pub mod response {
             if 3 <= v { self.member_id = r.string()?; }
             if 3 <= v { self.group_instance_id = r.nullable_string()?; }
             if 3 <= v { self.error_code = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -238,9 +212,7 @@ pub mod response {
             if 3 <= v { w.string(member_id); }
             if 3 <= v { w.nullable_string(group_instance_id.as_deref()); }
             if 3 <= v { w.i16(*error_code); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

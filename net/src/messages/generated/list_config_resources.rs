@@ -26,21 +26,14 @@ pub mod request {
             let _ = v;
             self.resource_types.clear();
             if 1 <= v { r.array_into(&mut self.resource_types, |r, x| { *x = r.i8()?; Ok(()) })?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { resource_types } = self;
             if 1 <= v { w.array(resource_types, |w, x| w.i8(*x)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -85,12 +78,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             r.array_into(&mut self.config_resources, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -99,9 +87,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
             w.array(config_resources, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -143,12 +129,7 @@ pub mod response {
             self.resource_type = 16;
             self.resource_name = r.string()?;
             if 1 <= v { self.resource_type = r.i8()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -156,9 +137,7 @@ pub mod response {
             let Self { resource_name, resource_type } = self;
             w.string(resource_name);
             if 1 <= v { w.i8(*resource_type); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

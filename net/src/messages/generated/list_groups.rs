@@ -31,12 +31,7 @@ pub mod request {
             self.types_filter.clear();
             if 4 <= v { r.array_into(&mut self.states_filter, |r, x| { *x = r.string()?; Ok(()) })?; }
             if 5 <= v { r.array_into(&mut self.types_filter, |r, x| { *x = r.string()?; Ok(()) })?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -44,9 +39,7 @@ pub mod request {
             let Self { states_filter, types_filter } = self;
             if 4 <= v { w.array(states_filter, |w, x| w.string(x)); }
             if 5 <= v { w.array(types_filter, |w, x| w.string(x)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -93,12 +86,7 @@ pub mod response {
             if 1 <= v { self.throttle_time_ms = r.i32()?; }
             self.error_code = r.i16()?;
             r.array_into(&mut self.groups, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -107,9 +95,7 @@ pub mod response {
             if 1 <= v { w.i32(*throttle_time_ms); }
             w.i16(*error_code);
             w.array(groups, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -160,12 +146,7 @@ pub mod response {
             self.protocol_type = r.string()?;
             if 4 <= v { self.group_state = r.string()?; }
             if 5 <= v { self.group_type = r.string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -175,9 +156,7 @@ pub mod response {
             w.string(protocol_type);
             if 4 <= v { w.string(group_state); }
             if 5 <= v { w.string(group_type); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

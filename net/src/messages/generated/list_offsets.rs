@@ -39,12 +39,7 @@ pub mod request {
             if 2 <= v { self.isolation_level = r.i8()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             if 10 <= v { self.timeout_ms = r.i32()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -54,9 +49,7 @@ pub mod request {
             if 2 <= v { w.i8(*isolation_level); }
             w.array(topics, |w, x| x.encode(w, v));
             if 10 <= v { w.i32(*timeout_ms); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -94,12 +87,7 @@ pub mod request {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -107,9 +95,7 @@ pub mod request {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -150,12 +136,7 @@ pub mod request {
             self.partition_index = r.i32()?;
             if 4 <= v { self.current_leader_epoch = r.i32()?; }
             self.timestamp = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -164,9 +145,7 @@ pub mod request {
             w.i32(*partition_index);
             if 4 <= v { w.i32(*current_leader_epoch); }
             w.i64(*timestamp);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -210,12 +189,7 @@ pub mod response {
             self.throttle_time_ms = 0;
             if 2 <= v { self.throttle_time_ms = r.i32()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -223,9 +197,7 @@ pub mod response {
             let Self { throttle_time_ms, topics } = self;
             if 2 <= v { w.i32(*throttle_time_ms); }
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -265,12 +237,7 @@ pub mod response {
             let _ = v;
             self.name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -278,9 +245,7 @@ pub mod response {
             let Self { name, partitions } = self;
             w.string(name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -329,12 +294,7 @@ pub mod response {
             self.timestamp = r.i64()?;
             self.offset = r.i64()?;
             if 4 <= v { self.leader_epoch = r.i32()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -345,9 +305,7 @@ pub mod response {
             w.i64(*timestamp);
             w.i64(*offset);
             if 4 <= v { w.i32(*leader_epoch); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

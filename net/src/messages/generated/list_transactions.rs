@@ -39,12 +39,7 @@ pub mod request {
             r.array_into(&mut self.producer_id_filters, |r, x| { *x = r.i64()?; Ok(()) })?;
             if 1 <= v { self.duration_filter = r.i64()?; }
             if 2 <= v { self.transactional_id_pattern = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -54,9 +49,7 @@ pub mod request {
             w.array(producer_id_filters, |w, x| w.i64(*x));
             if 1 <= v { w.i64(*duration_filter); }
             if 2 <= v { w.nullable_string(transactional_id_pattern.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -108,12 +101,7 @@ pub mod response {
             self.error_code = r.i16()?;
             r.array_into(&mut self.unknown_state_filters, |r, x| { *x = r.string()?; Ok(()) })?;
             r.array_into(&mut self.transaction_states, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -123,9 +111,7 @@ pub mod response {
             w.i16(*error_code);
             w.array(unknown_state_filters, |w, x| w.string(x));
             w.array(transaction_states, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -171,12 +157,7 @@ pub mod response {
             self.transactional_id = r.string()?;
             self.producer_id = r.i64()?;
             self.transaction_state = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -185,9 +166,7 @@ pub mod response {
             w.string(transactional_id);
             w.i64(*producer_id);
             w.string(transaction_state);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -40,12 +40,7 @@ pub mod request {
             if 4 <= v { self.allow_auto_topic_creation = r.bool()?; }
             if (8..=10).contains(&v) { self.include_cluster_authorized_operations = r.bool()?; }
             if 8 <= v { self.include_topic_authorized_operations = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -55,9 +50,7 @@ pub mod request {
             if 4 <= v { w.bool(*allow_auto_topic_creation); }
             if (8..=10).contains(&v) { w.bool(*include_cluster_authorized_operations); }
             if 8 <= v { w.bool(*include_topic_authorized_operations); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -96,12 +89,7 @@ pub mod request {
             self.topic_id = Uuid::ZERO;
             if 10 <= v { self.topic_id = r.uuid()?; }
             self.name = if 10 <= v { r.nullable_string()? } else { Some(r.string()?) };
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -109,9 +97,7 @@ pub mod request {
             let Self { topic_id, name } = self;
             if 10 <= v { w.uuid(*topic_id); }
             if 10 <= v { w.nullable_string(name.as_deref()) } else { w.string(name.as_deref().unwrap_or_default()) };
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -178,12 +164,7 @@ pub mod response {
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             if (8..=10).contains(&v) { self.cluster_authorized_operations = r.i32()?; }
             if 13 <= v { self.error_code = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -196,9 +177,7 @@ pub mod response {
             w.array(topics, |w, x| x.encode(w, v));
             if (8..=10).contains(&v) { w.i32(*cluster_authorized_operations); }
             if 13 <= v { w.i16(*error_code); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -252,12 +231,7 @@ pub mod response {
             self.host = r.string()?;
             self.port = r.i32()?;
             if 1 <= v { self.rack = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -267,9 +241,7 @@ pub mod response {
             w.string(host);
             w.i32(*port);
             if 1 <= v { w.nullable_string(rack.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -326,12 +298,7 @@ pub mod response {
             if 1 <= v { self.is_internal = r.bool()?; }
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
             if 8 <= v { self.topic_authorized_operations = r.i32()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -343,9 +310,7 @@ pub mod response {
             if 1 <= v { w.bool(*is_internal); }
             w.array(partitions, |w, x| x.encode(w, v));
             if 8 <= v { w.i32(*topic_authorized_operations); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -407,12 +372,7 @@ pub mod response {
             r.array_into(&mut self.replica_nodes, |r, x| { *x = r.i32()?; Ok(()) })?;
             r.array_into(&mut self.isr_nodes, |r, x| { *x = r.i32()?; Ok(()) })?;
             if 5 <= v { r.array_into(&mut self.offline_replicas, |r, x| { *x = r.i32()?; Ok(()) })?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -425,9 +385,7 @@ pub mod response {
             w.array(replica_nodes, |w, x| w.i32(*x));
             w.array(isr_nodes, |w, x| w.i32(*x));
             if 5 <= v { w.array(offline_replicas, |w, x| w.i32(*x)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -47,12 +47,7 @@ pub mod request {
             if 7 <= v { self.group_instance_id = r.nullable_string()?; }
             if v <= 4 { self.retention_time_ms = r.i64()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -64,9 +59,7 @@ pub mod request {
             if 7 <= v { w.nullable_string(group_instance_id.as_deref()); }
             if v <= 4 { w.i64(*retention_time_ms); }
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -112,12 +105,7 @@ pub mod request {
             if v <= 9 { self.name = r.string()?; }
             if 10 <= v { self.topic_id = r.uuid()?; }
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -126,9 +114,7 @@ pub mod request {
             if v <= 9 { w.string(name); }
             if 10 <= v { w.uuid(*topic_id); }
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -174,12 +160,7 @@ pub mod request {
             self.committed_offset = r.i64()?;
             if 6 <= v { self.committed_leader_epoch = r.i32()?; }
             self.committed_metadata = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -189,9 +170,7 @@ pub mod request {
             w.i64(*committed_offset);
             if 6 <= v { w.i32(*committed_leader_epoch); }
             w.nullable_string(committed_metadata.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -236,12 +215,7 @@ pub mod response {
             self.throttle_time_ms = 0;
             if 3 <= v { self.throttle_time_ms = r.i32()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -249,9 +223,7 @@ pub mod response {
             let Self { throttle_time_ms, topics } = self;
             if 3 <= v { w.i32(*throttle_time_ms); }
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -297,12 +269,7 @@ pub mod response {
             if v <= 9 { self.name = r.string()?; }
             if 10 <= v { self.topic_id = r.uuid()?; }
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -311,9 +278,7 @@ pub mod response {
             if v <= 9 { w.string(name); }
             if 10 <= v { w.uuid(*topic_id); }
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -350,12 +315,7 @@ pub mod response {
             let _ = v;
             self.partition_index = r.i32()?;
             self.error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -363,9 +323,7 @@ pub mod response {
             let Self { partition_index, error_code } = self;
             w.i32(*partition_index);
             w.i16(*error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -41,12 +41,7 @@ pub mod request {
             if v <= 7 { self.topics = if (2..=7).contains(&v) { r.nullable_array(|r| Ok(Message::decode(r, v)?))? } else { Some(r.nullable_array(|r| Ok(Message::decode(r, v)?))?.ok_or(DecodeError::Length(-1))?) }; }
             if 8 <= v { r.array_into(&mut self.groups, |r, x| x.read(r, v))?; }
             if 7 <= v { self.require_stable = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -56,9 +51,7 @@ pub mod request {
             if v <= 7 { if (2..=7).contains(&v) { w.nullable_array(topics.as_deref(), |w, x| x.encode(w, v)) } else { w.array(topics.as_deref().unwrap_or_default(), |w, x| x.encode(w, v)) }; }
             if 8 <= v { w.array(groups, |w, x| x.encode(w, v)); }
             if 7 <= v { w.bool(*require_stable); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -98,12 +91,7 @@ pub mod request {
             self.partition_indexes.clear();
             if v <= 7 { self.name = r.string()?; }
             if v <= 7 { r.array_into(&mut self.partition_indexes, |r, x| { *x = r.i32()?; Ok(()) })?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -111,9 +99,7 @@ pub mod request {
             let Self { name, partition_indexes } = self;
             if v <= 7 { w.string(name); }
             if v <= 7 { w.array(partition_indexes, |w, x| w.i32(*x)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -161,12 +147,7 @@ pub mod request {
             if 9 <= v { self.member_id = r.nullable_string()?; }
             if 9 <= v { self.member_epoch = r.i32()?; }
             if 8 <= v { self.topics = r.nullable_array(|r| Ok(Message::decode(r, v)?))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -176,9 +157,7 @@ pub mod request {
             if 9 <= v { w.nullable_string(member_id.as_deref()); }
             if 9 <= v { w.i32(*member_epoch); }
             if 8 <= v { w.nullable_array(topics.as_deref(), |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -223,12 +202,7 @@ pub mod request {
             if (8..=9).contains(&v) { self.name = r.string()?; }
             if 10 <= v { self.topic_id = r.uuid()?; }
             if 8 <= v { r.array_into(&mut self.partition_indexes, |r, x| { *x = r.i32()?; Ok(()) })?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -237,9 +211,7 @@ pub mod request {
             if (8..=9).contains(&v) { w.string(name); }
             if 10 <= v { w.uuid(*topic_id); }
             if 8 <= v { w.array(partition_indexes, |w, x| w.i32(*x)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -294,12 +266,7 @@ pub mod response {
             if v <= 7 { r.array_into(&mut self.topics, |r, x| x.read(r, v))?; }
             if (2..=7).contains(&v) { self.error_code = r.i16()?; }
             if 8 <= v { r.array_into(&mut self.groups, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -309,9 +276,7 @@ pub mod response {
             if v <= 7 { w.array(topics, |w, x| x.encode(w, v)); }
             if (2..=7).contains(&v) { w.i16(*error_code); }
             if 8 <= v { w.array(groups, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -355,12 +320,7 @@ pub mod response {
             self.partitions.clear();
             if v <= 7 { self.name = r.string()?; }
             if v <= 7 { r.array_into(&mut self.partitions, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -368,9 +328,7 @@ pub mod response {
             let Self { name, partitions } = self;
             if v <= 7 { w.string(name); }
             if v <= 7 { w.array(partitions, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -423,12 +381,7 @@ pub mod response {
             if (5..=7).contains(&v) { self.committed_leader_epoch = r.i32()?; }
             if v <= 7 { self.metadata = if v <= 7 { r.nullable_string()? } else { Some(r.string()?) }; }
             if v <= 7 { self.error_code = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -439,9 +392,7 @@ pub mod response {
             if (5..=7).contains(&v) { w.i32(*committed_leader_epoch); }
             if v <= 7 { if v <= 7 { w.nullable_string(metadata.as_deref()) } else { w.string(metadata.as_deref().unwrap_or_default()) }; }
             if v <= 7 { w.i16(*error_code); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -487,12 +438,7 @@ pub mod response {
             if 8 <= v { self.group_id = r.string()?; }
             if 8 <= v { r.array_into(&mut self.topics, |r, x| x.read(r, v))?; }
             if 8 <= v { self.error_code = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -501,9 +447,7 @@ pub mod response {
             if 8 <= v { w.string(group_id); }
             if 8 <= v { w.array(topics, |w, x| x.encode(w, v)); }
             if 8 <= v { w.i16(*error_code); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -547,12 +491,7 @@ pub mod response {
             if (8..=9).contains(&v) { self.name = r.string()?; }
             if 10 <= v { self.topic_id = r.uuid()?; }
             if 8 <= v { r.array_into(&mut self.partitions, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -561,9 +500,7 @@ pub mod response {
             if (8..=9).contains(&v) { w.string(name); }
             if 10 <= v { w.uuid(*topic_id); }
             if 8 <= v { w.array(partitions, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -617,12 +554,7 @@ pub mod response {
             if 8 <= v { self.committed_leader_epoch = r.i32()?; }
             if 8 <= v { self.metadata = r.nullable_string()?; }
             if 8 <= v { self.error_code = r.i16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -633,9 +565,7 @@ pub mod response {
             if 8 <= v { w.i32(*committed_leader_epoch); }
             if 8 <= v { w.nullable_string(metadata.as_deref()); }
             if 8 <= v { w.i16(*error_code); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

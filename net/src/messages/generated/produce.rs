@@ -37,12 +37,7 @@ pub mod request {
             self.acks = r.i16()?;
             self.timeout_ms = r.i32()?;
             r.array_into(&mut self.topic_data, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -52,9 +47,7 @@ pub mod request {
             w.i16(*acks);
             w.i32(*timeout_ms);
             w.array(topic_data, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -98,12 +91,7 @@ pub mod request {
             if v <= 12 { self.name = r.string()?; }
             if 13 <= v { self.topic_id = r.uuid()?; }
             r.array_into(&mut self.partition_data, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -112,9 +100,7 @@ pub mod request {
             if v <= 12 { w.string(name); }
             if 13 <= v { w.uuid(*topic_id); }
             w.array(partition_data, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -151,12 +137,7 @@ pub mod request {
             let _ = v;
             self.index = r.i32()?;
             self.records = r.nullable_bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -164,9 +145,7 @@ pub mod request {
             let Self { index, records } = self;
             w.i32(*index);
             w.nullable_bytes(records.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -213,7 +192,6 @@ pub mod response {
             r.array_into(&mut self.responses, |r, x| x.read(r, v))?;
             self.throttle_time_ms = r.i32()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 10 <= v => r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?,
                     _ => return Ok(false),
@@ -229,7 +207,6 @@ pub mod response {
             w.i32(*throttle_time_ms);
             let _ = node_endpoints;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 10 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
@@ -278,12 +255,7 @@ pub mod response {
             if v <= 12 { self.name = r.string()?; }
             if 13 <= v { self.topic_id = r.uuid()?; }
             r.array_into(&mut self.partition_responses, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -292,9 +264,7 @@ pub mod response {
             if v <= 12 { w.string(name); }
             if 13 <= v { w.uuid(*topic_id); }
             w.array(partition_responses, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -359,7 +329,6 @@ pub mod response {
             if 8 <= v { r.array_into(&mut self.record_errors, |r, x| x.read(r, v))?; }
             if 8 <= v { self.error_message = r.nullable_string()?; }
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 10 <= v => self.current_leader.read(r, v)?,
                     _ => return Ok(false),
@@ -380,7 +349,6 @@ pub mod response {
             if 8 <= v { w.nullable_string(error_message.as_deref()); }
             let _ = current_leader;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 10 <= v && *current_leader != LeaderIdAndEpoch::default() { tags.put(0, |w| current_leader.encode(w, v)); }
             });
         }
@@ -426,12 +394,7 @@ pub mod response {
             self.batch_index_error_message = None;
             if 8 <= v { self.batch_index = r.i32()?; }
             if 8 <= v { self.batch_index_error_message = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -439,9 +402,7 @@ pub mod response {
             let Self { batch_index, batch_index_error_message } = self;
             if 8 <= v { w.i32(*batch_index); }
             if 8 <= v { w.nullable_string(batch_index_error_message.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -479,12 +440,7 @@ pub mod response {
             self.leader_epoch = -1;
             if 10 <= v { self.leader_id = r.i32()?; }
             if 10 <= v { self.leader_epoch = r.i32()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -492,9 +448,7 @@ pub mod response {
             let Self { leader_id, leader_epoch } = self;
             if 10 <= v { w.i32(*leader_id); }
             if 10 <= v { w.i32(*leader_epoch); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -542,12 +496,7 @@ pub mod response {
             if 10 <= v { self.host = r.string()?; }
             if 10 <= v { self.port = r.i32()?; }
             if 10 <= v { self.rack = r.nullable_string()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -557,9 +506,7 @@ pub mod response {
             if 10 <= v { w.string(host); }
             if 10 <= v { w.i32(*port); }
             if 10 <= v { w.nullable_string(rack.as_deref()); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

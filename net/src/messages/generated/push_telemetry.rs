@@ -41,12 +41,7 @@ pub mod request {
             self.terminating = r.bool()?;
             self.compression_type = r.i8()?;
             self.metrics = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -57,9 +52,7 @@ pub mod request {
             w.bool(*terminating);
             w.i8(*compression_type);
             w.bytes(metrics);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -104,12 +97,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -117,9 +105,7 @@ pub mod response {
             let Self { throttle_time_ms, error_code } = self;
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

@@ -33,12 +33,7 @@ pub mod request {
             self.cluster_id = r.nullable_string()?;
             self.voter_id = r.i32()?;
             self.voter_directory_id = r.uuid()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -47,9 +42,7 @@ pub mod request {
             w.nullable_string(cluster_id.as_deref());
             w.i32(*voter_id);
             w.uuid(*voter_directory_id);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -96,12 +89,7 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -110,9 +98,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

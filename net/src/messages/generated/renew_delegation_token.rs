@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             self.hmac = r.bytes()?;
             self.renew_period_ms = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { hmac, renew_period_ms } = self;
             w.bytes(hmac);
             w.i64(*renew_period_ms);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -90,12 +83,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.expiry_timestamp_ms = r.i64()?;
             self.throttle_time_ms = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -104,9 +92,7 @@ pub mod response {
             w.i16(*error_code);
             w.i64(*expiry_timestamp_ms);
             w.i32(*throttle_time_ms);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

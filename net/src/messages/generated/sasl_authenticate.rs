@@ -25,21 +25,14 @@ pub mod request {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.auth_bytes = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { auth_bytes } = self;
             w.bytes(auth_bytes);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -89,12 +82,7 @@ pub mod response {
             self.error_message = r.nullable_string()?;
             self.auth_bytes = r.bytes()?;
             if 1 <= v { self.session_lifetime_ms = r.i64()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -104,9 +92,7 @@ pub mod response {
             w.nullable_string(error_message.as_deref());
             w.bytes(auth_bytes);
             if 1 <= v { w.i64(*session_lifetime_ms); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -42,12 +42,7 @@ pub mod request {
             self.share_session_epoch = r.i32()?;
             if 2 <= v { self.is_renew_ack = r.bool()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -58,9 +53,7 @@ pub mod request {
             w.i32(*share_session_epoch);
             if 2 <= v { w.bool(*is_renew_ack); }
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -99,12 +92,7 @@ pub mod request {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -112,9 +100,7 @@ pub mod request {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -150,12 +136,7 @@ pub mod request {
             let _ = v;
             self.partition_index = r.i32()?;
             r.array_into(&mut self.acknowledgement_batches, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -163,9 +144,7 @@ pub mod request {
             let Self { partition_index, acknowledgement_batches } = self;
             w.i32(*partition_index);
             w.array(acknowledgement_batches, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -205,12 +184,7 @@ pub mod request {
             self.first_offset = r.i64()?;
             self.last_offset = r.i64()?;
             r.array_into(&mut self.acknowledge_types, |r, x| { *x = r.i8()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -219,9 +193,7 @@ pub mod request {
             w.i64(*first_offset);
             w.i64(*last_offset);
             w.array(acknowledge_types, |w, x| w.i8(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -281,12 +253,7 @@ pub mod response {
             if 2 <= v { self.acquisition_lock_timeout_ms = r.i32()?; }
             r.array_into(&mut self.responses, |r, x| x.read(r, v))?;
             r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -298,9 +265,7 @@ pub mod response {
             if 2 <= v { w.i32(*acquisition_lock_timeout_ms); }
             w.array(responses, |w, x| x.encode(w, v));
             w.array(node_endpoints, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -344,12 +309,7 @@ pub mod response {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -357,9 +317,7 @@ pub mod response {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -403,12 +361,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
             self.current_leader.read(r, v)?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -418,9 +371,7 @@ pub mod response {
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
             current_leader.encode(w, v);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -458,12 +409,7 @@ pub mod response {
             let _ = v;
             self.leader_id = r.i32()?;
             self.leader_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -471,9 +417,7 @@ pub mod response {
             let Self { leader_id, leader_epoch } = self;
             w.i32(*leader_id);
             w.i32(*leader_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -517,12 +461,7 @@ pub mod response {
             self.host = r.string()?;
             self.port = r.i32()?;
             self.rack = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -532,9 +471,7 @@ pub mod response {
             w.string(host);
             w.i32(*port);
             w.nullable_string(rack.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -71,12 +71,7 @@ pub mod request {
             if 2 <= v { self.is_renew_ack = r.bool()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             r.array_into(&mut self.forgotten_topics_data, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -94,9 +89,7 @@ pub mod request {
             if 2 <= v { w.bool(*is_renew_ack); }
             w.array(topics, |w, x| x.encode(w, v));
             w.array(forgotten_topics_data, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -142,12 +135,7 @@ pub mod request {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -155,9 +143,7 @@ pub mod request {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -198,12 +184,7 @@ pub mod request {
             self.partition_index = r.i32()?;
             if v <= 0 { self.partition_max_bytes = r.i32()?; }
             r.array_into(&mut self.acknowledgement_batches, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -212,9 +193,7 @@ pub mod request {
             w.i32(*partition_index);
             if v <= 0 { w.i32(*partition_max_bytes); }
             w.array(acknowledgement_batches, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -255,12 +234,7 @@ pub mod request {
             self.first_offset = r.i64()?;
             self.last_offset = r.i64()?;
             r.array_into(&mut self.acknowledge_types, |r, x| { *x = r.i8()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -269,9 +243,7 @@ pub mod request {
             w.i64(*first_offset);
             w.i64(*last_offset);
             w.array(acknowledge_types, |w, x| w.i8(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -308,12 +280,7 @@ pub mod request {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -321,9 +288,7 @@ pub mod request {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -381,12 +346,7 @@ pub mod response {
             self.acquisition_lock_timeout_ms = r.i32()?;
             r.array_into(&mut self.responses, |r, x| x.read(r, v))?;
             r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -398,9 +358,7 @@ pub mod response {
             w.i32(*acquisition_lock_timeout_ms);
             w.array(responses, |w, x| x.encode(w, v));
             w.array(node_endpoints, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -444,12 +402,7 @@ pub mod response {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -457,9 +410,7 @@ pub mod response {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -519,12 +470,7 @@ pub mod response {
             self.current_leader.read(r, v)?;
             self.records = if v <= 0 { r.nullable_bytes()? } else { Some(r.bytes()?) };
             r.array_into(&mut self.acquired_records, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -538,9 +484,7 @@ pub mod response {
             current_leader.encode(w, v);
             if v <= 0 { w.nullable_bytes(records.as_deref()) } else { w.bytes(records.as_deref().unwrap_or_default()) };
             w.array(acquired_records, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -582,12 +526,7 @@ pub mod response {
             let _ = v;
             self.leader_id = r.i32()?;
             self.leader_epoch = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -595,9 +534,7 @@ pub mod response {
             let Self { leader_id, leader_epoch } = self;
             w.i32(*leader_id);
             w.i32(*leader_epoch);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -637,12 +574,7 @@ pub mod response {
             self.first_offset = r.i64()?;
             self.last_offset = r.i64()?;
             self.delivery_count = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -651,9 +583,7 @@ pub mod response {
             w.i64(*first_offset);
             w.i64(*last_offset);
             w.i16(*delivery_count);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -698,12 +628,7 @@ pub mod response {
             self.host = r.string()?;
             self.port = r.i32()?;
             self.rack = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -713,9 +638,7 @@ pub mod response {
             w.string(host);
             w.i32(*port);
             w.nullable_string(rack.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -41,12 +41,7 @@ pub mod request {
             self.member_epoch = r.i32()?;
             self.rack_id = r.nullable_string()?;
             self.subscribed_topic_names = r.nullable_array(|r| Ok(r.string()?))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -57,9 +52,7 @@ pub mod request {
             w.i32(*member_epoch);
             w.nullable_string(rack_id.as_deref());
             w.nullable_array(subscribed_topic_names.as_deref(), |w, x| w.string(x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -124,12 +117,7 @@ pub mod response {
             self.member_epoch = r.i32()?;
             self.heartbeat_interval_ms = r.i32()?;
             self.assignment = r.nullable_struct(|r| Message::decode(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -142,9 +130,7 @@ pub mod response {
             w.i32(*member_epoch);
             w.i32(*heartbeat_interval_ms);
             w.nullable_struct(assignment.as_ref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -185,21 +171,14 @@ pub mod response {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.topic_partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_partitions } = self;
             w.array(topic_partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -234,12 +213,7 @@ pub mod response {
             let _ = v;
             self.topic_id = r.uuid()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -247,9 +221,7 @@ pub mod response {
             let Self { topic_id, partitions } = self;
             w.uuid(*topic_id);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -29,12 +29,7 @@ pub mod request {
             let _ = v;
             r.array_into(&mut self.group_ids, |r, x| { *x = r.string()?; Ok(()) })?;
             self.include_authorized_operations = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -42,9 +37,7 @@ pub mod request {
             let Self { group_ids, include_authorized_operations } = self;
             w.array(group_ids, |w, x| w.string(x));
             w.bool(*include_authorized_operations);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -86,12 +79,7 @@ pub mod response {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
             r.array_into(&mut self.groups, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -99,9 +87,7 @@ pub mod response {
             let Self { throttle_time_ms, groups } = self;
             w.i32(*throttle_time_ms);
             w.array(groups, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -169,12 +155,7 @@ pub mod response {
             self.topology = r.nullable_struct(|r| Message::decode(r, v))?;
             r.array_into(&mut self.members, |r, x| x.read(r, v))?;
             self.authorized_operations = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -189,9 +170,7 @@ pub mod response {
             w.nullable_struct(topology.as_ref(), |w, x| x.encode(w, v));
             w.array(members, |w, x| x.encode(w, v));
             w.i32(*authorized_operations);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -234,12 +213,7 @@ pub mod response {
             let _ = v;
             self.epoch = r.i32()?;
             self.subtopologies = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -247,9 +221,7 @@ pub mod response {
             let Self { epoch, subtopologies } = self;
             w.i32(*epoch);
             w.nullable_array(subtopologies.as_deref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -297,12 +269,7 @@ pub mod response {
             r.array_into(&mut self.repartition_sink_topics, |r, x| { *x = r.string()?; Ok(()) })?;
             r.array_into(&mut self.state_changelog_topics, |r, x| x.read(r, v))?;
             r.array_into(&mut self.repartition_source_topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -313,9 +280,7 @@ pub mod response {
             w.array(repartition_sink_topics, |w, x| w.string(x));
             w.array(state_changelog_topics, |w, x| x.encode(w, v));
             w.array(repartition_source_topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -406,12 +371,7 @@ pub mod response {
             self.assignment.read(r, v)?;
             self.target_assignment.read(r, v)?;
             self.is_classic = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -432,9 +392,7 @@ pub mod response {
             assignment.encode(w, v);
             target_assignment.encode(w, v);
             w.bool(*is_classic);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -483,12 +441,7 @@ pub mod response {
             let _ = v;
             self.host = r.string()?;
             self.port = r.u16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -496,9 +449,7 @@ pub mod response {
             let Self { host, port } = self;
             w.string(host);
             w.u16(*port);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -538,12 +489,7 @@ pub mod response {
             self.subtopology_id = r.string()?;
             self.partition = r.i32()?;
             self.offset = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -552,9 +498,7 @@ pub mod response {
             w.string(subtopology_id);
             w.i32(*partition);
             w.i64(*offset);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -595,12 +539,7 @@ pub mod response {
             r.array_into(&mut self.active_tasks, |r, x| x.read(r, v))?;
             r.array_into(&mut self.standby_tasks, |r, x| x.read(r, v))?;
             r.array_into(&mut self.warmup_tasks, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -609,9 +548,7 @@ pub mod response {
             w.array(active_tasks, |w, x| x.encode(w, v));
             w.array(standby_tasks, |w, x| x.encode(w, v));
             w.array(warmup_tasks, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -648,12 +585,7 @@ pub mod response {
             let _ = v;
             self.subtopology_id = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -661,9 +593,7 @@ pub mod response {
             let Self { subtopology_id, partitions } = self;
             w.string(subtopology_id);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -699,12 +629,7 @@ pub mod response {
             let _ = v;
             self.key = r.string()?;
             self.value = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -712,9 +637,7 @@ pub mod response {
             let Self { key, value } = self;
             w.string(key);
             w.string(value);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -758,12 +681,7 @@ pub mod response {
             self.partitions = r.i32()?;
             self.replication_factor = r.i16()?;
             r.array_into(&mut self.topic_configs, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -773,9 +691,7 @@ pub mod response {
             w.i32(*partitions);
             w.i16(*replication_factor);
             w.array(topic_configs, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -89,12 +89,7 @@ pub mod request {
             self.task_offsets = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
             self.task_end_offsets = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
             self.shutdown_application = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -117,9 +112,7 @@ pub mod request {
             w.nullable_array(task_offsets.as_deref(), |w, x| x.encode(w, v));
             w.nullable_array(task_end_offsets.as_deref(), |w, x| x.encode(w, v));
             w.bool(*shutdown_application);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -170,12 +163,7 @@ pub mod request {
             let _ = v;
             self.epoch = r.i32()?;
             r.array_into(&mut self.subtopologies, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -183,9 +171,7 @@ pub mod request {
             let Self { epoch, subtopologies } = self;
             w.i32(*epoch);
             w.array(subtopologies, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -241,12 +227,7 @@ pub mod request {
             r.array_into(&mut self.repartition_sink_topics, |r, x| { *x = r.string()?; Ok(()) })?;
             r.array_into(&mut self.repartition_source_topics, |r, x| x.read(r, v))?;
             r.array_into(&mut self.copartition_groups, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -259,9 +240,7 @@ pub mod request {
             w.array(repartition_sink_topics, |w, x| w.string(x));
             w.array(repartition_source_topics, |w, x| x.encode(w, v));
             w.array(copartition_groups, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -306,12 +285,7 @@ pub mod request {
             r.array_into(&mut self.source_topics, |r, x| { *x = r.i16()?; Ok(()) })?;
             r.array_into(&mut self.source_topic_regex, |r, x| { *x = r.i16()?; Ok(()) })?;
             r.array_into(&mut self.repartition_source_topics, |r, x| { *x = r.i16()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -320,9 +294,7 @@ pub mod request {
             w.array(source_topics, |w, x| w.i16(*x));
             w.array(source_topic_regex, |w, x| w.i16(*x));
             w.array(repartition_source_topics, |w, x| w.i16(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -359,12 +331,7 @@ pub mod request {
             let _ = v;
             self.key = r.string()?;
             self.value = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -372,9 +339,7 @@ pub mod request {
             let Self { key, value } = self;
             w.string(key);
             w.string(value);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -418,12 +383,7 @@ pub mod request {
             self.partitions = r.i32()?;
             self.replication_factor = r.i16()?;
             r.array_into(&mut self.topic_configs, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -433,9 +393,7 @@ pub mod request {
             w.i32(*partitions);
             w.i16(*replication_factor);
             w.array(topic_configs, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -473,12 +431,7 @@ pub mod request {
             let _ = v;
             self.host = r.string()?;
             self.port = r.u16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -486,9 +439,7 @@ pub mod request {
             let Self { host, port } = self;
             w.string(host);
             w.u16(*port);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -528,12 +479,7 @@ pub mod request {
             self.subtopology_id = r.string()?;
             self.partition = r.i32()?;
             self.offset = r.i64()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -542,9 +488,7 @@ pub mod request {
             w.string(subtopology_id);
             w.i32(*partition);
             w.i64(*offset);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -581,12 +525,7 @@ pub mod request {
             let _ = v;
             self.subtopology_id = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -594,9 +533,7 @@ pub mod request {
             let Self { subtopology_id, partitions } = self;
             w.string(subtopology_id);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -686,12 +623,7 @@ pub mod response {
             self.warmup_tasks = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
             self.endpoint_information_epoch = r.i32()?;
             self.partitions_by_user_endpoint = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -711,9 +643,7 @@ pub mod response {
             w.nullable_array(warmup_tasks.as_deref(), |w, x| x.encode(w, v));
             w.i32(*endpoint_information_epoch);
             w.nullable_array(partitions_by_user_endpoint.as_deref(), |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -769,12 +699,7 @@ pub mod response {
             self.user_endpoint.read(r, v)?;
             r.array_into(&mut self.active_partitions, |r, x| x.read(r, v))?;
             r.array_into(&mut self.standby_partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -783,9 +708,7 @@ pub mod response {
             user_endpoint.encode(w, v);
             w.array(active_partitions, |w, x| x.encode(w, v));
             w.array(standby_partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -822,12 +745,7 @@ pub mod response {
             let _ = v;
             self.status_code = r.i8()?;
             self.status_detail = r.string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -835,9 +753,7 @@ pub mod response {
             let Self { status_code, status_detail } = self;
             w.i8(*status_code);
             w.string(status_detail);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -873,12 +789,7 @@ pub mod response {
             let _ = v;
             self.topic = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -886,9 +797,7 @@ pub mod response {
             let Self { topic, partitions } = self;
             w.string(topic);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -924,12 +833,7 @@ pub mod response {
             let _ = v;
             self.subtopology_id = r.string()?;
             r.array_into(&mut self.partitions, |r, x| { *x = r.i32()?; Ok(()) })?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -937,9 +841,7 @@ pub mod response {
             let Self { subtopology_id, partitions } = self;
             w.string(subtopology_id);
             w.array(partitions, |w, x| w.i32(*x));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -975,12 +877,7 @@ pub mod response {
             let _ = v;
             self.host = r.string()?;
             self.port = r.u16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -988,9 +885,7 @@ pub mod response {
             let Self { host, port } = self;
             w.string(host);
             w.u16(*port);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

@@ -52,12 +52,7 @@ pub mod request {
             if 5 <= v { self.protocol_type = r.nullable_string()?; }
             if 5 <= v { self.protocol_name = r.nullable_string()?; }
             r.array_into(&mut self.assignments, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -70,9 +65,7 @@ pub mod request {
             if 5 <= v { w.nullable_string(protocol_type.as_deref()); }
             if 5 <= v { w.nullable_string(protocol_name.as_deref()); }
             w.array(assignments, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -113,12 +106,7 @@ pub mod request {
             let _ = v;
             self.member_id = r.string()?;
             self.assignment = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -126,9 +114,7 @@ pub mod request {
             let Self { member_id, assignment } = self;
             w.string(member_id);
             w.bytes(assignment);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -185,12 +171,7 @@ pub mod response {
             if 5 <= v { self.protocol_type = r.nullable_string()?; }
             if 5 <= v { self.protocol_name = r.nullable_string()?; }
             self.assignment = r.bytes()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -201,9 +182,7 @@ pub mod response {
             if 5 <= v { w.nullable_string(protocol_type.as_deref()); }
             if 5 <= v { w.nullable_string(protocol_name.as_deref()); }
             w.bytes(assignment);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {

@@ -34,12 +34,7 @@ pub mod request {
             self.timeout_ms = r.i32()?;
             r.array_into(&mut self.feature_updates, |r, x| x.read(r, v))?;
             if 1 <= v { self.validate_only = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -48,9 +43,7 @@ pub mod request {
             w.i32(*timeout_ms);
             w.array(feature_updates, |w, x| x.encode(w, v));
             if 1 <= v { w.bool(*validate_only); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -97,12 +90,7 @@ pub mod request {
             self.max_version_level = r.i16()?;
             if v <= 0 { self.allow_downgrade = r.bool()?; }
             if 1 <= v { self.upgrade_type = r.i8()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -112,9 +100,7 @@ pub mod request {
             w.i16(*max_version_level);
             if v <= 0 { w.bool(*allow_downgrade); }
             if 1 <= v { w.i8(*upgrade_type); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -167,12 +153,7 @@ pub mod response {
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
             if v <= 1 { r.array_into(&mut self.results, |r, x| x.read(r, v))?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -182,9 +163,7 @@ pub mod response {
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
             if v <= 1 { w.array(results, |w, x| x.encode(w, v)); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -230,12 +209,7 @@ pub mod response {
             self.feature = r.string()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -244,9 +218,7 @@ pub mod response {
             w.string(feature);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

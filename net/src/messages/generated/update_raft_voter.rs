@@ -45,12 +45,7 @@ pub mod request {
             self.voter_directory_id = r.uuid()?;
             r.array_into(&mut self.listeners, |r, x| x.read(r, v))?;
             self.k_raft_version_feature.read(r, v)?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -62,9 +57,7 @@ pub mod request {
             w.uuid(*voter_directory_id);
             w.array(listeners, |w, x| x.encode(w, v));
             k_raft_version_feature.encode(w, v);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -108,12 +101,7 @@ pub mod request {
             self.name = r.string()?;
             self.host = r.string()?;
             self.port = r.u16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -122,9 +110,7 @@ pub mod request {
             w.string(name);
             w.string(host);
             w.u16(*port);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -161,12 +147,7 @@ pub mod request {
             let _ = v;
             self.min_supported_version = r.i16()?;
             self.max_supported_version = r.i16()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -174,9 +155,7 @@ pub mod request {
             let Self { min_supported_version, max_supported_version } = self;
             w.i16(*min_supported_version);
             w.i16(*max_supported_version);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -223,7 +202,6 @@ pub mod response {
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 => self.current_leader.read(r, v)?,
                     _ => return Ok(false),
@@ -239,7 +217,6 @@ pub mod response {
             w.i16(*error_code);
             let _ = current_leader;
             w.tagged(|tags| {
-                let _ = &tags;
                 if *current_leader != CurrentLeader::default() { tags.put(0, |w| current_leader.encode(w, v)); }
             });
         }
@@ -290,12 +267,7 @@ pub mod response {
             self.leader_epoch = r.i32()?;
             self.host = r.string()?;
             self.port = r.i32()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -305,9 +277,7 @@ pub mod response {
             w.i32(*leader_epoch);
             w.string(host);
             w.i32(*port);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]

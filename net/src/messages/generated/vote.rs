@@ -34,12 +34,7 @@ pub mod request {
             self.cluster_id = r.nullable_string()?;
             if 1 <= v { self.voter_id = r.i32()?; }
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -48,9 +43,7 @@ pub mod request {
             w.nullable_string(cluster_id.as_deref());
             if 1 <= v { w.i32(*voter_id); }
             w.array(topics, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -87,12 +80,7 @@ pub mod request {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -100,9 +88,7 @@ pub mod request {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -165,12 +151,7 @@ pub mod request {
             self.last_offset_epoch = r.i32()?;
             self.last_offset = r.i64()?;
             if 2 <= v { self.pre_vote = r.bool()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -184,9 +165,7 @@ pub mod request {
             w.i32(*last_offset_epoch);
             w.i64(*last_offset);
             if 2 <= v { w.bool(*pre_vote); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -239,7 +218,6 @@ pub mod response {
             self.error_code = r.i16()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             r.tagged(|tag, r| {
-                let _ = &r;
                 match tag {
                     0 if 1 <= v => r.array_into(&mut self.node_endpoints, |r, x| x.read(r, v))?,
                     _ => return Ok(false),
@@ -255,7 +233,6 @@ pub mod response {
             w.array(topics, |w, x| x.encode(w, v));
             let _ = node_endpoints;
             w.tagged(|tags| {
-                let _ = &tags;
                 if 1 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
@@ -294,12 +271,7 @@ pub mod response {
             let _ = v;
             self.topic_name = r.string()?;
             r.array_into(&mut self.partitions, |r, x| x.read(r, v))?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -307,9 +279,7 @@ pub mod response {
             let Self { topic_name, partitions } = self;
             w.string(topic_name);
             w.array(partitions, |w, x| x.encode(w, v));
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -357,12 +327,7 @@ pub mod response {
             self.leader_id = r.i32()?;
             self.leader_epoch = r.i32()?;
             self.vote_granted = r.bool()?;
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -373,9 +338,7 @@ pub mod response {
             w.i32(*leader_id);
             w.i32(*leader_epoch);
             w.bool(*vote_granted);
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
@@ -421,12 +384,7 @@ pub mod response {
             if 1 <= v { self.node_id = r.i32()?; }
             if 1 <= v { self.host = r.string()?; }
             if 1 <= v { self.port = r.u16()?; }
-            r.tagged(|tag, r| {
-                let _ = &r;
-                match tag {
-                    _ => return Ok(false),
-                }
-            })
+            r.skip_tags()
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
@@ -435,9 +393,7 @@ pub mod response {
             if 1 <= v { w.i32(*node_id); }
             if 1 <= v { w.string(host); }
             if 1 <= v { w.u16(*port); }
-            w.tagged(|tags| {
-                let _ = &tags;
-            });
+            w.no_tags();
         }
 
         #[cfg(feature = "sample")]
