@@ -6,6 +6,7 @@ pub mod env;
 pub mod errors;
 mod fields;
 pub mod framed;
+pub mod gather;
 pub mod group;
 pub mod limits;
 pub mod log;

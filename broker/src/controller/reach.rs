@@ -10,7 +10,10 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::types::{Mono, NodeId};
+use ottla_core::{
+    gather::Gather,
+    types::{Mono, NodeId},
+};
 
 use crate::ground::NO_PANIC;
 
@@ -46,7 +49,7 @@ impl Reach {
     /// be elected, or the connection to be made again.
     pub(crate) fn lost_leaders(&self, now: Mono) -> BTreeSet<NodeId> {
         let lost = self.lost.lock().expect(NO_PANIC);
-        lost.iter().filter(|(_, since)| now.since(**since) < LOST_MAX).map(|(leader, _)| *leader).collect()
+        lost.iter().filter(|(_, since)| now.since(**since) < LOST_MAX).map(|(leader, _)| *leader).gather()
     }
 
     /// The controller has answered a heartbeat.

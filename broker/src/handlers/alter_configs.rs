@@ -7,6 +7,7 @@ use ottla_core::{
     controller::{self, ConfigChange, Image, Refusal, Subject, records::Record, refuse},
     env::Env,
     errors::ErrorCode,
+    gather::Gather,
     types::NodeId,
 };
 use ottla_net::{
@@ -103,7 +104,7 @@ impl<E: Env> Broker<E> {
     ) -> Vec<Outcome> {
         let mut seen = BTreeSet::new();
         let twice: BTreeSet<(i8, &Str)> =
-            asked.iter().map(|(kind, name, ..)| (*kind, *name)).filter(|one| !seen.insert(*one)).collect();
+            asked.iter().map(|(kind, name, ..)| (*kind, *name)).filter(|one| !seen.insert(*one)).gather();
         let settings = self.settings.latest();
         let one = |image: &Image, (kind, name, well_formed, configs): &Asked<'_, T>| {
             if twice.contains(&(*kind, *name)) {

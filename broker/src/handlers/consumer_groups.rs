@@ -9,6 +9,7 @@ use ottla_core::{
     controller::Image,
     env::Env,
     errors::ErrorCode,
+    gather::Gather,
     group::{
         messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Heartbeat, Refused, Request},
         stored::{AWAY, Places},
@@ -95,9 +96,9 @@ impl<E: Env> Broker<E> {
                 let id = topic.topic_id;
                 topic.partitions.iter().map(move |&index| PartitionId { topic: id, index }).collect::<Vec<_>>()
             };
-            topic_partitions.iter().flat_map(of).collect()
+            topic_partitions.iter().flat_map(of).gather()
         };
-        let names = |names: &Vec<Str>| names.iter().map(Str::to_string).collect::<BTreeSet<_>>();
+        let names = |names: &Vec<Str>| names.iter().map(Str::to_string).gather::<BTreeSet<_>>();
         let mut beat = Box::new(Heartbeat {
             member,
             epoch: request.member_epoch,

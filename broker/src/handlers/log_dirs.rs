@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_core::{
     env::{Disk, Env},
     errors::ErrorCode,
+    gather::Gather,
 };
 use ottla_net::{
     messages::generated::{
@@ -36,7 +37,7 @@ impl<E: Env> Broker<E> {
                 let name = topic.topic.to_string();
                 topic.partitions.iter().map(move |index| (name.clone(), *index)).collect::<Vec<_>>()
             };
-            topics.iter().flat_map(places).collect::<BTreeSet<(String, i32)>>()
+            topics.iter().flat_map(places).gather::<BTreeSet<(String, i32)>>()
         });
         let mut topics: BTreeMap<String, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
         for partition in self.replicas.all() {

@@ -9,6 +9,7 @@ use ottla_core::{
     controller::{Image, Refusal, TopicImage, partitions::Election, reassign::current},
     env::Env,
     errors::ErrorCode,
+    gather::Gather,
     types::NodeId,
 };
 use ottla_net::{
@@ -164,7 +165,7 @@ impl<E: Env> Broker<E> {
             );
             Some(((topic, index), node))
         };
-        ends.into_iter().filter_map(longest).collect()
+        ends.into_iter().filter_map(longest).gather()
     }
 
     pub(super) async fn alter_partition_reassignments(
@@ -221,7 +222,7 @@ impl<E: Env> Broker<E> {
         let mut response = ListPartitionReassignmentsResponse { error_message: None, ..Default::default() };
         let topics = request.topics.iter().flatten();
         let named: BTreeSet<(&str, i32)> =
-            topics.flat_map(|t| t.partition_indexes.iter().map(|index| (&*t.name, *index))).collect();
+            topics.flat_map(|t| t.partition_indexes.iter().map(|index| (&*t.name, *index))).gather();
         let is_asked = |topic: &str, index: i32| request.topics.is_none() || named.contains(&(topic, index));
         let listed = self.channel.here.look(|image| {
             let mut topics = Vec::new();

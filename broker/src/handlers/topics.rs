@@ -11,6 +11,7 @@ use ottla_core::{
     controller::{NewTopic, Refusal, TopicImage},
     env::{Env, until},
     errors::ErrorCode,
+    gather::Gather,
     limits::PARTITIONS_PER_REQUEST_MAX,
     types::{Mono, Offset, Uuid, is_internal},
 };
@@ -66,7 +67,7 @@ pub(super) fn warn_of_settings<'a>(topic: &str, given: impl Iterator<Item = &'a 
 /// Names that stand more than once.
 fn repeated<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<Str> {
     let mut seen = BTreeSet::new();
-    names.filter(|name| !seen.insert((*name).clone())).cloned().collect()
+    names.filter(|name| !seen.insert((*name).clone())).cloned().gather()
 }
 
 impl<E: Env> Broker<E> {
@@ -237,9 +238,9 @@ impl<E: Env> Broker<E> {
         asked: impl Iterator<Item = &'a (Option<Str>, Uuid)> + Clone,
     ) -> BTreeSet<Uuid> {
         let image = self.quorum.image();
-        let ids: BTreeSet<Uuid> = asked.clone().filter(|one| one.0.is_none()).map(|one| one.1).collect();
+        let ids: BTreeSet<Uuid> = asked.clone().filter(|one| one.0.is_none()).map(|one| one.1).gather();
         let named = asked.filter_map(|one| Some(image.topic(one.0.as_deref()?)?.id));
-        named.filter(|id| ids.contains(id)).collect()
+        named.filter(|id| ids.contains(id)).gather()
     }
 
     async fn delete_topic(

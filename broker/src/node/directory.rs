@@ -12,6 +12,7 @@ use ottla_core::{
         disk::{read_file, replace_file},
         net::is_loopback,
     },
+    gather::Gather,
     log::checkpoint::{self, Offsets},
     types::{ClusterId, NodeId, Uuid},
 };
@@ -159,7 +160,7 @@ pub(crate) fn find_directory<D: Disk>(
     };
     let text = String::from_utf8(found).map_err(|_| damaged())?;
     let values: BTreeMap<String, String> =
-        parse_properties(&text).map_err(|_| damaged())?.into_iter().collect();
+        parse_properties(&text).map_err(|_| damaged())?.into_iter().gather();
     if let Some(sign) = sign_of_kafka(disk, &text, &values).map_err(reading)? {
         // A first checkpoint of the metadata has the voters, and nothing else.
         let is_empty = |name: &String| {

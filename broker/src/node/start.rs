@@ -15,6 +15,7 @@ use ottla_core::{
     log::unsynced::{UNSYNCED_FILE, cache_id},
     types::{BrokerEpoch, ProducerId, Uuid},
 };
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -61,7 +62,8 @@ pub struct Running<E: Env> {
     pub formatted: Option<&'static str>,
     /// The directory has partitions that a crash has left, and this node has not recovered them: it is no broker.
     leaves_unrecovered: bool,
-    connections: tokio_util::task::TaskTracker,
+    /// Has a receiver for each open connection.
+    connections: watch::Sender<()>,
 }
 
 /// The session of groups of the consumer protocol lies between its bounds, and there is such a policy of migration.
@@ -127,7 +129,7 @@ struct Entrance<'a, E: Env> {
     ports: &'a [u16],
     /// Those that are not for controllers.
     listeners: Vec<(ListenerOf<E>, &'a ListenerSpec)>,
-    connections: &'a tokio_util::task::TaskTracker,
+    connections: &'a watch::Sender<()>,
 }
 
 /// Checks that the settings fit together; nothing is opened. Returns the node's place and its log directory.
@@ -357,7 +359,7 @@ impl<E: Env> Broker<E> {
         if let Some((listener, host)) = http {
             env.spawn("accept-http", broker.clone().accept_http(listener, host));
         }
-        let connections = tokio_util::task::TaskTracker::new();
+        let connections = watch::Sender::new(());
         let mut for_clients = Vec::new();
         for (listener, spec) in listeners.into_iter().zip(&topology.listeners) {
             if spec.audience == Audience::Controllers {
@@ -650,9 +652,8 @@ impl<E: Env> Running<E> {
         }
         self.broker.quorum.resign_and_wait().await;
         self.broker.end();
-        self.connections.close();
         // A client that does not take its answer holds up no stop.
-        until(self.broker.env.sleep(LAST_ANSWERS_MAX), self.connections.wait()).await;
+        until(self.broker.env.sleep(LAST_ANSWERS_MAX), self.connections.closed()).await;
         let clean = self.broker.leave_clean(!self.leaves_unrecovered).await;
         tracing::info!(clean, "stopped");
     }

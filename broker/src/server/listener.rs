@@ -6,7 +6,7 @@ use ottla_core::{
     config::BrokerConfig,
     env::{Env, Incoming, Listener, Network, Stream},
 };
-use tokio_util::task::TaskTracker;
+use tokio::sync::watch;
 
 use super::connection::Connection;
 use crate::{
@@ -85,13 +85,13 @@ pub(crate) async fn listen_http<E: Env>(
 }
 
 impl<E: Env> Broker<E> {
-    /// Accepts connections on a listener for as long as the broker serves.
+    /// Accepts connections on a listener for as long as the broker serves. Each connection holds a receiver of `tracker`.
     pub(crate) fn spawn_accept(
         self: &Arc<Self>,
         listener: ListenerOf<E>,
         spec: &ListenerSpec,
         is_for_nodes: bool,
-        tracker: &TaskTracker,
+        tracker: &watch::Sender<()>,
     ) {
         let name = spec.name.as_str().into();
         let accept = self.clone().accept(listener, name, spec.audience, is_for_nodes, tracker.clone());
@@ -104,7 +104,7 @@ impl<E: Env> Broker<E> {
         name: Arc<str>,
         audience: Audience,
         is_for_nodes: bool,
-        tracker: TaskTracker,
+        tracker: watch::Sender<()>,
     ) where
         L::Stream: Stream<Region = E::Region>,
     {
@@ -134,7 +134,7 @@ impl<E: Env> Broker<E> {
             }
             core += 1;
             let (broker, listener) = (self.clone(), name.clone());
-            let token = tracker.token();
+            let token = tracker.subscribe();
             let origin = Origin::new(host.clone(), name.clone(), audience);
             self.env.spawn_on(core, "connection", async move {
                 let is_extra = admission == Admission::Extra;

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use ottla_client::{Client, ClientConfig};
 use ottla_core::{
     env::{Disk, Env, Usage, disk::Volume, until},
+    gather::Gather,
     group::GroupCoordinator,
     types::{NodeId, PartitionId},
 };
@@ -91,7 +92,7 @@ struct GroupOffsets {
 
 fn groups_of(coordinator: &GroupCoordinator) -> Vec<GroupOffsets> {
     let (stored, offsets) = coordinator.durable();
-    let names: BTreeSet<&str> = stored.keys().map(String::as_str).chain(offsets.groups()).collect();
+    let names: BTreeSet<&str> = stored.keys().map(String::as_str).chain(offsets.groups()).gather();
     let one = |name: &str| {
         let classic = coordinator.classic(name).map(|group| group.members().count());
         let members = classic.or_else(|| Some(coordinator.consumers(name)?.members.len()));
@@ -434,7 +435,7 @@ impl<E: Env> Broker<E> {
     async fn ends_elsewhere(&self, groups: &[GroupOffsets]) -> BTreeMap<(String, i32), i64> {
         let places = groups.iter().flat_map(|group| &group.offsets).map(|(topic, index, _)| (topic, *index));
         let unknown: BTreeSet<(&String, i32)> =
-            places.filter(|(topic, index)| self.replicas.find(topic, *index).is_none()).collect();
+            places.filter(|(topic, index)| self.replicas.find(topic, *index).is_none()).gather();
         let image = self.quorum.image();
         let others = image.brokers().filter(|broker| broker.is_active() && broker.node != self.node);
         let bootstrap: Vec<String> =

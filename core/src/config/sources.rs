@@ -7,6 +7,7 @@ use super::{
     providers::{self, Providers},
     unknown::{NO_SUCH, is_meant_to_protect, unknown},
 };
+use crate::gather::Gather;
 
 /// The prefix of the environment's variables.
 pub const VARIABLE_PREFIX: &str = "OTTLA_";
@@ -39,7 +40,7 @@ impl BrokerConfig {
     ) -> Read {
         let mut config = BrokerConfig::default();
         let (mut warnings, mut mistakes) = (Vec::new(), Vec::new());
-        let environment: BTreeMap<String, String> = environment.into_iter().collect();
+        let environment: BTreeMap<String, String> = environment.into_iter().gather();
         if let Some((file, bytes)) = file {
             config.read_file(file, bytes, &environment, &mut warnings, &mut mistakes);
         }
@@ -110,7 +111,7 @@ impl BrokerConfig {
                 return;
             }
         };
-        let last: BTreeMap<&str, usize> = found.iter().map(|(name, _)| name.as_str()).zip(0..).collect();
+        let last: BTreeMap<&str, usize> = found.iter().map(|(name, _)| name.as_str()).zip(0..).gather();
         let mut strange = Vec::new();
         let providers = Providers::new(&found, environment);
         for (at, (name, value)) in found.iter().enumerate() {
@@ -152,7 +153,7 @@ impl BrokerConfig {
         mistakes: &mut Vec<String>,
     ) {
         let settings = kafka::BROKER.iter().chain(OTTLA_BROKER);
-        let names: BTreeMap<String, &str> = settings.map(|s| (variable(s.name), s.name)).collect();
+        let names: BTreeMap<String, &str> = settings.map(|s| (variable(s.name), s.name)).gather();
         for (variable, value) in environment {
             // Images of Kafka read them under these names.
             let of_kafka = variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"));

@@ -26,6 +26,7 @@ use super::{
 };
 use crate::{
     errors::ErrorCode,
+    gather::Gather,
     planted,
     types::{BrokerEpoch, Mono, NodeId, Uuid},
 };
@@ -60,7 +61,7 @@ impl Registration {
     /// cannot be compared with another.
     fn doubts(&self) -> impl Fn(&TopicImage, i32) -> Doubt {
         let places = |named: &[(Uuid, Vec<i32>)]| -> BTreeSet<(Uuid, i32)> {
-            named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).collect()
+            named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).gather()
         };
         let (damaged, in_doubt) = (places(&self.damaged), places(&self.in_doubt));
         move |topic, index| {

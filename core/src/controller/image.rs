@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use super::records::{self, AbsentDirectory, Endpoint, Record, uuid};
-use crate::types::{BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, TopicName, Uuid};
+use crate::{
+    gather::Gather,
+    types::{BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, TopicName, Uuid},
+};
 
 /// Kafka's number for a broker as what settings are of.
 pub(super) const BROKER: i32 = 4;
@@ -278,7 +281,7 @@ impl Image {
             partition_count: topic.partitions.len(),
             cluster_id: self.cluster_id.clone(),
             features: self.features.clone(),
-            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect(),
+            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).gather(),
             ..*self
         }
     }

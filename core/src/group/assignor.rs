@@ -6,7 +6,10 @@ use std::{
     sync::Arc,
 };
 
-use crate::types::{PartitionId, Uuid};
+use crate::{
+    gather::Gather,
+    types::{PartitionId, Uuid},
+};
 
 /// Partitions, by the ids of their topics.
 pub type Places = BTreeSet<PartitionId>;
@@ -99,7 +102,7 @@ fn pools(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Pool> {
     }
     let pool = |((named, matched), topics): ((Vec<usize>, Vec<usize>), Vec<Uuid>)| {
         let matched = matched.into_iter().flat_map(|at| matching[at].1.iter().copied());
-        let of: BTreeSet<usize> = named.into_iter().chain(matched).collect();
+        let of: BTreeSet<usize> = named.into_iter().chain(matched).gather();
         Pool { of: of.into_iter().collect(), topics }
     };
     alike.into_iter().map(pool).filter(|pool| !pool.of.is_empty()).collect()
@@ -149,7 +152,7 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     // Pools of few readers first: whoever may choose makes up for it.
     pools.sort_by_key(|pool| pool.of.len());
     for pool in &pools {
-        let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
+        let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).gather();
         let places = pool
             .topics
             .iter()
@@ -168,8 +171,8 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
 /// Moves partitions of a pool from those who have most to those who have least, until nobody who has some has two
 /// more than another; returns whether it moved any.
 fn even_out(pool: &Pool, given: &mut [Places]) -> bool {
-    let topics: BTreeSet<&Uuid> = pool.topics.iter().collect();
-    let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
+    let topics: BTreeSet<&Uuid> = pool.topics.iter().gather();
+    let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).gather();
     // The pool's partitions of each reader that gives some. The last ones go first: the rest stay in order.
     let mut stocks: BTreeMap<usize, Vec<PartitionId>> = BTreeMap::new();
     let mut moved = false;

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::gather::Gather;
 use bytes::{BufMut, Bytes, BytesMut};
 
 /// Partitions, topic by topic, by their names.
@@ -60,7 +61,7 @@ impl<'a> Rest<'a> {
     }
 
     fn topics(&mut self) -> Option<BTreeSet<String>> {
-        self.many(|rest| rest.text()?).map(|topics| topics.into_iter().collect())
+        self.many(|rest| rest.text()?).map(|topics| topics.into_iter().gather())
     }
 
     fn named(&mut self) -> Option<Named> {

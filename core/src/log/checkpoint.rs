@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::Offset;
+use crate::{gather::Gather, types::Offset};
 
 /// The recovery points: below them all data and indexes are durable.
 pub const RECOVERY_POINT_FILE: &str = "recovery-point-offset-checkpoint";
@@ -65,7 +65,7 @@ pub fn compare(text: &str) -> Option<Compared> {
     let unmarked = |((topic, partition), offset): ((String, i32), Offset)| {
         ((topic.replace(ECHO, ""), partition), offset)
     };
-    let echoes: Offsets = echoes.into_iter().map(unmarked).collect();
+    let echoes: Offsets = echoes.into_iter().map(unmarked).gather();
     let mut compared = Compared::default();
     for key in lines.keys().chain(echoes.keys()) {
         let [line, echo] = [&lines, &echoes].map(|of| of.get(key).copied().unwrap_or(Offset(0)));

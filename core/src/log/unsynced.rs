@@ -12,6 +12,7 @@ use prost::Message as _;
 use crate::{
     env::{Disk, Env},
     framed::{frame, unframe},
+    gather::Gather,
     types::{PartitionId, Uuid},
 };
 
@@ -56,7 +57,7 @@ impl Unsynced {
             .iter()
             .filter(|(_, noted)| cache_in_doubt || **noted != cache)
             .map(|(place, _)| *place)
-            .collect()
+            .gather()
     }
 
     /// The file's bytes, framed.

@@ -51,6 +51,7 @@ pub use timing::Timing;
 pub use voters::{Membership, ReplicaKey, Voter, VoterEndpoint, VoterSet};
 
 use crate::{
+    gather::Gather,
     planted,
     situations::{Situation, reached},
     types::{LeaderEpoch, Mono, NodeId, Offset, Uuid},
@@ -451,7 +452,7 @@ impl Raft {
 
     /// Returns the node's own vote, if it has one: a candidate need not be a voter any more.
     fn own_vote(&self) -> BTreeSet<NodeId> {
-        self.is_voter().then_some(self.me.node).into_iter().collect()
+        self.is_voter().then_some(self.me.node).into_iter().gather()
     }
 
     /// How many voters decide: more than half of them, and all of them until the quorum is formed. Fresh disks that
@@ -547,7 +548,7 @@ impl Raft {
     }
 
     fn lead(&mut self, now: Mono, effects: &mut Vec<Effect>) {
-        let voters = self.others().map(|voter| (voter.node, Progress::new(now))).collect();
+        let voters = self.others().map(|voter| (voter.node, Progress::new(now))).gather();
         self.role = Role::Leader { epoch_start: None, voters, is_changing: false };
         self.deadline = self.quorum_deadline();
         effects.push(Effect::Lead(self.state.epoch));

@@ -12,7 +12,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{NodeId, Offset, Uuid};
+use crate::{
+    gather::Gather,
+    types::{NodeId, Offset, Uuid},
+};
 
 /// A node with its log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,7 +119,7 @@ impl VoterSet {
 
 impl FromIterator<(NodeId, Voter)> for VoterSet {
     fn from_iter<I: IntoIterator<Item = (NodeId, Voter)>>(voters: I) -> VoterSet {
-        VoterSet(voters.into_iter().collect())
+        VoterSet(voters.into_iter().gather())
     }
 }
 

@@ -1,16 +1,27 @@
 //! Zigzag varints of the record format (Protocol Buffers' `sint`).
+//!
+//! A leader reads six of them for each record. `inline(always)` keeps that fast in a build that is optimised for size.
 
 /// Reads a varint off the front of `bytes`: the value and the bytes it took, or `None` if it is cut
 /// off or longer than ten bytes.
-#[inline]
+#[inline(always)]
 pub fn read(bytes: &[u8]) -> Option<(i64, usize)> {
     let (value, taken) = read_unsigned(bytes)?;
     Some(((value >> 1) as i64 ^ -((value & 1) as i64), taken))
 }
 
 /// Reads a varint that is not zigzag: a length of the compact formats.
-#[inline]
+#[inline(always)]
 pub fn read_unsigned(bytes: &[u8]) -> Option<(u64, usize)> {
+    // Most have one or two bytes.
+    match *bytes {
+        [low @ ..0x80, ..] => Some((low.into(), 1)),
+        [low, high @ ..0x80, ..] => Some((u64::from(low & 0x7f) | u64::from(high) << 7, 2)),
+        _ => read_long(bytes),
+    }
+}
+
+fn read_long(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0u64;
     for (index, byte) in bytes.iter().take(10).enumerate() {
         value |= u64::from(byte & 0x7f) << (7 * index);
@@ -47,6 +58,11 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #[test]
+        fn short_ones_are_read_as_long_ones_are(bytes in prop::collection::vec(any::<u8>(), 0..4)) {
+            prop_assert_eq!(super::read_unsigned(&bytes), super::read_long(&bytes));
+        }
+
         #[test]
         fn what_is_written_is_read(value: i64) {
             let mut out = Vec::new();

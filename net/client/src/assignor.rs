@@ -9,6 +9,7 @@
 //! assert_eq!(config.assignor.name(), "cooperative-sticky");
 //! ```
 
+use ottla_core::gather::Gather;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
@@ -110,7 +111,7 @@ impl Assignor {
     ) -> BTreeMap<String, Partitions> {
         let new =
             |topics: &BTreeSet<String>| Subscription { topics: topics.clone(), ..Subscription::default() };
-        let members = members.iter().map(|(member, topics)| (member.clone(), new(topics))).collect();
+        let members = members.iter().map(|(member, topics)| (member.clone(), new(topics))).gather();
         self.share_out(&members, counts)
     }
 
@@ -124,7 +125,7 @@ impl Assignor {
             return sticky::share_out(members, counts);
         }
         let mut assigned: BTreeMap<String, Partitions> =
-            members.keys().map(|member| (member.clone(), Partitions::new())).collect();
+            members.keys().map(|member| (member.clone(), Partitions::new())).gather();
         let mut give = |member: &str, topic: &str, partition: i32| {
             let partitions = assigned.get_mut(member).expect("every member is there");
             partitions.entry(topic.to_owned()).or_default().push(partition);

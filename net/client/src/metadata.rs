@@ -8,6 +8,7 @@ use std::{
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
+    gather::Gather,
     types::{Mono, Uuid},
 };
 use ottla_net::{
@@ -53,6 +54,15 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
+    fn partition_count(&mut self, topic: &str, now: Mono) -> Option<usize> {
+        let count = self.topics.get(topic).map(|info| info.leaders.len()).filter(|count| 0 < *count);
+        // The topic may have more by now: the next look for a leader asks again.
+        if self.heard_at.get(topic).is_some_and(|at| METADATA_MAX_AGE <= now.since(*at)) {
+            self.doubtful.insert(topic.to_owned());
+        }
+        count
+    }
+
     /// Whether a broker was listed at this address, and none is now.
     pub(crate) fn has_given_up(&self, address: &str) -> bool {
         let lists = |brokers: &BTreeMap<i32, String>| brokers.values().any(|listed| listed == address);
@@ -159,13 +169,8 @@ impl<E: Env> Client<E> {
 
     /// How many partitions a topic has, as far as that is known: it never has fewer later.
     pub(crate) fn partition_count(&self, topic: &str) -> Option<usize> {
-        let (now, mut cluster) = (self.0.env.now(), self.cluster());
-        let count = cluster.topics.get(topic).map(|info| info.leaders.len()).filter(|count| 0 < *count);
-        // The topic may have more by now: the next look for a leader asks again.
-        if cluster.heard_at.get(topic).is_some_and(|at| METADATA_MAX_AGE <= now.since(*at)) {
-            cluster.doubtful.insert(topic.to_owned());
-        }
-        count
+        let now = self.0.env.now();
+        self.cluster().partition_count(topic, now)
     }
 
     /// Returns the metadata of a topic, if it is known and not doubtful.
@@ -306,7 +311,7 @@ impl<E: Env> Client<E> {
 
     fn take_in(&self, response: &MetadataResponse) {
         let (now, mut cluster) = (self.0.env.now(), self.cluster());
-        let listed = response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect();
+        let listed = response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).gather();
         for (broker, address) in std::mem::replace(&mut cluster.brokers, listed) {
             if cluster.brokers.get(&broker) != Some(&address) {
                 cluster.former.insert(broker, address);

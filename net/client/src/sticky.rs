@@ -1,5 +1,6 @@
 //! Shares that stay where they are: members keep what they have as far as the shares are even (KIP-54, KIP-429).
 
+use ottla_core::gather::Gather;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::assignor::{Partitions, Subscription};
@@ -15,8 +16,8 @@ pub(crate) fn share_out(
 ) -> BTreeMap<String, Partitions> {
     let claims = claims(members, counts);
     let owners: BTreeMap<Place<'_>, &str> =
-        claims.iter().filter_map(|(place, claim)| Some((*place, claim.owner?))).collect();
-    let mut shares: BTreeMap<&str, usize> = members.keys().map(|member| (member.as_str(), 0)).collect();
+        claims.iter().filter_map(|(place, claim)| Some((*place, claim.owner?))).gather();
+    let mut shares: BTreeMap<&str, usize> = members.keys().map(|member| (member.as_str(), 0)).gather();
     for member in owners.values() {
         *shares.get_mut(member).expect("it is a member") += 1;
     }
@@ -48,7 +49,7 @@ pub(crate) fn share_out(
         }
     }
     let mut assigned: BTreeMap<String, Partitions> =
-        members.keys().map(|member| (member.clone(), Partitions::new())).collect();
+        members.keys().map(|member| (member.clone(), Partitions::new())).gather();
     for ((topic, index), member) in taken {
         if claims.get(&(topic, index)).is_none_or(|claim| claim.is_free_for(member)) {
             let share = assigned.get_mut(member).expect("every member is there");
@@ -95,7 +96,11 @@ fn claims<'a>(
             if !subscription.topics.contains(topic) {
                 continue;
             }
-            for index in BTreeSet::from_iter(indexes).into_iter().filter(|index| (0..*count).contains(*index))
+            for index in indexes
+                .iter()
+                .gather::<BTreeSet<_>>()
+                .into_iter()
+                .filter(|index| (0..*count).contains(*index))
             {
                 let claim = claims.entry((topic.as_str(), *index)).or_default();
                 if claim.members.is_empty() || claim.generation < subscription.generation {

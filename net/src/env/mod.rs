@@ -18,6 +18,7 @@ mod usage;
 use std::{
     future::Future,
     io,
+    pin::Pin,
     sync::Arc,
     thread,
     time::{Duration, Instant},
@@ -46,6 +47,9 @@ pub struct TokioEnv {
     boot: Uuid,
 }
 
+/// The main task of a program.
+type Main<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
+
 impl TokioEnv {
     /// Runs `main` to its end on the calling thread, with `cores - 1` further threads for tasks, or as many as the machine
     /// gives.
@@ -53,6 +57,14 @@ impl TokioEnv {
     /// # Panics
     /// The operating system gives no thread or no event queue.
     pub fn run<T, F: Future<Output = T>>(cores: usize, main: impl FnOnce(TokioEnv) -> F) -> T {
+        let mut result = None;
+        let slot = &mut result;
+        TokioEnv::run_erased(cores, Box::new(|env| Box::pin(async move { *slot = Some(main(env).await) })));
+        result.expect("it has run to its end")
+    }
+
+    /// Has no type parameters, so that the event loop is compiled here, with this crate's optimisation.
+    fn run_erased<'a>(cores: usize, main: Box<dyn FnOnce(TokioEnv) -> Main<'a> + 'a>) {
         let runtime = || {
             let mut builder = tokio::runtime::Builder::new_current_thread();
             let runtime = builder.enable_all().thread_keep_alive(NEVER).build().expect("an event queue");
@@ -81,12 +93,11 @@ impl TokioEnv {
         let network = TokioNetwork::new(reserve.clone());
         let (start, boot) = (Instant::now(), kernel_boot().unwrap_or_else(|| Uuid::from_random(random)));
         let env = TokioEnv { start, cores: handles.into(), reserve, network, boot };
-        let result = own.block_on(main(env));
+        own.block_on(main(env));
         for (stop, thread) in stops {
             drop(stop);
             thread.join().expect("a core's thread ends");
         }
-        result
     }
 
     /// The environment of a program that runs on a tokio runtime of its own, of either kind; `None` outside one. All tasks run
@@ -119,6 +130,11 @@ fn are_threads_left(count: usize) -> bool {
     drop(hold);
     threads.into_iter().for_each(|thread| drop(thread.join()));
     are_left
+}
+
+/// Hides the type of a task: tokio's code for a task is then compiled once, and not for each kind.
+fn erased(task: impl Future<Output = ()> + Send + 'static) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+    Box::pin(task)
 }
 
 fn random() -> u64 {
@@ -165,7 +181,7 @@ impl Env for TokioEnv {
 
     fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let _ = name;
-        drop(tokio::spawn(task));
+        drop(tokio::spawn(erased(task)));
     }
 
     fn yield_now(&self) -> impl Future<Output = ()> + Send {
@@ -179,7 +195,7 @@ impl Env for TokioEnv {
 
     fn spawn_on(&self, core: usize, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let _ = name;
-        drop(self.cores[core % self.cores.len()].spawn(task));
+        drop(self.cores[core % self.cores.len()].spawn(erased(task)));
     }
 
     fn keep_descriptors(&self, files: usize) -> bool {

@@ -68,11 +68,11 @@ impl Tally {
         Ok(Tally { began: now, records: 0, bytes: 0, latencies: Histogram::new(3)?, printed: now })
     }
 
-    fn add(&mut self, now: Mono, bytes: u64, latency: Option<Duration>) {
-        self.records += 1;
+    fn add(&mut self, now: Mono, records: u64, bytes: u64, latency: Option<Duration>) {
+        self.records += records;
         self.bytes += bytes;
         if let Some(latency) = latency {
-            self.latencies.record(latency.as_micros() as u64).expect("the histogram grows");
+            self.latencies.record_n(latency.as_micros() as u64, records).expect("the histogram grows");
         }
         if Duration::from_secs(1) <= now.since(self.printed) {
             self.printed = now;
@@ -162,7 +162,8 @@ async fn write(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Res
     let mut tally = Tally::new(env.now())?;
     let mut waiting = std::collections::VecDeque::new();
     let step = Duration::from_nanos(1_000_000_000 / arguments.rate.max(1));
-    for number in 0..arguments.records {
+    let at_once = if paced { 1 } else { AT_ONCE };
+    for number in (0..arguments.records).step_by(at_once) {
         let mut due = env.now();
         if paced {
             due = tally.began + step * number as u32;
@@ -171,22 +172,30 @@ async fn write(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Res
                 env.sleep_until(due.min(env.now() + Duration::from_micros(500))).await;
             }
         }
-        let record = ProducerRecord {
-            topic: arguments.topic.clone(),
-            value: Some(value.clone()),
-            ..ProducerRecord::default()
-        };
-        waiting.push_back((due, producer.post(record).await));
-        if number % 256 == 0 {
-            settle(&env, &mut waiting, &mut tally, arguments.size, false).await?;
+        let mut receipts = Vec::with_capacity(at_once);
+        for _ in number..arguments.records.min(number + at_once as u64) {
+            let (topic, value) = (arguments.topic.clone(), Some(value.clone()));
+            receipts.push(producer.post(ProducerRecord { topic, value, ..ProducerRecord::default() }).await);
         }
+        waiting.push_back(Posted { due, records: receipts.len() as u64, receipts });
+        settle(&env, &mut waiting, &mut tally, arguments.size, false).await?;
     }
     settle(&env, &mut waiting, &mut tally, arguments.size, true).await?;
     tally.print(env.now(), output)?;
     Ok(())
 }
 
-type Waiting = std::collections::VecDeque<(Mono, ottla_client::producer::Receipt)>;
+/// Records that an unpaced run times together: the latency of each is that of the slowest.
+const AT_ONCE: usize = 64;
+
+/// Records that were posted together, and the receipts that have no answer yet.
+struct Posted {
+    due: Mono,
+    records: u64,
+    receipts: Vec<ottla_client::producer::Receipt>,
+}
+
+type Waiting = std::collections::VecDeque<Posted>;
 
 /// Collects the reports that are there, or all of them.
 async fn settle(
@@ -196,12 +205,15 @@ async fn settle(
     size: usize,
     all: bool,
 ) -> Result<(), Failure> {
-    while let Some((due, report)) = waiting.front_mut() {
-        let result = if all { Some(report.await) } else { ottla_core::env::ready(report) };
-        let Some(result) = result else { break };
-        result?;
+    while let Some(Posted { due, records, receipts }) = waiting.front_mut() {
+        while let Some(receipt) = receipts.last_mut() {
+            let result = if all { Some(receipt.await) } else { ottla_core::env::ready(receipt) };
+            let Some(result) = result else { return Ok(()) };
+            result?;
+            receipts.pop();
+        }
         let now = env.now();
-        tally.add(now, size as u64, Some(now.since(*due)));
+        tally.add(now, *records, *records * size as u64, Some(now.since(*due)));
         waiting.pop_front();
     }
     Ok(())
@@ -220,11 +232,11 @@ async fn read(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Resu
     }
     let mut tally = Tally::new(env.now())?;
     while tally.records < arguments.records.min(available) {
-        for record in consumer.poll().await? {
-            let bytes =
-                record.key.as_ref().map_or(0, Bytes::len) + record.value.as_ref().map_or(0, Bytes::len);
-            tally.add(env.now(), bytes as u64, None);
+        let (records, mut bytes) = (consumer.poll().await?, 0);
+        for record in &records {
+            bytes += record.key.as_ref().map_or(0, Bytes::len) + record.value.as_ref().map_or(0, Bytes::len);
         }
+        tally.add(env.now(), records.len() as u64, bytes as u64, None);
     }
     tally.print(env.now(), output)?;
     Ok(())

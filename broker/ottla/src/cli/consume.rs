@@ -166,7 +166,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ConsumeArguments, output: Out
     }
     let away_until = env.now() + LEADER_WITHIN;
     let mut left = arguments.count.unwrap_or(u64::MAX);
-    let mut out = io::BufWriter::new(io::stdout().lock());
+    let mut out = io::BufWriter::with_capacity(64 * 1024, io::stdout().lock());
     let (mut failed_by, mut said_by, mut looked_at) = (None, None, env.now());
     loop {
         if is_unread() {

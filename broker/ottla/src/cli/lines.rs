@@ -45,6 +45,11 @@ impl Lines {
         Ok(Lines { reads, rest: Bytes::new() })
     }
 
+    /// Whether the next line needs another read.
+    pub(super) fn is_drained(&self) -> bool {
+        self.rest.is_empty()
+    }
+
     /// Returns the next line without its end (LF, or CR and LF). A call that is dropped loses no line.
     pub(super) async fn next(&mut self, env: &impl Env) -> Option<io::Result<Bytes>> {
         if self.rest.is_empty() {
@@ -57,9 +62,12 @@ impl Lines {
         }
         let length = (&self.rest[..]).skip_until(b'\n').expect("memory can be read");
         let mut line = self.rest.split_to(length);
-        for end in [b'\n', b'\r'] {
-            line.truncate(line.len() - usize::from(line.last() == Some(&end)));
-        }
+        let end = match line[..] {
+            [.., b'\r', b'\n'] => 2,
+            [.., b'\n' | b'\r'] => 1,
+            _ => 0,
+        };
+        line.truncate(length - end);
         Some(Ok(line))
     }
 }

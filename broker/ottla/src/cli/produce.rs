@@ -98,8 +98,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
     let (mut reports, mut count, mut wrong) = (VecDeque::new(), 0u64, None);
     loop {
         let next = match reports.front_mut() {
-            None => lines.next(&env).await,
-            Some(oldest) => {
+            Some(oldest) if lines.is_drained() => {
                 // While no line comes, the answers do: the first failure ends the command.
                 let mut answer = None;
                 let answered = async { answer = Some(oldest.await) };
@@ -113,6 +112,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
                     }
                 }
             }
+            _ => lines.next(&env).await,
         };
         let Some(line) = next else { break };
         if count == 0 && reports.is_empty() {
@@ -130,7 +130,9 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
         if is_refused {
             break;
         }
-        while let Some(answer) = reports.front_mut().and_then(ready) {
+        while lines.is_drained()
+            && let Some(answer) = reports.front_mut().and_then(ready)
+        {
             taken(answer, count)?;
             reports.pop_front();
             count += 1;

@@ -16,6 +16,7 @@ use ottla_core::{
         Disk, Env,
         disk::{Trouble, read_file},
     },
+    gather::Gather,
     record::{BatchView, batch::records},
     types::{Offset, PartitionId, TopicName, Uuid},
 };
@@ -82,7 +83,7 @@ pub(crate) fn is_replaced(name: &str) -> bool {
 /// Returns a test that tells whether a partition has a leftover among these names, as [`unused`] gives them.
 pub(super) fn any_is_of<'a>(names: impl Iterator<Item = &'a String>) -> impl Fn(&str, i32) -> bool {
     let place = |name: &str| name.rsplit_once('.').map(|(place, _)| place.to_owned());
-    let places: BTreeSet<_> = names.map(|name| place(name)).collect();
+    let places: BTreeSet<_> = names.map(|name| place(name)).gather();
     move |topic, index| {
         !places.is_empty() && places.contains(&place(&unused(topic, index, Uuid::ZERO, DELETED)))
     }

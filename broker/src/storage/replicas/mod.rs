@@ -18,6 +18,7 @@ use ottla_core::{
         disk::{Trouble, is_dir, read_file},
     },
     errors::ErrorCode,
+    gather::Gather,
     limits::DESCRIPTORS_RESERVED,
     log::{
         Log,
@@ -285,7 +286,7 @@ impl<E: Env> ReplicaManager<E> {
                 let high_watermark = checkpoints.high_watermark(topic.name.as_str(), index);
                 (index, self.place(topic, index, log, high_watermark))
             };
-            self.insert(topic, logs.into_iter().map(place).collect());
+            self.insert(topic, logs.into_iter().map(place).gather());
         }
         self.flusher.opened_all();
         self.remove_discarded(strays.discarded, 0);
@@ -355,7 +356,7 @@ impl<E: Env> ReplicaManager<E> {
         let sets: Vec<_> = sealed.into_iter().map(|log| log.and_then(Log::sync_set)).collect();
         let files: Vec<_> = sets.iter().flatten().flat_map(|s| s.files.iter().cloned()).collect();
         let dirs: BTreeSet<&str> =
-            sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).collect();
+            sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).gather();
         let dirs: Vec<&str> = dirs.into_iter().collect();
         let synced = self.flusher.sync_opened(&files, &dirs).await;
         let mut sets = sets.into_iter();
@@ -749,7 +750,7 @@ impl<E: Env> ReplicaManager<E> {
             let [(_, logs)] = opened;
             let known = waiting.last_high_watermark();
             let place = |(log, index)| (index, self.place(topic, index, log, known));
-            self.insert(topic, logs.into_iter().map(place).collect());
+            self.insert(topic, logs.into_iter().map(place).gather());
             changed.extend(self.take_role(image, topic, index, waiting.proposal()).await);
         }
         if changed.iter().any(|partition| partition.is_damaged()) {
@@ -770,7 +771,7 @@ impl<E: Env> ReplicaManager<E> {
         let is_rewritten = self.flusher.rewrite(self.flusher.rewrites()).await;
         if is_rewritten {
             *self.checkpointed.lock().expect(NO_PANIC) =
-                all.iter().map(|p| (p.topic.to_string(), p.index)).collect();
+                all.iter().map(|p| (p.topic.to_string(), p.index)).gather();
         }
         is_rewritten
     }

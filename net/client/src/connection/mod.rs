@@ -24,6 +24,7 @@ use std::{
 use bytes::Bytes;
 use ottla_core::{
     env::{Env, Network, until},
+    gather::Gather,
     types::Mono,
 };
 use ottla_net::{
@@ -148,9 +149,9 @@ impl<E: Env> Connection<E> {
         }
         crate::check(response.error_code, None)?;
         let rows = response.api_keys.iter().map(|k| (k.api_key, (k.min_version, k.max_version)));
-        *self.0.versions.lock().expect(crate::NO_PANIC) = rows.collect();
+        *self.0.versions.lock().expect(crate::NO_PANIC) = rows.gather();
         let features = response.finalized_features.iter().map(|f| (f.name.to_string(), f.max_version_level));
-        *self.0.features.lock().expect(crate::NO_PANIC) = features.collect();
+        *self.0.features.lock().expect(crate::NO_PANIC) = features.gather();
         Ok(())
     }
 
@@ -469,7 +470,7 @@ pub(crate) fn decode<A: Message>(key: ApiKey, version: i16, frame: Bytes) -> Res
     let mut r = Reader::new(frame, false);
     let header = r.i32().and_then(|_| {
         r.set_flexible(flexible && key != ApiKey::ApiVersions);
-        r.tagged(|_, _| Ok(false))
+        r.skip_tags()
     });
     header.map_err(|_| ClientError::Decode)?;
     r.set_flexible(flexible);

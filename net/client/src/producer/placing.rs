@@ -11,7 +11,7 @@ use ottla_core::{
 use tokio::sync::oneshot;
 
 use super::{
-    DeliveryReport, Inner, ProducerRecord,
+    DeliveryReport, Inner, ProducerConfig, ProducerRecord,
     queues::State,
     reports::{Reports, Told},
 };
@@ -75,6 +75,58 @@ fn fitting(record: &ProducerRecord, count: usize) -> Result<usize, ClientError> 
     }
 }
 
+/// The bytes that a record needs in a batch, unless it can never be sent.
+fn size_of(config: &ProducerConfig, record: &ProducerRecord) -> Result<usize, ClientError> {
+    let size = BatchBuilder::size_of(record.key.as_deref(), record.value.as_deref(), &headers(record));
+    let why = match config.buffer_bytes.min(RECORD_MAX_BYTES) {
+        most if size <= most => return Ok(size),
+        RECORD_MAX_BYTES => {
+            format!("the record has {size} bytes, and no broker takes more than {RECORD_MAX_BYTES}")
+        }
+        most => format!("the record has {size} bytes, and the producer's buffer {most} (buffer_bytes)"),
+    };
+    Err(ClientError::Broker(ErrorCode::MessageTooLarge, why))
+}
+
+// The work for each record has no type parameters: it is compiled with this crate, whatever its caller's optimisation.
+impl State {
+    /// The lowest partition for which a record of this topic waits.
+    fn lowest_awaited(&self, topic: &str) -> usize {
+        self.unplaced.get(topic).map_or(usize::MAX, |unplaced| unplaced.lowest)
+    }
+
+    /// Chooses one of `count` partitions, and puts a record into its last batch. Names the partition if no task sends for it yet.
+    fn place(
+        &mut self,
+        config: &ProducerConfig,
+        taken: Taken,
+        count: usize,
+        draw: &dyn Fn() -> u64,
+        report: &mut dyn FnMut(&mut Reports),
+    ) -> Option<(String, i32)> {
+        let Taken { record, at, timestamp, size, .. } = taken;
+        let key = record.key.as_deref();
+        let partition = match (record.partition, key) {
+            (Some(partition), _) => partition,
+            (None, Some(key)) => partition_of(key, count),
+            // One partition until its batch is full or on its way (KIP-480).
+            (None, None) => match self.sticky.get(&record.topic).copied() {
+                Some(partition) if self.has_room(config, &record.topic, partition, size) => partition,
+                _ => {
+                    let partition = (draw() % count as u64) as i32;
+                    self.sticky.insert(record.topic.clone(), partition);
+                    partition
+                }
+            },
+        };
+        self.push(config, &record.topic, partition, at, size, |batch| {
+            batch.builder.push(timestamp, key, record.value.as_deref(), &headers(&record));
+            report(&mut batch.reports);
+        });
+        self.begin(&record.topic, partition).then_some((record.topic, partition))
+    }
+}
+
 impl<E: Env> Inner<E> {
     /// Takes a record, and waits for nothing but room. `report` makes what tells its sender the result.
     pub(super) async fn take<R>(
@@ -82,7 +134,7 @@ impl<E: Env> Inner<E> {
         record: ProducerRecord,
         report: fn(&mut Reports) -> R,
     ) -> Result<Handed<R>, ClientError> {
-        let (env, size) = (self.client.env(), self.size_of(&record)?);
+        let (env, size) = (self.client.env(), size_of(&self.config, &record)?);
         let count = self.known_count(&record);
         let held = if count.is_some() { size } else { (size + UNPLACED_BYTES).min(self.config.buffer_bytes) };
         let timestamp = record.timestamp.unwrap_or_else(|| env.wall().0);
@@ -95,37 +147,26 @@ impl<E: Env> Inner<E> {
             return Err(ClientError::Misuse("the producer was closed".into()));
         }
         // No record overtakes one that waits for the same partition.
-        let lowest = state.unplaced.get(&taken.record.topic).map_or(usize::MAX, |unplaced| unplaced.lowest);
+        let lowest = state.lowest_awaited(&taken.record.topic);
         let Some(count) = count.filter(|count| *count <= lowest) else {
             return Ok(Handed::Later(self.keep(state, taken)));
         };
         let (report, idle) = self.place(&mut state, taken, count, report);
         drop(state);
-        self.start(idle);
+        if idle.is_some() {
+            self.start(idle);
+        }
         Ok(Handed::Placed(report))
     }
 
     /// Waits until the partition of a record is known.
     pub(super) async fn find_place(&self, record: &ProducerRecord) -> Result<(), ClientError> {
         if self.known_count(record).is_none() {
-            self.size_of(record)?;
+            size_of(&self.config, record)?;
             let deadline = self.client.env().now() + self.topic_within();
             fitting(record, self.ask_for_count(&record.topic, deadline).await?)?;
         }
         Ok(())
-    }
-
-    /// The bytes that a record needs in a batch, unless it can never be sent.
-    fn size_of(&self, record: &ProducerRecord) -> Result<usize, ClientError> {
-        let size = BatchBuilder::size_of(record.key.as_deref(), record.value.as_deref(), &headers(record));
-        let why = match self.config.buffer_bytes.min(RECORD_MAX_BYTES) {
-            most if size <= most => return Ok(size),
-            RECORD_MAX_BYTES => {
-                format!("the record has {size} bytes, and no broker takes more than {RECORD_MAX_BYTES}")
-            }
-            most => format!("the record has {size} bytes, and the producer's buffer {most} (buffer_bytes)"),
-        };
-        Err(ClientError::Broker(ErrorCode::MessageTooLarge, why))
     }
 
     /// How many partitions a record's topic is known to have, if the record's own is among them. Their leaders may be away.
@@ -133,7 +174,7 @@ impl<E: Env> Inner<E> {
         fitting(record, self.client.partition_count(&record.topic)?).ok()
     }
 
-    /// Puts a record into the last batch of its partition, and names that if no task sends for it yet.
+    /// Puts a record into a batch, as [`State::place`] does, and gives back the room that it does not need there.
     fn place<R>(
         &self,
         state: &mut State,
@@ -141,29 +182,13 @@ impl<E: Env> Inner<E> {
         count: usize,
         report: impl FnOnce(&mut Reports) -> R,
     ) -> (R, Option<(String, i32)>) {
-        let Taken { record, at, timestamp, size, held } = taken;
-        let (env, key) = (self.client.env(), record.key.as_deref());
-        let partition = match (record.partition, key) {
-            (Some(partition), _) => partition,
-            (None, Some(key)) => partition_of(key, count),
-            // One partition until its batch is full or on its way (KIP-480).
-            (None, None) => match state.sticky.get(&record.topic).copied() {
-                Some(partition) if state.has_room(&self.config, &record.topic, partition, size) => partition,
-                _ => {
-                    let partition = (env.random_u64() % count as u64) as i32;
-                    state.sticky.insert(record.topic.clone(), partition);
-                    partition
-                }
-            },
-        };
-        let report = state.push(&self.config, &record.topic, partition, at, size, |batch| {
-            batch.builder.push(timestamp, key, record.value.as_deref(), &headers(&record));
-            report(&mut batch.reports)
-        });
-        if size < held {
-            self.room.add_permits(held - size);
+        if taken.size < taken.held {
+            self.room.add_permits(taken.held - taken.size);
         }
-        (report, state.begin(&record.topic, partition).then_some((record.topic, partition)))
+        let (mut report, mut told) = (Some(report), None);
+        let mut tell = |reports: &mut Reports| told = report.take().map(|report| report(reports));
+        let idle = state.place(&self.config, taken, count, &|| self.client.env().random_u64(), &mut tell);
+        (told.expect("the record is in a batch"), idle)
     }
 
     /// Starts the tasks that send for these partitions.
