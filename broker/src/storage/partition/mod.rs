@@ -6,6 +6,7 @@
 
 mod checkpoints;
 mod compaction;
+mod flaws;
 mod mutants;
 pub(crate) mod replication;
 mod retention;

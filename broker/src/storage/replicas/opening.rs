@@ -1,0 +1,382 @@
+//! Opens the logs of partitions, or makes them: at a start, and whenever one is new or was offline.
+
+use std::{collections::BTreeSet, io};
+
+use ottla_core::{
+    controller::{Image, METADATA_TOPIC, PartitionImage, TopicImage},
+    env::{
+        Disk, Env,
+        disk::{Trouble, is_dir, read_file},
+    },
+    gather::Gather,
+    limits::DESCRIPTORS_RESERVED,
+    log::{
+        Log,
+        recovery::{Known, OpenError, Report},
+    },
+    types::Offset,
+};
+
+use super::{
+    Checkpoints, EMPTY_LOG_BYTES, PARTITION_FILE, ReplicaManager, directory,
+    leftovers::{Strays, any_is_of, is_id_of, read_id},
+    metadata_file, unforgotten,
+};
+use crate::{
+    ground::StartError,
+    storage::partition::{Offline, trouble::Checkpointed},
+};
+
+/// Logs that are synced at once when they are opened.
+const SYNCED_AT_ONCE: usize = 128;
+/// Sealed segments that are synced with the logs that are opened.
+const SEALED_AT_ONCE: usize = 32;
+const _: () = assert!(SYNCED_AT_ONCE + SEALED_AT_ONCE < DESCRIPTORS_RESERVED);
+
+/// The advice to an operator about a log without its first segments that no other broker has.
+const WITHOUT_BEGINNING: &str = ". If no other broker has the partition, restore the segment from a backup; or stop this \
+                                 broker, write the offset of the next segment into the partition's line in \
+                                 log-start-offset-checkpoint, and start it: the segments that are there are kept";
+/// The advice to an operator about a damaged log that no other broker has.
+const WAY_OUT: &str = ". If no other broker has the partition, restore it from a backup; or stop this broker, remove the \
+                       partition's line in recovery-point-offset-checkpoint (the second line counts them), and start it: \
+                       what can be read up to the damage is kept";
+
+impl<E: Env> ReplicaManager<E> {
+    /// Opens the logs of every partition that the image gives to this broker, and clears away directories of others.
+    ///
+    /// # Errors
+    /// The directory cannot be listed.
+    pub(crate) async fn open_all(
+        &self,
+        image: &Image,
+        checkpoints: &mut Checkpoints,
+    ) -> Result<Report, StartError> {
+        let strays = self.discard_strays(image, checkpoints.served)?;
+        let cleared = self.cleared(image, &strays);
+        let is_forgotten = self.flusher.forget(&cleared).await;
+        checkpoints.forget(&cleared);
+        let began = self.env.now();
+        let mut total = Report::default();
+        let (mut opened, mut ahead) = (Vec::new(), Vec::new());
+        for topic in image.topics() {
+            let mut logs = Vec::new();
+            for (index, partition) in self.mine(topic) {
+                if !is_forgotten && cleared.contains(&(topic.name.to_string(), index)) {
+                    logs.push((Err(unforgotten()), index));
+                    continue;
+                }
+                let mut known = checkpoints.known(topic.name.as_str(), index);
+                // The checkpoint is gone that told where the logs begin. Where others have a copy, one that may lack its first
+                // segments is fetched again: followers would delete what it lacks once it leads.
+                if checkpoints.has_lost_starts && 1 < partition.replicas.len() {
+                    known.recovery_point = known.recovery_point.max(known.log_start);
+                    known.log_start = Offset(0);
+                }
+                let (mut log, report) = self.open(topic, index, known, self.may_lack_end(partition));
+                if let Ok(log) = &mut log {
+                    log.compacted(checkpoints.compacted_to(topic.name.as_str(), index));
+                }
+                total.scanned_bytes += report.scanned_bytes;
+                total.cut_bytes += report.cut_bytes;
+                total.last_producer = total.last_producer.max(report.last_producer);
+                let latest = log.as_ref().ok().and_then(|log| log.epochs().latest());
+                if Some(partition.leader_epoch) < latest {
+                    ahead.push(directory(topic.name.as_str(), index));
+                }
+                logs.push((log, index));
+            }
+            opened.push((topic, logs));
+        }
+        if let Some(first) = ahead.first() {
+            // In an epoch that is over, records would go behind later ones, and be cut as damage.
+            return Err(StartError::Refused(format!(
+                "log.dirs: the metadata is older than the logs of {} partitions ({first} is one): it was restored from a \
+                 backup, or copied while its broker was started again. Make them agree with `ottla restore --dir` \
+                 and this directory, in a cluster with the directories of all nodes (docs/backup.md). If nothing was restored or \
+                 copied, {first} is damaged: move it out of log.dirs, and it is fetched again if another broker has it",
+                ahead.len()
+            )));
+        }
+        let recovered = self.env.now();
+        self.sync_opened(&mut opened).await;
+        tracing::info!(
+            clean = checkpoints.clean,
+            scanned_bytes = total.scanned_bytes,
+            cut_bytes = total.cut_bytes,
+            recovered_ms = recovered.since(began).as_millis(),
+            synced_ms = self.env.now().since(recovered).as_millis(),
+            "logs opened"
+        );
+        for (topic, logs) in opened {
+            let place = |(log, index)| {
+                let high_watermark = checkpoints.high_watermark(topic.name.as_str(), index);
+                (index, self.place(topic, index, log, high_watermark))
+            };
+            self.insert(topic, logs.into_iter().map(place).gather());
+        }
+        self.flusher.opened_all();
+        self.remove_discarded(strays.discarded, 0);
+        Ok(total)
+    }
+
+    /// The partitions that have no directory yet: the one of an earlier topic with their name was there, and the checkpoints
+    /// speak of that.
+    fn cleared(&self, image: &Image, strays: &Strays) -> Vec<(String, i32)> {
+        let is_gone = any_is_of(strays.discarded.iter().chain(&strays.moved));
+        let mut cleared = Vec::new();
+        for topic in image.topics() {
+            let name = topic.name.as_str();
+            for (index, _) in self.mine(topic) {
+                let is_held = || is_dir(&self.disk, &directory(name, index)).unwrap_or(true);
+                if is_gone(name, index) && !is_held() {
+                    cleared.push((name.to_owned(), index));
+                }
+            }
+        }
+        cleared
+    }
+
+    /// Whether the log may lack its end: what a copy lacks, another replica may have.
+    pub(super) fn may_lack_end(&self, partition: &PartitionImage) -> bool {
+        self.is_copy && partition.replicas.len() == 1
+    }
+
+    /// The partitions of a topic that this broker holds by the image.
+    pub(super) fn mine<'a>(&self, topic: &'a TopicImage) -> impl Iterator<Item = (i32, &'a PartitionImage)> {
+        let node = self.node.0;
+        let numbered = topic.partitions.iter().enumerate().map(|(index, p)| (index as i32, p));
+        // Such a topic could be made once, and has the metadata log's own directory.
+        let is_possible = topic.name.as_str() != METADATA_TOPIC;
+        numbered.filter(move |(_, p)| is_possible && p.has_replica(node))
+    }
+
+    /// Syncs the opened logs: records that recovery accepted must be durable before they count as kept.
+    #[allow(clippy::type_complexity)]
+    pub(super) async fn sync_opened(
+        &self,
+        opened: &mut [(&TopicImage, Vec<(Result<Log<E::Disk>, Offline>, i32)>)],
+    ) {
+        let logs = opened.iter_mut().flat_map(|(_, logs)| logs).map(|(log, _)| log);
+        let mut logs: Vec<_> = logs.filter(|log| log.is_ok()).collect();
+        // Each log holds its file until it is synced: all at once may be more than the process may open.
+        for some in logs.chunks_mut(SYNCED_AT_ONCE) {
+            self.sync_some(some).await;
+        }
+    }
+
+    async fn sync_sealed(&self, log: &mut Log<E::Disk>) -> io::Result<()> {
+        while let Some(set) = log.oldest_set(SEALED_AT_ONCE)? {
+            // A failed sync counts as a failing disk, with any error.
+            self.flusher.sync_opened(&set.files, &[]).await.map_err(io::Error::other)?;
+            log.synced(&set);
+        }
+        Ok(())
+    }
+
+    async fn sync_some(&self, logs: &mut [&mut Result<Log<E::Disk>, Offline>]) {
+        let open: Vec<_> = logs.iter_mut().filter_map(|log| log.as_mut().ok()).collect();
+        // No segment of a copy counts as synced.
+        let are_many = SEALED_AT_ONCE < open.iter().map(|log| log.unsynced_segments()).sum();
+        let mut sealed = Vec::new();
+        for log in open {
+            let synced = if are_many { self.sync_sealed(log).await } else { Ok(()) };
+            sealed.push(synced.map(|()| log));
+        }
+        let sets: Vec<_> = sealed.into_iter().map(|log| log.and_then(Log::sync_set)).collect();
+        let files: Vec<_> = sets.iter().flatten().flat_map(|s| s.files.iter().cloned()).collect();
+        let dirs: BTreeSet<&str> =
+            sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).gather();
+        let dirs: Vec<&str> = dirs.into_iter().collect();
+        let synced = self.flusher.sync_opened(&files, &dirs).await;
+        let mut sets = sets.into_iter();
+        for log in logs {
+            let Ok(open) = log else { continue };
+            let set = sets.next().expect("one set a log").map_err(|e| (Trouble::of(&e), e));
+            let result = set.and_then(|set| {
+                synced.as_ref().map_err(|e| (Trouble::Failing, io::Error::new(e.kind(), e.to_string())))?;
+                open.synced(&set);
+                open.close_idle();
+                Ok(())
+            });
+            if let Err((trouble, e)) = result {
+                tracing::error!("syncing {} failed: {e}; it is offline", open.dir());
+                let known =
+                    Checkpointed { recovery_point: open.recovery_point(), log_start: open.log_start() };
+                **log = Err(Offline::new(format!("syncing failed: {e}"), trouble, known));
+            }
+        }
+    }
+
+    fn open(
+        &self,
+        topic: &TopicImage,
+        index: i32,
+        known: Known,
+        may_lack_end: bool,
+    ) -> (Result<Log<E::Disk>, Offline>, Report) {
+        let dir = directory(topic.name.as_str(), index);
+        match self.open_log(topic, index, known, may_lack_end) {
+            Ok((log, report)) => {
+                if let Some(end) = report.copied_to {
+                    tracing::warn!(
+                        "{dir} ends at offset {end}: it was copied before its broker had written the records up to {}, \
+                         which this copy lacks",
+                        known.recovery_point
+                    );
+                }
+                if 0 < report.cut_bytes {
+                    tracing::warn!(
+                        "{dir} ends at offset {}: {} bytes behind it were torn or damaged, and are cut off. A crash leaves such bytes \
+                         of records that were not synced",
+                        log.log_end(),
+                        report.cut_bytes
+                    );
+                }
+                if 0 < report.strays {
+                    tracing::warn!(
+                        "{dir}: {} segments are now *.stray: they lie behind the end of the log at its clean stop, or behind \
+                         a missing first segment of which no checkpoint knows",
+                        report.strays
+                    );
+                }
+                (Ok(log), report)
+            }
+            Err(offline) => {
+                tracing::error!("{dir} is offline: {}{}", offline.why, offline.way_out);
+                (Err(offline), Report::default())
+            }
+        }
+    }
+
+    pub(super) fn open_log(
+        &self,
+        topic: &TopicImage,
+        index: i32,
+        known: Known,
+        may_lack_end: bool,
+    ) -> Result<(Log<E::Disk>, Report), Offline> {
+        let dir = directory(topic.name.as_str(), index);
+        let Known { recovery_point, log_start, .. } = known;
+        let offline = |why: String, trouble| {
+            Offline::unopened(why, trouble, Checkpointed { recovery_point, log_start })
+        };
+        let failed = |why: String, e: &io::Error| Offline {
+            is_forbidden: Trouble::is_forbidden(e),
+            ..offline(why, Trouble::of(e))
+        };
+        // Leave a directory that cannot be listed as it is.
+        let exists =
+            is_dir(&self.disk, &dir).map_err(|e| failed(format!("{dir} cannot be listed: {e}"), &e))?;
+        if exists {
+            match self.is_own(topic, &dir) {
+                Ok(true) => {}
+                Ok(false) => {
+                    // The next try moves it aside.
+                    let why = format!("{dir} belongs to an earlier topic with this name");
+                    return Err(Offline {
+                        is_unmade: true,
+                        ..Offline::unopened(why, Trouble::Failing, Checkpointed::default())
+                    });
+                }
+                Err(e) if e.kind() == io::ErrorKind::InvalidFilename => {
+                    return Err(Offline { is_unmade: true, ..offline(e.to_string(), Trouble::of(&e)) });
+                }
+                // The directory may well be this partition's.
+                Err(e) => return Err(failed(format!("{dir}/{PARTITION_FILE} cannot be read: {e}"), &e)),
+            }
+            let open = if may_lack_end { Log::open_copy } else { Log::open };
+            let config = self.settings.latest().config.log_config(&topic.configs);
+            let opened = open(self.disk.clone(), &dir, config, known, self.env.wall());
+            let opened = opened.and_then(|(mut log, report)| {
+                if self.is_copy && !may_lack_end {
+                    log.distrust_epochs()?;
+                }
+                self.mend_id(topic, &mut log);
+                Ok((log, report))
+            });
+            opened.map_err(|e| {
+                let way_out = match &e {
+                    OpenError::Beheaded { .. } => WITHOUT_BEGINNING,
+                    OpenError::Damaged { .. } => WAY_OUT,
+                    OpenError::Disk { source, .. } => return failed(e.to_string(), source),
+                };
+                Offline { way_out, ..offline(e.to_string(), e.trouble()) }
+            })
+        } else if recovery_point == Offset(0) {
+            self.make(topic, index, log_start).map(|log| (log, Report::default()))
+        } else {
+            let why = format!("{dir} is missing, and held records up to offset {recovery_point}");
+            Err(Offline { way_out: WAY_OUT, ..offline(why, Trouble::Damaged) })
+        }
+    }
+
+    /// Writes the topic's id again where it is damaged, or a crash came before its first sync. Without the id, a later topic of
+    /// the same name would take the log for its own.
+    fn mend_id(&self, topic: &TopicImage, log: &mut Log<E::Disk>) {
+        let path = format!("{}/{PARTITION_FILE}", log.dir());
+        let is_lost = read_file(&self.disk, &path)
+            .is_ok_and(|file| file.and_then(|file| read_id(&file)) != Some(topic.id));
+        if is_lost && let Err(e) = log.write_beside(PARTITION_FILE, metadata_file(topic.id).into()) {
+            tracing::warn!(
+                "{path} has no topic's id, and cannot be written: {e}; the next start tries again"
+            );
+        }
+    }
+
+    /// Makes an empty log.
+    pub(super) fn make(
+        &self,
+        topic: &TopicImage,
+        index: i32,
+        start: Offset,
+    ) -> Result<Log<E::Disk>, Offline> {
+        self.create_log(topic, index, start).map_err(|e| Offline {
+            is_unmade: true,
+            ..Offline::unopened(
+                e.to_string(),
+                Trouble::of(&e),
+                Checkpointed { recovery_point: Offset(0), log_start: start },
+            )
+        })
+    }
+
+    /// Whether a directory with the name of a topic's partition belongs to that topic, or nothing says whose it is.
+    ///
+    /// # Errors
+    /// The disk cannot read; or another topic has the directory, as names in either case are the same.
+    fn is_own(&self, topic: &TopicImage, dir: &str) -> io::Result<bool> {
+        let id = read_file(&self.disk, &format!("{dir}/{PARTITION_FILE}"))?.and_then(|file| read_id(&file));
+        let Some(id) = id.filter(|id| !is_id_of(*id, topic)) else { return Ok(true) };
+        let Some(other) = self.published.latest().topic_by_id(id).map(|other| other.name.clone()) else {
+            return Ok(false);
+        };
+        let why = format!(
+            "the file system takes {dir} for a directory of the topic {other}: delete one of the two topics, or use a file \
+             system that tells upper from lower case"
+        );
+        Err(io::Error::new(io::ErrorKind::InvalidFilename, why))
+    }
+
+    fn create_log(&self, topic: &TopicImage, index: i32, start: Offset) -> io::Result<Log<E::Disk>> {
+        if !self.disk.has_room(EMPTY_LOG_BYTES) {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk of log.dirs is full"));
+        }
+        let dir = directory(topic.name.as_str(), index);
+        if is_dir(&self.disk, &dir)? && !self.disk.list(&dir)?.is_empty() {
+            self.is_own(topic, &dir)?;
+            self.move_aside(topic.name.as_str(), index)?;
+        }
+        let config = self.settings.latest().config.log_config(&topic.configs);
+        let made =
+            Log::create(self.disk.clone(), &dir, config, start, self.env.wall()).and_then(|mut log| {
+                log.write_beside(PARTITION_FILE, metadata_file(topic.id).into())?;
+                Ok(log)
+            });
+        if made.is_err() {
+            // Half a directory would be moved aside by the next try.
+            let _ = self.disk.remove(&dir);
+        }
+        made
+    }
+}
