@@ -17,6 +17,11 @@ const BATCHES: i64 = 20;
 
 /// A log of several segments, each batch with one record, and where its last segment begins. A checkpoint covers all of it.
 fn original() -> (MemDisk, Offset) {
+    original_of(|_| LeaderEpoch(0))
+}
+
+/// The same, with the leader epoch of each offset.
+fn original_of(epoch: impl Fn(i64) -> LeaderEpoch) -> (MemDisk, Offset) {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, CONFIG.into(), Offset(0), NOW).unwrap();
     for n in 0..BATCHES {
@@ -24,7 +29,7 @@ fn original() -> (MemDisk, Offset) {
         builder.producer = Some((ProducerId(7), 0));
         builder.base_sequence = n as i32;
         builder.push(n, None, Some(&[7; 100]), &[]);
-        log.stage(BytesMut::from(&builder.build()[..]), LeaderEpoch(0), NOW).unwrap();
+        log.stage(BytesMut::from(&builder.build()[..]), epoch(n), NOW).unwrap();
         log.submit().unwrap();
         assert!(matches!(log.poll_writes(&mut Context::from_waker(Waker::noop())), Poll::Ready(Ok(()))));
     }
@@ -132,6 +137,18 @@ fn the_epochs_of_a_copy_are_those_of_its_batches() {
             (end(log), log.epochs().latest()),
             (Some((LeaderEpoch(0), Offset(BATCHES))), Some(LeaderEpoch(0)))
         );
+    }
+}
+
+#[test]
+fn only_an_original_believes_where_its_file_lets_an_epoch_begin() {
+    let (original, _) = original_of(|offset| LeaderEpoch(i32::from(12 <= offset)));
+    let disk = copied(&original);
+    let epochs = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();
+    drop(disk.submit(&epochs, 0, &mut vec!["0\n2\n0 0\n1 15\n".into()]));
+    for (is_copy, end) in [(false, 15), (true, 12)] {
+        let (log, _) = open(&disk, is_copy).unwrap();
+        assert_eq!(log.epochs().end_of(LeaderEpoch(0), log.log_end()), Some((LeaderEpoch(0), Offset(end))));
     }
 }
 
