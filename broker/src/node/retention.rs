@@ -35,7 +35,7 @@ pub(crate) struct KeptClock {
 
 /// Returns the clock as the file left it, if there is one. Its lines are the time at which the directory was last used, the
 /// latest that was believed, the jumps that are not believed, and when the clock was behind. Earlier releases wrote one line,
-/// or two; what a release does not know, it passes over.
+/// or two; what a release does not know, it passes over. Times are in milliseconds since 1970.
 fn read_clock<D: Disk>(disk: &D, now: Mono) -> io::Result<Option<RetentionClock>> {
     let text =
         read_file(disk, CLOCK_FILE)?.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();

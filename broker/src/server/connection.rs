@@ -4,6 +4,8 @@
 //! request is handled when everything before it was answered, or is kept where acks=0 asks for no answer, as in
 //! Kafka. Answers are sent together at the end of a drain. A client that does not read its answers is not read
 //! either.
+//!
+//! Records with `acks=0` are appended although their producer has left, unless they were sent behind a fetch or a join that waits.
 
 use std::{
     future::{Future, poll_fn},

@@ -8,6 +8,9 @@
 //! The time is in nanoseconds since 1970.
 //!
 //! A backup that is copied over its original is not recognised if the broker crashed within seconds of the backup's end.
+//!
+//! An image of a machine or volume keeps that time, and passes for the original. Its node knows better only after a clean stop, from
+//! another controller.
 
 use ottla_core::{
     env::{Disk, File, OpenMode, disk::read_file},

@@ -20,6 +20,7 @@ pub const LOG_START_FILE: &str = "log-start-offset-checkpoint";
 pub const HIGH_WATERMARK_FILE: &str = "replication-offset-checkpoint";
 
 /// Up to where each log was compacted.
+/// Without it, all logs are compacted once more.
 pub const COMPACTED_FILE: &str = "cleaner-offset-checkpoint";
 
 /// The mark of an echo, which no topic's name has.

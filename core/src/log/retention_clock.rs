@@ -17,7 +17,7 @@
 //! | more than an hour ahead of the other brokers, or before 2024 (never set) | nothing is removed by time |
 //! | jumped ahead by more than an hour | the rule above, even if other brokers agree |
 //! | more than an hour behind the other brokers | their time expires offsets of groups, and checks producers' timestamps |
-//! | set late, as on machines without a battery | records, offsets and transactional ids from before age while the process runs |
+//! | set late, as on machines without a battery | records, offsets and transactional ids from before it was set age by elapsed time |
 //! | was right while most others stepped back | their stamps age from the right time, if this broker saw the step: it looks every 10 s |
 //! | was ahead for a while | records beyond `message.timestamp.after.max.ms` do the same, and hold up no later ones |
 
