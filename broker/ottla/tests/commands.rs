@@ -199,6 +199,13 @@ fn a_mistake_is_told_at_once_and_in_the_form_of_results() {
         "ottla: --bootstrap: this command asks no brokers"
     );
 
+    let said = complaint(&mut tool(at, &["topic", "list", "-b", &format!("http://{address}")]));
+    assert!(said.ends_with(&format!("is not HTTP: give {address}")), "{said}");
+    let beside_cluster = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(beside_cluster.path().join("ottla-cluster")).expect("it is ours");
+    let said = complaint(tool(port(), &["topic", "list"]).current_dir(beside_cluster.path()));
+    assert!(said.ends_with("`ottla cluster start 1`"), "{said}");
+
     for command in ["produce", "consume"] {
         let said = complaint(&mut tool(at, &[command, "one", "--partition", "1"]));
         assert_eq!(said, "ottla: one has no partition 1: give 0 to 0");

@@ -94,7 +94,7 @@ impl ClusterArguments {
 }
 
 /// Where a local cluster keeps its data, if nobody says otherwise.
-const DIR: &str = "./ottla-cluster";
+pub(super) const DIR: &str = "./ottla-cluster";
 /// How long a running cluster has to take notice of a node that is to start.
 const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 /// Most nodes for which a directory is searched.

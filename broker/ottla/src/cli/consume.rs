@@ -101,6 +101,14 @@ fn patience_with(e: &ClientError) -> Duration {
     if is_damage { LEADER_WITHIN / 3 } else { LEADER_WITHIN }
 }
 
+/// Warns of a time that looks like seconds. `flag` is what stands before it on the command line.
+pub(super) fn warn_of_seconds(flag: &str, time: i64) {
+    if SECONDS.contains(&time) {
+        // The reader of standard error may be gone.
+        let _ = writeln!(io::stderr(), "{flag}{time} is in 1970: give milliseconds, {flag}{time}000");
+    }
+}
+
 fn position(text: &str) -> Result<Position, Failure> {
     let wrong =
         || format!("--from {text}: give beginning, latest, an offset, or @ and milliseconds since 1970");
@@ -110,10 +118,7 @@ fn position(text: &str) -> Result<Position, Failure> {
         _ => match text.strip_prefix('@') {
             Some(time) => {
                 let time = time.parse().map_err(|_| wrong())?;
-                if SECONDS.contains(&time) {
-                    // The reader of standard error may be gone.
-                    let _ = writeln!(io::stderr(), "--from {text} is in 1970: give milliseconds, @{time}000");
-                }
+                warn_of_seconds("--from @", time);
                 Position::Timestamp(time)
             }
             None => Position::Offset(text.parse().ok().filter(|offset| 0 <= *offset).ok_or_else(wrong)?),

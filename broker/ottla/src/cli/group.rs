@@ -10,7 +10,7 @@ use ottla_core::errors::ErrorCode;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, offset_at, topic::missing};
+use super::{Connect, Failure, Output, consume::warn_of_seconds, offset_at, topic::missing};
 
 /// How long a partition may take to have a leader that tells its end.
 const END_WITHIN: Duration = Duration::from_secs(1);
@@ -222,6 +222,9 @@ async fn targets(
         ottla_client::check(found.error_code, found.name.as_ref()).map_err(|e| missing(topic, e))?;
         let count = found.partitions.len() as i32;
         places.extend((0..count).map(|partition| (topic.clone(), partition)));
+    }
+    if let Some(time) = target.to_time {
+        warn_of_seconds("--to-time ", time);
     }
     let mut rows = Vec::new();
     for place in places {

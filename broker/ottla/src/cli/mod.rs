@@ -132,11 +132,19 @@ impl Connect {
         if let Some(port) = self.bootstrap.split(',').map(str::trim).find(is_number) {
             return Err(format!("-b {port}: give the host too, as 127.0.0.1:{port}").into());
         }
+        if let Some(host) = ["http://", "https://"].iter().find_map(|web| self.bootstrap.strip_prefix(web)) {
+            return Err(format!("-b {}: Kafka's protocol is not HTTP: give {host}", self.bootstrap).into());
+        }
         let client = Client::new(env.clone(), ClientConfig::new(&self.bootstrap));
         let reached = client.retry_for(STARTED_WITHIN, || client.describe_topics(Some(&[])));
         match until(env.sleep(ANSWERED_WITHIN), reached).await {
             Some(Err(e @ ClientError::Connect(_))) => {
-                Err(format!("{e}. Name one that runs with -b or OTTLA_BOOTSTRAP, or start one with `ottla`").into())
+                // A plain `ottla` beside a local cluster would begin an empty one on the port of its first node.
+                let start = match std::path::Path::new(cluster::DIR).is_dir() {
+                    true => "the cluster of this directory with `ottla cluster`, or its node 1 with `ottla cluster start 1`",
+                    false => "one with `ottla`",
+                };
+                Err(format!("{e}. Name one that runs with -b or OTTLA_BOOTSTRAP, or start {start}").into())
             }
             Some(Err(ClientError::Unsupported(ApiKey::Metadata))) => Err(format!(
                 "{}: this is a controllers' port: give the one for clients, 9092 if nobody has chosen another",

@@ -143,7 +143,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
         count += 1;
     }
     if let Some(why) = wrong {
-        return Err(format!("line {}: {why}. The lines before it were written", count + 1).into());
+        return Err(format!("line {}: {why}{}", count + 1, before(count)).into());
     }
     if count == 0 {
         // Without records, no answer has told of a name that no topic can have: ask for the topic.
@@ -186,13 +186,18 @@ fn taken(answer: Result<Delivery, ClientError>, written: u64) -> Result<(), Fail
     let line = written + 1;
     Err(match why.may_be_stored() {
         false => unwritten(written, &why).into(),
-        true => format!("line {line} may have been written or not: {why}. The lines before it were").into(),
+        true => format!("line {line} may have been written or not: {why}{}", before(written)).into(),
     })
 }
 
 fn unwritten(written: u64, why: &dyn Display) -> String {
     let line = written + 1;
-    format!("line {line} was not written: {why}. The lines before it were, and some behind it may be")
+    format!("line {line} was not written: {why}{}. Later lines may have been written", before(written))
+}
+
+/// The sentence about the lines before one that failed, if there were any.
+fn before(written: u64) -> &'static str {
+    if written == 0 { "" } else { ". The lines before it were written" }
 }
 
 /// How large a batch may be: a topic may take less than usual.
