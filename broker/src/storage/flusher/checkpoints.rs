@@ -24,6 +24,8 @@ use crate::{
 const YOUNG_PAUSE: Duration = Duration::from_secs(1);
 /// For how many times as long as such a checkpoint or one of high watermarks took, none is written.
 const DISK_SHARE: u32 = 10;
+/// Partitions in a round of a checkpoint while the process is short of descriptors: writes need them too.
+const PARTITIONS_WHEN_SHORT: usize = 4;
 
 impl<E: Env> Flusher<E> {
     /// Removes the lines of these partitions from the checkpoints of earlier processes: new partitions get their names. Says
@@ -132,7 +134,8 @@ impl<E: Env> Flusher<E> {
     /// descriptors, and what producers wait for is synced between two.
     async fn cover(&self, partitions: &[Arc<Partition<E>>]) -> bool {
         let mut are_synced = true;
-        for some in partitions.chunks(CHECKPOINT_PARTITIONS) {
+        let at_once = if self.shared.room.is_short() { PARTITIONS_WHEN_SHORT } else { CHECKPOINT_PARTITIONS };
+        for some in partitions.chunks(at_once) {
             let mut left = some.to_vec();
             while !left.is_empty() {
                 let sets: Vec<_> = left.iter().map(|p| p.checkpoint_set()).collect();

@@ -268,9 +268,11 @@ impl<E: Env> Flusher<E> {
             result = self.rename(&renames).await;
         }
         self.env.race("synced, and not told").await;
-        for (partition, set) in partitions.iter().zip(&sets) {
+        // A producer that is answered may write again at once: each set gives its descriptors back with its answer.
+        drop(files);
+        for (partition, set) in partitions.iter().zip(sets) {
             match (&result, set) {
-                (Ok(()), Some(set)) => partition.synced(set),
+                (Ok(()), Some(set)) => partition.synced(&set),
                 (Ok(()), None) => {}
                 (Err(e), _) => partition.fail(&format!("syncing failed: {e}")),
             }
