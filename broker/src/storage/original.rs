@@ -5,12 +5,10 @@
 //! which no copy takes along. The note is made again while the logs grow, so that a backup differs from its original even
 //! where it is copied over it.
 //!
-//! The time is in nanoseconds since 1970.
+//! The note counts in nanoseconds since 1970. Two kinds of copies pass for the original:
 //!
-//! A backup that is copied over its original is not recognised if the broker crashed within seconds of the backup's end.
-//!
-//! An image of a machine or volume keeps that time, and passes for the original. Its node knows better only after a clean stop, from
-//! another controller.
+//! - A backup that is copied over its original, if the broker crashed within seconds of the backup's end.
+//! - An image of a machine or volume. Another controller can expose it only if it was made after a clean stop.
 
 use ottla_core::{
     env::{Disk, File, OpenMode, disk::read_file},

@@ -1,5 +1,4 @@
-//! Trouble of the metadata log, which never goes offline: a damaged place is noted until a snapshot replaces it, and a write
-//! without room waits.
+//! Trouble that the metadata log outlasts. A damaged place is noted until a snapshot replaces it. A write without room waits.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::{env::Env, errors::ErrorCode, log::lookup::Slice, record::batch::batches, types::Offset};
