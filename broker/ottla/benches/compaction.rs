@@ -5,6 +5,7 @@
 mod process;
 
 use std::{
+    hash::{BuildHasher, RandomState},
     net::TcpStream,
     process::Command,
     thread,
@@ -25,8 +26,10 @@ fn main() {
     let only = std::env::args().skip(1).find(|argument| !argument.starts_with('-'));
     let is_wanted = |name: &str| only.as_deref().is_none_or(|only| only == name);
     if is_wanted("keys") {
-        compact(2_000_000, 1_000_000, 1_000);
-        compact(10_000_000, 10_000_000, 10);
+        compact(2_000_000, 1_000_000, 1_000, Pace::Even);
+        compact(2_000_000, 1_000_000, 1_000, Pace::Uneven);
+        compact(2_000_000, 1_000_000, 1_000, Pace::Restless);
+        compact(10_000_000, 10_000_000, 10, Pace::Even);
     }
     if is_wanted("coordinator") {
         coordinator(10_000_000);
@@ -74,21 +77,36 @@ fn peak_mb(server: &Server) -> f64 {
     kb.expect("Linux tells it") / 1024.0
 }
 
-/// Writes a record to `bench-1` each millisecond until `is_over`; returns the 99th percentile of their times, in milliseconds.
-fn p99_ms(stream: &mut TcpStream, is_over: impl Fn() -> bool) -> f64 {
+/// The pauses of a producer. A compaction works in them, as far as it can foresee them.
+#[derive(Clone, Copy, Debug)]
+enum Pace {
+    /// A millisecond.
+    Even,
+    /// Up to two milliseconds, by chance.
+    Uneven,
+    /// None.
+    Restless,
+}
+
+/// Writes records to `bench-1` until `is_over`; returns the 99th percentile and the longest of their times, in milliseconds.
+fn latency_ms(stream: &mut TcpStream, pace: Pace, is_over: impl Fn() -> bool) -> [f64; 2] {
     let (request, mut times) = (records(1, 0..1, &[0; 100], now_ms()), Vec::new());
     while times.is_empty() || !is_over() {
         let began = Instant::now();
         assert_accepted(&ask(stream, &request));
         times.push(began.elapsed());
-        thread::sleep(Duration::from_millis(1));
+        thread::sleep(Duration::from_micros(match pace {
+            Pace::Even => 1_000,
+            Pace::Uneven => RandomState::new().hash_one(()) % 2_000,
+            Pace::Restless => 0,
+        }));
     }
     times.sort_unstable();
-    times[times.len() * 99 / 100].as_secs_f64() * 1e3
+    [times.len() * 99 / 100, times.len() - 1].map(|at| times[at].as_secs_f64() * 1e3)
 }
 
 /// Compacts `count` records whose keys are spread evenly, while a producer writes to another partition with the default flush.
-fn compact(count: u64, keys: u64, value_bytes: usize) {
+fn compact(count: u64, keys: u64, value_bytes: usize, pace: Pace) {
     let settings = [
         ("log.segment.bytes", "134217728"),
         ("log.roll.ms", "600000"),
@@ -109,18 +127,19 @@ fn compact(count: u64, keys: u64, value_bytes: usize) {
     assert_accepted(&ask(&mut stream, &records(0, 0..1, &value, began_ms + 1_000_000)));
     let began = Instant::now();
     let is_kept = || count <= checkpoint(&server, "recovery-point-offset-checkpoint");
-    let without = p99_ms(&mut stream, || 5 <= began.elapsed().as_secs() && is_kept());
+    let [without, _] = latency_ms(&mut stream, pace, || 5 <= began.elapsed().as_secs() && is_kept());
     let (cpu, memory, began) = (server.cpu(), peak_mb(&server), Instant::now());
     let alter =
         ["topic", "-b", &server.address, "alter", "bench", "--yes", "--config", "cleanup.policy=compact"];
     assert!(
         Command::new(env!("CARGO_BIN_EXE_ottla")).args(alter).output().expect("it runs").status.success()
     );
-    let during = p99_ms(&mut stream, || count <= checkpoint(&server, "cleaner-offset-checkpoint"));
+    let [during, longest] =
+        latency_ms(&mut stream, pace, || count <= checkpoint(&server, "cleaner-offset-checkpoint"));
     let mb = bytes as f64 / 1e6;
     println!(
         "{mb:.0} MB with {keys} keys: {:.0} MB/s, {:.0} MB a CPU second, {:.0} MB of memory; p99 of a produce {during:.2} ms, \
-         {:.2} × of that before",
+         {:.2} × of that before, the longest {longest:.0} ms (pace: {pace:?})",
         mb / began.elapsed().as_secs_f64(),
         mb / (server.cpu() - cpu),
         peak_mb(&server) - memory,

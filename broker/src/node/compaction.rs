@@ -35,15 +35,16 @@ struct Pieces {
 }
 
 impl Pieces {
-    /// Writes a piece back if one is due.
-    fn write_back<E: Env>(&mut self, env: &E, run: &mut Compaction<E::Disk>) -> io::Result<()> {
+    /// Writes a piece back if one is due, and says whether it did.
+    fn write_back<E: Env>(&mut self, env: &E, run: &mut Compaction<E::Disk>) -> io::Result<bool> {
         let began = env.now();
-        if self.due <= began && run.write_back()? {
+        let is_written = self.due <= began && run.write_back()?;
+        if is_written {
             let now = env.now();
             self.fastest = self.fastest.min(now.since(began));
             self.due = now + self.fastest;
         }
-        Ok(())
+        Ok(is_written)
     }
 }
 
@@ -169,7 +170,10 @@ impl<E: Env> Cleaner<E> {
             }
             match step? {
                 Step::Read(bytes) => {
-                    pieces.write_back(&self.env, &mut run)?;
+                    self.disk.give_way();
+                    if pieces.write_back(&self.env, &mut run)? {
+                        self.disk.give_way();
+                    }
                     let rate = self.settings.latest().compaction.bytes_per_s;
                     let pause = Duration::try_from_secs_f64(bytes as f64 / rate).unwrap_or_default();
                     // A stop is noticed in between.

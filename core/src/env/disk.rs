@@ -225,6 +225,10 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// Records found no room where [`Disk::has_room`] said that there is some: a quota may stand in the way.
     fn was_refused(&self) {}
 
+    /// Lets the syncs of producers pass between two steps of work in the background. The call holds its thread, for at most
+    /// twice as long as the steps took.
+    fn give_way(&self) {}
+
     /// The largest size that a file may have.
     fn file_max_bytes(&self) -> u64 {
         u64::MAX

@@ -41,6 +41,7 @@ use super::{
     home::Home,
     removal::Remover,
     room::{Claim, Room},
+    turns::Turns,
 };
 
 /// Slices in one system call.
@@ -186,6 +187,7 @@ pub struct TokioDisk {
     reserve: Reserve,
     room: Arc<Room>,
     remover: Remover,
+    turns: Arc<Turns>,
     file_max_bytes: u64,
 }
 
@@ -199,14 +201,25 @@ impl TokioDisk {
         let home = Home::new(root.clone());
         let (flusher, requests) = mpsc::channel();
         let (top, own_reserve, own_home) = (root.clone(), reserve.clone(), home.clone());
-        let work = move || flush(&requests, &top, &own_reserve, &own_home);
+        let turns = Arc::new(Turns::new());
+        let own_turns = turns.clone();
+        let work = move || flush(&requests, &top, &own_reserve, &own_home, &own_turns);
         let no_thread = |e: io::Error| {
             io::Error::new(e.kind(), format!("no thread can start (ulimit -u, TasksMax): {e}"))
         };
         thread::Builder::new().name("ottla-flusher".into()).spawn(work).map_err(no_thread)?;
         let room = Arc::new(Room::new(&root));
         let file_max_bytes = getrlimit(Resource::Fsize).current.unwrap_or(u64::MAX);
-        Ok(TokioDisk { root, flusher, home, reserve, room, remover: Remover::default(), file_max_bytes })
+        Ok(TokioDisk {
+            root,
+            flusher,
+            home,
+            reserve,
+            room,
+            remover: Remover::default(),
+            turns,
+            file_max_bytes,
+        })
     }
 
     fn path(&self, path: &str) -> PathBuf {
@@ -215,10 +228,11 @@ impl TokioDisk {
 }
 
 /// The flusher: takes all requests that wait, syncs their files once, answers them all.
-fn flush(requests: &mpsc::Receiver<SyncRequest>, root: &Path, reserve: &Reserve, home: &Home) {
+fn flush(requests: &mpsc::Receiver<SyncRequest>, root: &Path, reserve: &Reserve, home: &Home, turns: &Turns) {
     // The kernel reports a lost page once, and then calls it clean: after a failure no sync proves anything.
     let mut failed: Option<io::Error> = None;
     while let Ok(first) = requests.recv() {
+        turns.begin_sync();
         let mut round = vec![first];
         round.extend(requests.try_iter());
         let mut files: Vec<Arc<fs::File>> = Vec::new();
@@ -242,6 +256,7 @@ fn flush(requests: &mpsc::Receiver<SyncRequest>, root: &Path, reserve: &Reserve,
             // A caller that no longer waits does not count on the sync.
             let _ = request.answer.send(copy);
         }
+        turns.end_sync();
     }
 }
 
@@ -457,6 +472,10 @@ impl Disk for TokioDisk {
 
     fn has_room(&self, bytes: u64) -> bool {
         self.room.has(bytes)
+    }
+
+    fn give_way(&self) {
+        self.turns.give_way();
     }
 
     fn was_refused(&self) {

@@ -14,6 +14,7 @@ mod names;
 mod network;
 mod removal;
 mod room;
+mod turns;
 mod usage;
 
 use std::{

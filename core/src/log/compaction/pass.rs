@@ -32,6 +32,9 @@ use crate::{
 /// Bytes read at a time, but for a batch that is longer.
 const READ_BYTES: u64 = 256 * 1024;
 
+/// Fewer bytes are read if they hold more records than this: a step gives way to producers only at its end.
+const READ_RECORDS: u64 = 512;
+
 /// The least bytes of a write, but for a segment's last one.
 const WRITE_BYTES: u64 = 64 * 1024;
 
@@ -161,6 +164,8 @@ pub struct Compaction<D: Disk> {
     is_noted: bool,
     /// Checks what no checksum covers, too: a wrong offset would decide which record of a key stays.
     reader: Option<Scrub<D>>,
+    /// The bytes of the next read.
+    read_bytes: u64,
     epochs: LeaderEpochs,
     output: Option<Output<D>>,
     /// Records that went for want of a key.
@@ -207,6 +212,7 @@ impl<D: Disk> Compaction<D> {
             at,
             is_noted: false,
             reader: None,
+            read_bytes: READ_BYTES,
             epochs: known.epochs,
             output: None,
             keyless: 0,
@@ -248,7 +254,13 @@ impl<D: Disk> Compaction<D> {
             self.reader =
                 Some(Scrub::open(&self.disk, &self.dir, *base..*end, *size, epochs, self.generation)?);
         }
-        self.reader.as_mut().map_or(Ok(Vec::new()), |reader| reader.sound_batches(READ_BYTES))
+        let Some(reader) = &mut self.reader else { return Ok(Vec::new()) };
+        let bytes = reader.sound_batches(self.read_bytes)?;
+        let count: u64 = batches(&bytes).map(|(_, batch)| batch.record_count().max(1) as u64).sum();
+        if let Some(each) = (bytes.len() as u64).checked_div(count) {
+            self.read_bytes = READ_BYTES.min(READ_RECORDS * each.max(RECORD_BYTES_MIN as u64));
+        }
+        Ok(bytes)
     }
 
     fn end_of_segment(&mut self) {
