@@ -22,12 +22,14 @@ pub struct Removed {
 }
 
 /// Records that are not where a perfect network would have put them. Only an idempotent producer is promised to have none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Misplaced {
     /// Copies behind the first.
     pub repeated: u64,
     /// Records whose first copy stands behind a later record.
     pub reordered: u64,
+    /// The first of all these, in words.
+    pub first: Option<String>,
 }
 
 impl Misplaced {
@@ -35,16 +37,29 @@ impl Misplaced {
     pub fn count(&mut self, client: &ClientHistory, contents: &Contents) {
         let sent: BTreeMap<&[u8], usize> =
             client.records.iter().map(|sent| &sent.value[..]).zip(0..).gather();
-        let stored = contents.get(&client.partition).into_iter().flatten();
+        let stored = contents.get(&client.partition).map_or(&[][..], |stored| stored);
         let mut seen = BTreeSet::new();
-        for number in stored.filter_map(|(_, value)| sent.get(&value[..])) {
+        for (offset, value) in stored {
+            let Some(number) = sent.get(&value[..]) else { continue };
             if !seen.insert(number) {
                 self.repeated += 1;
             } else if seen.last() != Some(&number) {
                 self.reordered += 1;
+            } else {
+                continue;
             }
+            self.first.get_or_insert_with(|| misplaced(client.partition, stored, *offset, value));
         }
     }
+}
+
+/// Says of a record whether it is repeated or out of its order.
+fn misplaced(partition: i32, stored: &[(i64, Vec<u8>)], offset: i64, value: &[u8]) -> String {
+    let how = match stored.iter().find(|(at, other)| *at < offset && other == value) {
+        Some((first, _)) => format!("and at offset {first} too"),
+        None => "behind a later record".to_owned(),
+    };
+    format!("partition {partition} has {} at offset {offset}, {how}", name(value))
 }
 
 /// Finds violations, the first of each kind for each client, as sentences that begin with their names.
@@ -174,10 +189,7 @@ fn not_sent(client: &ClientHistory, stored: &[(i64, Vec<u8>)]) -> Option<String>
             ));
         }
         if client.idempotent && last.is_some_and(|last| index <= last) {
-            let name = name(value);
-            return Some(format!(
-                "REPEATED or REORDERED: partition {partition} has {name} at offset {offset}, behind a later one or itself"
-            ));
+            return Some(format!("REPEATED or REORDERED: {}", misplaced(partition, stored, *offset, value)));
         }
         last = last.max(Some(index));
     }

@@ -1,38 +1,39 @@
 //! A violation in a few sentences: what was promised, what broke, and which step did it.
 
-use crate::{plan::Plan, promises::promise, report::Page};
+use crate::{
+    plan::Plan,
+    promises::promise,
+    report::{Kind, Page},
+};
 
 /// The explanation of a run that failed: one sentence a line.
 pub fn explain(plan: &Plan, page: &Page) -> Vec<String> {
     let Some(violation) = &page.verdict.violation else { return vec!["holds".to_owned()] };
     let id = page.verdict.id().unwrap_or_default();
     let promised = promise(id).unwrap_or_else(|| "no assertion of the code fails.".to_owned());
-    let by = match &page.guilty[..] {
-        [] => of_plan(plan, page, violation),
-        steps => steps.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
-    };
     vec![
         format!("broken:   {violation}"),
         format!("promised: {promised}"),
-        format!("by:       {by}"),
+        format!("by:       {}", cause(plan, page)),
         format!("settings: {}", plan.settings_in_words()),
     ]
 }
 
-/// The faults that the violation needs, where no step of one record shows it.
-fn of_plan(plan: &Plan, page: &Page, violation: &str) -> String {
-    let came: Vec<String> =
-        plan.events.iter().filter(|event| 1_000 * event.at_ms <= page.end).map(ToString::to_string).collect();
-    match (&came[..], violation.split_once("; ")) {
-        _ if violation.starts_with("LOG-8") => "the compaction of that node's log".to_owned(),
-        ([], Some((_, steps))) if 0 < plan.zombies => {
-            format!("no fault but the restart of all nodes that ends each run: {steps}")
-        }
-        ([], _) => {
+/// The guilty steps, and the faults that they need.
+fn cause(plan: &Plan, page: &Page) -> String {
+    let end = page.guilty.last().map_or(page.end, |step| step.at);
+    let faults: Vec<String> =
+        plan.events.iter().filter(|event| 1_000 * event.at_ms <= end).map(ToString::to_string).collect();
+    let steps: Vec<String> = page.guilty.iter().map(ToString::to_string).collect();
+    let has_fault = page.guilty.iter().any(|step| matches!(step.kind, Kind::Fault | Kind::FailingSyncs));
+    match (steps.len(), faults.len()) {
+        (0, 0) => {
             "no fault: the clients' ordinary work does it, or the restart of all nodes that ends each run"
                 .to_owned()
         }
-        _ if came.len() <= 3 => came.join("; "),
-        _ => format!("not known: some of the {} faults below", came.len()),
+        (0, 1..=3) => faults.join("; "),
+        (0, count) => format!("not known: some of the {count} faults below"),
+        (_, 1) if !has_fault => format!("{} (the only fault: {})", steps.join("; "), faults[0]),
+        _ => steps.join("; "),
     }
 }

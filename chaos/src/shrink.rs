@@ -19,6 +19,8 @@ pub struct Shrinker {
     plan: Plan,
     violation: String,
     id: String,
+    /// When the run of the smallest plan ends.
+    end_ms: u64,
     schedules: u64,
     jobs: usize,
     runs: u64,
@@ -33,10 +35,10 @@ impl Shrinker {
     pub fn new(plan: &Plan, schedules: u64, jobs: usize) -> Option<Shrinker> {
         let verdict = run(plan, 0);
         let id = verdict.id()?.to_owned();
-        let violation = verdict.violation?;
+        let (violation, end_ms) = (verdict.violation?, verdict.simulated.as_millis() as u64);
         let (schedules, jobs) = (schedules.max(1), jobs.max(1));
         let (held, is_over) = (BTreeSet::new(), Box::new(|| false));
-        Some(Shrinker { plan: plan.clone(), violation, id, schedules, jobs, runs: 1, held, is_over })
+        Some(Shrinker { plan: plan.clone(), violation, id, end_ms, schedules, jobs, runs: 1, held, is_over })
     }
 
     /// Tries nothing more once `is_over` says so.
@@ -62,6 +64,13 @@ impl Shrinker {
     /// Tries everything once; `told` hears of what was left out. Says whether anything was.
     pub fn step(&mut self, mut told: impl FnMut(&str)) -> bool {
         let before = self.plan.clone();
+        for (what, end_ms) in [("no faults after the violation", self.end_ms + 1), ("no faults", 0)] {
+            let mut candidate = self.plan.clone();
+            candidate.events.retain(|event| event.at_ms < end_ms);
+            if self.accepts(&candidate) {
+                told(what);
+            }
+        }
         self.drop_events(&mut told);
         for (what, smaller) in simpler(&self.plan) {
             // Each begins with what the last one left.
@@ -122,7 +131,7 @@ impl Shrinker {
             let fails = verdicts.into_iter().find(|(verdict, _)| verdict.id() == Some(&self.id));
             if let Some((verdict, plan)) = fails {
                 self.violation = verdict.violation.unwrap_or_default();
-                self.plan = plan;
+                (self.plan, self.end_ms) = (plan, verdict.simulated.as_millis() as u64);
                 return true;
             }
         }

@@ -157,7 +157,7 @@ fn a_power_loss_at_each_event_finds_the_page_cache_with_any_seed() {
         let plan = Plan { seed, ..Plan::short(1) }.with([("flush", "page-cache"), ("oracle", "Everything")]);
         fs::write(dir.path().join("plan"), plan.unwrap().to_string()).unwrap();
         let [told, _] = chaos(&dir, "exhaustive --plan plan --kinds power --every 20", 1);
-        assert!(told.contains("AtEvent"), "{told}");
+        assert!(told.contains("the node at event"), "{told}");
     }
     let late = "events=[(at_ms: 0, fault: AtEvent(event: 999999, harm: Power, for_ms: 100))]";
     let [told, _] = chaos(&dir, &format!("hunt --plan plan --seeds 1 --set flush=each --set '{late}'"), 0);

@@ -20,13 +20,9 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_core::{
-    env::{
-        Disk, File, OpenMode, Region,
-        disk::{Volume, check_names, parent},
-    },
-    record::batch::batches,
-    types::Offset,
+use ottla_core::env::{
+    Disk, File, OpenMode, Region,
+    disk::{Volume, check_names, parent},
 };
 
 pub use crate::image::DiskFaults;
@@ -36,6 +32,7 @@ use crate::{
     timers::SimSleep,
     trace::hash,
     world::{Counts, Life, State, World},
+    written,
 };
 
 /// The bytes that a full disk still takes. Records leave them to writes that must be done all the same.
@@ -382,15 +379,10 @@ impl Disk for SimDisk {
             format_args!("write inode={} at={at} len={} hash={:016x}", file.inode, bytes.len(), hash(&bytes)),
             || {
                 let path = self.names(&[file.inode]);
-                // Records of a log, or something else that begins like none.
-                let offsets: Vec<(Offset, Offset)> =
-                    batches(&bytes).map(|(_, batch)| (batch.base_offset(), batch.last_offset())).collect();
-                match (offsets.first(), offsets.last()) {
-                    (Some((first, _)), Some((_, last))) if path.ends_with(".log") => {
-                        format!("{path} offsets {first} to {last}")
-                    }
-                    _ => path,
+                for batch in written::of_transactions(&path, &bytes) {
+                    self.env_world.remark(&self.life.node, format_args!("batch: {batch}"));
                 }
+                written::with_offsets(path, &bytes)
             },
         );
         let submitted = self.with(|disk, counts, now| {

@@ -109,6 +109,10 @@ impl Env for SimEnv {
         SimSleep::until(&self.world, self.world.now_ns() + wait.as_nanos() as u64).await;
     }
 
+    fn remark(&self, remark: fmt::Arguments<'_>) {
+        self.world.remark(&self.life.node, remark);
+    }
+
     fn trace(&self, event: fmt::Arguments<'_>) {
         self.world.trace(&self.life.node, event);
     }

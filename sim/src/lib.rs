@@ -18,6 +18,7 @@ pub mod net;
 mod timers;
 pub mod trace;
 pub mod world;
+mod written;
 
 pub use env::SimEnv;
 pub use timers::SimSleep;

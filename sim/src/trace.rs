@@ -3,7 +3,11 @@
 use std::{
     collections::VecDeque,
     fmt::{self, Write as _},
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
 };
 
 /// A hash of a name (FNV-1a).
@@ -35,17 +39,25 @@ fn hash_on(mut state: u64, bytes: &[u8]) -> u64 {
 pub struct Lines {
     kept: Arc<Mutex<VecDeque<String>>>,
     pub(crate) most: usize,
+    /// The hash, number and time of the last event.
+    reached: Arc<[AtomicU64; 3]>,
 }
 
 impl Lines {
     /// Room for the last `most` lines.
     pub fn last(most: usize) -> Lines {
-        Lines { kept: Arc::default(), most }
+        Lines { most, ..Lines::default() }
     }
 
     /// The lines so far.
     pub fn to_vec(&self) -> Vec<String> {
         self.kept.lock().expect("nothing panics under the lock").iter().cloned().collect()
+    }
+
+    /// The trace's hash, its number of events and its time, up to a panic.
+    pub fn reached(&self) -> (u64, u64, Duration) {
+        let [hash, events, ns] = self.reached.each_ref().map(|value| value.load(Ordering::Relaxed));
+        (hash, events, Duration::from_nanos(ns))
     }
 
     fn push(&self, line: String) {
@@ -81,18 +93,34 @@ impl Trace {
 
     /// The same with a detail for readers: it changes no hash.
     pub(crate) fn add_with(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>, detail: &str) {
-        let (ms, ns) = (time_ns / 1_000_000, time_ns % 1_000_000);
-        self.line.clear();
-        write!(self.line, "{ms:>7}.{ns:06} {node:<4} {event}").expect("writing to memory does not fail");
+        self.write(time_ns, node, event);
         self.hash = hash_on(self.hash, self.line.as_bytes());
         self.events += 1;
-        if 0 < self.lines.most && !std::thread::panicking() {
+        if std::thread::panicking() {
+            return;
+        }
+        for (kept, value) in self.lines.reached.iter().zip([self.hash, self.events, time_ns]) {
+            kept.store(value, Ordering::Relaxed);
+        }
+        if 0 < self.lines.most {
             self.lines.push(if detail.is_empty() {
                 self.line.clone()
             } else {
                 format!("{}  {detail}", self.line)
             });
         }
+    }
+
+    /// Adds a line that is no event.
+    pub(crate) fn remark(&mut self, time_ns: u64, node: &str, remark: fmt::Arguments<'_>) {
+        self.write(time_ns, node, format_args!("# {remark}"));
+        self.lines.push(self.line.clone());
+    }
+
+    fn write(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>) {
+        let (ms, ns) = (time_ns / 1_000_000, time_ns % 1_000_000);
+        self.line.clear();
+        write!(self.line, "{ms:>7}.{ns:06} {node:<4} {event}").expect("writing to memory does not fail");
     }
 
     /// The hash of all events so far.

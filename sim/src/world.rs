@@ -289,6 +289,14 @@ impl World {
         }
     }
 
+    /// Adds a line for readers to the trace, where that is kept. It is no event.
+    pub fn remark(&self, node: &str, remark: fmt::Arguments<'_>) {
+        if self.0.keeps_trace {
+            let now = self.now_ns();
+            self.state().trace.remark(now, node, remark);
+        }
+    }
+
     /// Calls `trap` right after the event of this number or a later one, before the node of that event goes
     /// on. The trap gets the node's name, and is called at each further event until it returns `true`. A
     /// world has one trap at a time.

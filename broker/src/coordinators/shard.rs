@@ -369,6 +369,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         }
         if let Some(news) = active.shard.take_news() {
             tracing::info!("{news}");
+            self.env.remark(format_args!("coordinator: decides: {news}"));
         }
         for (ticket, reply) in decision.replies {
             // A client that no longer waits was told nothing, and may ask again.

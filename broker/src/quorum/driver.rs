@@ -113,6 +113,9 @@ impl<E: Env> Quorum<E> {
                 if !self.keep(state).await {
                     return false;
                 }
+                if let Some(node) = state.voted_for {
+                    self.env.remark(format_args!("quorum: votes for b{node} in epoch {}", state.epoch));
+                }
                 self.env.race("voted, and not told").await;
                 queue.push_back(Input::Persisted(state));
             }
@@ -124,7 +127,15 @@ impl<E: Env> Quorum<E> {
                     let _ = waiting.send(vote);
                 }
             }
-            Effect::Lead(epoch) => return self.lead(epoch, queue).await,
+            Effect::Lead(epoch) => {
+                if let Some((end, _)) = self.log_end() {
+                    self.env.remark(format_args!(
+                        "quorum: leads in epoch {epoch}, with a log up to offset {}",
+                        end.offset
+                    ));
+                }
+                return self.lead(epoch, queue).await;
+            }
             Effect::StepDown => self.step_down(),
             Effect::EndEpoch(epoch, successors) => {
                 for (voter, address) in self.others() {
@@ -157,6 +168,11 @@ impl<E: Env> Quorum<E> {
             }
             Effect::FindLeader => self.env.spawn("find-leader", self.clone().find_leader()),
             Effect::Commit(high_watermark) => {
+                if let Some(epoch) = self.controls() {
+                    self.env.remark(format_args!(
+                        "quorum: commits up to offset {high_watermark} in epoch {epoch}"
+                    ));
+                }
                 self.partition.quorum_committed(high_watermark);
                 self.committed.notify_one();
             }
@@ -308,6 +324,7 @@ impl<E: Env> Quorum<E> {
     fn step_down(&self) {
         let (epoch, _) = self.leader();
         tracing::info!(%epoch, "this node is no longer the controller");
+        self.env.remark(format_args!("quorum: steps down"));
         self.active.lock().expect(NO_PANIC).take();
         self.hears();
         self.observers.lock().expect(NO_PANIC).clear();

@@ -552,6 +552,8 @@ impl<E: Env> Quorum<E> {
             decision.log();
         }
         (active.image, active.end) = (image, appended.end);
+        self.env
+            .remark(format_args!("quorum: appends up to offset {} in epoch {}", active.end, active.epoch));
         self.wake.notify_one();
         Ok(())
     }

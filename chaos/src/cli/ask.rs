@@ -16,7 +16,9 @@ use ottla_chaos::{
     run::run,
 };
 
-use super::{exit_code, explain::explain_plan, in_parallel, mutants::replay, with_fields, write};
+use super::{
+    COMMIT, exit_code, explain::explain_plan, in_parallel, mutants::replay, read_text, with_fields, write,
+};
 
 #[derive(Clone, Copy, ValueEnum)]
 enum FlushArgument {
@@ -79,6 +81,9 @@ pub(super) struct Ask {
     /// Looks for a smaller plan that loses a record for so long, at most.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "40s")]
     shrink: Duration,
+    /// Prints the answers as JSON, each with the first plan that shows it, and nothing else.
+    #[arg(long)]
+    json: bool,
 }
 
 fn acks(text: &str) -> Result<i16, String> {
@@ -147,8 +152,10 @@ impl Seen {
         }
         let is_known =
             |id: &String| id.starts_with(REPEATED) || ANSWERS.iter().any(|(_, known)| known.contains(&&**id));
-        if let Some(at) = ids.iter().position(|id| !is_known(id)) {
-            self.other.get_or_insert((plan.seed, verdict.violations[at].clone()));
+        if let Some(at) = ids.iter().position(|id| !is_known(id))
+            && self.other.as_ref().is_none_or(|(seed, _)| plan.seed < *seed)
+        {
+            self.other = Some((plan.seed, verdict.violations[at].clone()));
         }
     }
 }
@@ -158,8 +165,8 @@ impl Ask {
     fn all_faults(&self) -> Result<Vec<Faults>, String> {
         let mut all = self.faults.clone();
         let Some(file) = &self.file else { return Ok(all) };
-        let text = std::fs::read_to_string(file).map_err(|e| format!("{}: {e}", file.display()))?;
-        for (at, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
+        let text = read_text(file)?;
+        for (at, line) in text.lines().enumerate() {
             let line = line.split('#').next().unwrap_or_default().trim();
             if !line.is_empty() {
                 all.push(line.parse().map_err(|e| format!("{}, line {}: {e}", file.display(), at + 1))?);
@@ -202,8 +209,8 @@ impl Ask {
         );
         let mut seen = Seen::default();
         let mut next = self.from;
-        while seen.runs < self.runs && next < self.from + TRIES * self.runs {
-            let seeds = next..(next + self.runs - seen.runs);
+        while seen.runs < self.runs && next < self.from.saturating_add(TRIES * self.runs) {
+            let seeds = next..next.saturating_add(self.runs - seen.runs);
             next = seeds.end;
             let work = |seed| plan_of(seed).map(|plan| (run(&plan, 0), plan));
             in_parallel(self.jobs, seeds, work, |done| {
@@ -220,19 +227,47 @@ impl Ask {
                 seen.missed
             ));
         }
-        tell(&mut seen, &self.output)?;
+        let holds = seen.violated.iter().all(|(count, _)| *count == 0) && seen.other.is_none();
+        seen.silences.sort_unstable();
+        if self.json {
+            println!("{}", json(&seen, &first));
+            return Ok(exit_code(holds));
+        }
+        tell(&seen, &self.output)?;
         println!("{:<15} {}", "settings", first.settings_in_words());
         println!("{:<15} {}", "the first run", replay(&example));
+        first.events.iter().for_each(|event| println!("{:<15} {event}", ""));
         let (_, loss) = &seen.violated[0];
         if let Some(plan) = loss {
             println!("\nthe smallest plan that loses a record:");
             explain_plan(plan, &format!("ask-{}", plan.seed), &self.output, self.jobs, self.shrink)?;
         }
-        Ok(exit_code(seen.violated.iter().all(|(count, _)| *count == 0) && seen.other.is_none()))
+        Ok(exit_code(holds))
     }
 }
 
-fn tell(seen: &mut Seen, output: &Path) -> Result<(), String> {
+fn json(seen: &Seen, first: &Plan) -> serde_json::Value {
+    let mut told = serde_json::json!({
+        "commit": *COMMIT,
+        "command": std::env::args().skip(1).collect::<Vec<_>>(),
+        "plan": first.to_string(),
+        "runs": seen.runs,
+        "runs_left_out": seen.missed,
+        "runs_unreadable": seen.unreadable,
+        "silences_seconds": seen.silences.iter().map(Duration::as_secs_f64).collect::<Vec<_>>(),
+        "also": seen.other,
+    });
+    for ((count, first), (name, _)) in seen.violated.iter().zip(ANSWERS) {
+        told[name] = serde_json::json!({
+            "runs": count,
+            "chance_below": (*count + seen.unreadable == 0).then(|| bound(seen.runs)),
+            "plan": first.as_ref().map(Plan::to_string),
+        });
+    }
+    told
+}
+
+fn tell(seen: &Seen, output: &Path) -> Result<(), String> {
     println!(
         "{} runs in which all faults hit{}",
         seen.runs,
@@ -269,13 +304,12 @@ fn tell(seen: &mut Seen, output: &Path) -> Result<(), String> {
     if let Some((seed, violation)) = &seen.other {
         println!("{:<15} {violation}, with seed {seed}", "also");
     }
-    println!("{:<15} {}", "silence", silence(&mut seen.silences, seen.runs));
+    println!("{:<15} {}", "silence", silence(&seen.silences, seen.runs));
     Ok(())
 }
 
-/// Tells for how long producers got no acknowledgement, by the silences that ended.
-fn silence(ended: &mut [Duration], runs: u64) -> String {
-    ended.sort_unstable();
+/// Tells for how long producers got no acknowledgement, by the sorted silences that ended.
+fn silence(ended: &[Duration], runs: u64) -> String {
     let Some(longest) = ended.last() else { return "service does not return in any run".to_owned() };
     let endless = match runs - ended.len() as u64 {
         0 => String::new(),

@@ -98,9 +98,9 @@ impl Exhaustive {
                 if kept.is_err() {
                     wrong = kept;
                 }
-                let fault = plan.events.last().map(|event| event.fault);
+                let fault = plan.events.last().map(ToString::to_string).unwrap_or_default();
                 bar.suspend(|| {
-                    println!("{fault:?}: {}\n  {}", sentence(&verdict), replay(&file));
+                    println!("{fault}: {}\n  {}", sentence(&verdict), replay(&file));
                 });
             }
             bar.set_message(format!("{failed} failed"));

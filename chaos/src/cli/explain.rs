@@ -69,8 +69,19 @@ pub(super) fn explain_plan(
     let Some(mut shrinker) = Shrinker::new(plan, SCHEDULES, jobs) else {
         bar.finish_and_clear();
         println!("holds: no promise is broken, with {}", plan.settings_in_words());
+        let page = report(plan, "");
+        if let Some(first) = &page.verdict.misplaced.first {
+            println!("allowed:  without idempotence, {first}");
+        }
+        tell_faults(plan, &page);
+        if page.culprit.offset.is_some() {
+            tell_life(&page);
+        }
         return Ok(exit_code(true));
     };
+    if bar.is_hidden() && !time.is_zero() {
+        eprintln!("the plan fails; looking for a smaller one for up to {time:?}");
+    }
     let until = Instant::now() + time;
     shrinker.stop_once(move || until <= Instant::now());
     while shrinker.step(|what| bar.set_message(format!("looks for a smaller plan: {what}"))) {}
@@ -83,7 +94,15 @@ pub(super) fn explain_plan(
     write(&page_file, &page.html)?;
     bar.finish_and_clear();
     explain(small, &page).iter().for_each(|line| println!("{line}"));
-    tell_more(plan, small, &page);
+    println!(
+        "plan:     {} of {} faults; nodes: {}, clients: {}",
+        small.events.len(),
+        plan.events.len(),
+        small.nodes,
+        small.clients.len() + small.members.len()
+    );
+    tell_faults(small, &page);
+    tell_life(&page);
     if is_cut_short {
         println!("smaller:  the time is up, and a smaller plan may fail too: {}", command(&file));
     }
@@ -92,19 +111,19 @@ pub(super) fn explain_plan(
     Ok(exit_code(false))
 }
 
-/// Prints the rest of the plan, and the life of the record.
-fn tell_more(plan: &Plan, small: &Plan, page: &Page) {
+/// Prints the faults of the plan, and what became of them.
+fn tell_faults(plan: &Plan, page: &Page) {
+    let planned = plan.events.iter().map(|event| (1_000 * event.at_ms, event.to_string()));
+    let mut lines: Vec<_> =
+        planned.chain(page.deviations.iter().map(|step| (step.at, format!("  {step}")))).collect();
+    lines.sort_by_key(|(at, _)| *at);
+    lines.iter().for_each(|(_, line)| println!("          {line}"));
+}
+
+fn tell_life(page: &Page) {
     let life = &page.life;
-    println!(
-        "plan:     {} of {} faults; nodes: {}, clients: {}",
-        small.events.len(),
-        plan.events.len(),
-        small.nodes,
-        small.clients.len() + small.members.len()
-    );
-    small.events.iter().for_each(|event| println!("          {event}"));
     if !life.is_empty() {
-        println!("life of the record (a log is seen up to 10 ms late):");
+        println!("life of {} (a log is seen up to 10 ms late):", page.subject);
         // The steps from just before the record is first seen; without a record, the last ones.
         let first = life.iter().position(|step| step.kind == Kind::Client || step.what.contains(" offset "));
         let from = first.unwrap_or(usize::MAX).saturating_sub(2).min(life.len().saturating_sub(LIFE_LINES));

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     path::PathBuf,
-    process::{Command, ExitCode},
+    process::ExitCode,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -30,8 +30,8 @@ use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    Draw, Nodes, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, unlike_the_plan,
-    write,
+    COMMIT, Draw, Nodes, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, tell_counts,
+    unlike_the_plan, write,
 };
 
 #[derive(Args)]
@@ -86,8 +86,6 @@ struct Total {
     failed: BTreeMap<u64, String>,
     /// The first seed that failed in this sweep.
     first: Option<u64>,
-    /// The commit of the sources, where that is known.
-    commit: Option<String>,
     /// A signal has ended the sweep.
     was_stopped: bool,
     reached: Reached,
@@ -103,16 +101,6 @@ struct State {
     next: u64,
     runs: u64,
     failed: BTreeMap<u64, String>,
-}
-
-/// The commit that is checked out, with a sign if the sources differ from it. It is the program's own only if cargo runs the
-/// program, and has just built it.
-fn commit() -> Option<String> {
-    let sources = std::env::var("CARGO_MANIFEST_DIR").ok().filter(|dir| dir == env!("CARGO_MANIFEST_DIR"))?;
-    let output =
-        Command::new("git").args(["-C", &sources, "describe", "--always", "--dirty"]).output().ok()?;
-    let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
-    Some(text.trim().to_owned())
 }
 
 /// Ends a sweep at Ctrl-C or SIGTERM, after the runs that are under way: then it prints its summary. The next one ends the
@@ -139,7 +127,7 @@ fn stop_when_told(is_over: Arc<AtomicBool>) {
 
 impl Hunt {
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
-        let given = self.plan.as_ref().map(read).transpose()?;
+        let given = self.plan.as_deref().map(read).transpose()?;
         let plan_of = |seed| match &given {
             Some(plan) => self.draw.change(Plan { seed, ..plan.clone() }),
             None => self.draw.plan(seed),
@@ -149,7 +137,7 @@ impl Hunt {
         if given.is_some() && !matches!(self.draw.nodes, Nodes::Any) {
             eprintln!("chaos: --nodes has no effect on a plan from a file: use --set nodes=N");
         }
-        let mut total = Total { commit: commit(), ..Total::default() };
+        let mut total = Total::default();
         let mut from = self.from;
         if let Some(state) = self.read_state()? {
             from = state.next.max(from);
@@ -196,15 +184,13 @@ impl Hunt {
             }
         });
         bar.finish_and_clear();
-        if let Some(why) = refused {
-            return Err(why);
-        }
+
         total.was_stopped = is_over.load(Ordering::Relaxed);
         self.tell(&total, began.elapsed().as_secs_f64());
         if let Some(Err(why)) = total.first.map(|seed| self.report(seed)) {
             eprintln!("chaos: there is no report: {why}");
         }
-        Ok(exit_code(total.failed.is_empty()))
+        refused.map_or(Ok(exit_code(total.failed.is_empty())), Err)
     }
 
     fn file(&self, seed: u64, ending: &str) -> PathBuf {
@@ -243,20 +229,19 @@ impl Hunt {
             total.iter_mut().zip(reached).for_each(|(total, count)| *total = total.saturating_add(*count));
         }
         let file = self.file(seed, "ron");
-        let again = if self.plan.is_some() { explain::command(&file) } else { self.draw.explain(seed) };
+        let again = match &self.plan {
+            Some(given) => format!("{}{} --set seed={seed}", explain::command(given), self.draw.sets()),
+            None => self.draw.explain(seed),
+        };
         if self.json {
             let mut told = json(plan, verdict);
-            (told["commit"], told["command"]) = (total.commit.clone().into(), again.clone().into());
+            told["command"] = again.clone().into();
             println!("{told}");
         }
         if let Some(violation) = &verdict.violation {
             total.failed.insert(seed, violation.clone());
             total.first = total.first.or(Some(seed));
-            let origin = total
-                .commit
-                .as_ref()
-                .map_or(String::new(), |commit| format!("// Failed at commit {commit}.\n"));
-            if let Err(e) = write(&file, &format!("{origin}{plan}")) {
+            if let Err(e) = write(&file, &format!("// Failed at commit {}.\n{plan}", *COMMIT)) {
                 eprintln!("chaos: {e}");
             }
             if !self.json {
@@ -265,8 +250,7 @@ impl Hunt {
                 if bar.is_hidden() { println!("{told}") } else { bar.println(told) }
             }
             // A log of CI may be all that is left: a seed and a commit are enough for any machine.
-            let at = total.commit.as_ref().map_or(String::new(), |commit| format!("  # at commit {commit}"));
-            bar.suspend(|| eprintln!("seed {seed} fails: {again}{at}"));
+            bar.suspend(|| eprintln!("seed {seed} fails: {again}  # at commit {}", *COMMIT));
         } else if total.failed.remove(&seed).is_some() {
             bar.suspend(|| eprintln!("seed {seed} failed in an earlier sweep, and holds now"));
         }
@@ -291,7 +275,8 @@ impl Hunt {
                 "stopped": total.was_stopped,
                 "coverage": self.coverage.then(|| sentences.zip(counts).collect::<BTreeMap<_, _>>()),
                 "seeds": total.earlier_runs + runs, "failed": total.failed, "acknowledged": acknowledged,
-                "simulated_seconds": simulated, "real_seconds": real, "commit": total.commit,
+                "simulated_seconds": simulated, "real_seconds": real, "commit": *COMMIT,
+                "faults_missed": total.missed, "faults_softened": total.softened,
                 "command": std::env::args().skip(1).collect::<Vec<_>>(),
             });
             println!("{told}");
@@ -304,8 +289,9 @@ impl Hunt {
             println!("{} seeds with those of earlier sweeps", total.earlier_runs + runs);
         }
         println!("{}", total.spent);
-        println!("{:?}", total.counts);
-        println!("{:?} {:?}", total.groups, total.seen);
+        tell_counts("world", &total.counts);
+        tell_counts("coordinators", &total.groups);
+        tell_counts("members", &total.seen);
         unlike_the_plan(total.missed, total.softened).iter().for_each(|told| println!("{told}"));
         self.tell_reached(&total.reached);
         let first = total
@@ -329,6 +315,14 @@ impl Hunt {
         }
         let is_unreached = |counts: &[u32; FAULTS]| counts.iter().all(|count| *count == 0);
         let missing = Situation::ALL.iter().zip(reached).filter(|(_, counts)| is_unreached(counts));
-        missing.for_each(|((_, sentence), _)| println!("never reached: {sentence}"));
+        if self.coverage {
+            missing.for_each(|((_, sentence), _)| println!("never reached: {sentence}"));
+        } else {
+            println!(
+                "{} of {} situations were never reached: --coverage names them",
+                missing.count(),
+                reached.len()
+            );
+        }
     }
 }

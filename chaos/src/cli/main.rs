@@ -9,6 +9,7 @@ mod guarantees;
 mod hunt;
 mod live;
 mod mutants;
+mod telling;
 
 use std::{
     io::IsTerminal,
@@ -19,7 +20,10 @@ use std::{
 };
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use ottla_chaos::{Plan, Verdict, check::Misplaced, report::report, run, shrink::Shrinker};
+use ottla_chaos::{Plan, report::report, run, shrink::Shrinker};
+use ottla_core::config::decode_text;
+
+use self::telling::{COMMIT, Telling, json, sentence, tell, tell_counts, unlike_the_plan};
 
 /// The exit code for a request that cannot be carried out.
 const USAGE: u8 = 2;
@@ -29,7 +33,7 @@ static FIRST_PANIC: OnceLock<()> = OnceLock::new();
 
 #[derive(Parser)]
 #[command(
-    name = "chaos",
+    name = "chaos", version = COMMIT.as_str(),
     about = "Searches for violations of Ottla's guarantees; any of them replays from its seed",
     after_help = "It ends with 0 if all holds, with 1 if a violation was found, with 2 if what was asked for cannot be done."
 )]
@@ -71,8 +75,12 @@ enum Command {
     Mutants(mutants::Mutants),
     /// Runs a plan from a file.
     Replay {
-        /// The plan, as `run` prints it and `hunt` leaves it.
-        file: PathBuf,
+        /// The plan, as `run` prints it and `hunt` leaves it; or several.
+        #[arg(required = true)]
+        file: Vec<PathBuf>,
+        /// Sets a field of the plan, as in `--set flush=Each`.
+        #[arg(long = "set", value_name = "FIELD=VALUE")]
+        set: Vec<String>,
         #[command(flatten)]
         telling: Telling,
     },
@@ -118,39 +126,6 @@ enum Nodes {
     Several,
 }
 
-#[derive(Args)]
-struct Telling {
-    /// Prints the last lines of the trace.
-    #[arg(long, default_value_t = 0)]
-    trace: usize,
-    /// Prints the trace from this second of the run on, as many lines as `--trace` says, or all.
-    #[arg(long, value_name = "SECONDS")]
-    since: Option<f64>,
-    /// Prints the verdict as JSON, and nothing else.
-    #[arg(long)]
-    json: bool,
-}
-
-impl Telling {
-    /// How many lines of the trace are to be kept.
-    fn keep(&self) -> usize {
-        if self.since.is_some() { usize::MAX } else { self.trace }
-    }
-
-    fn tell_trace(&self, verdict: &Verdict) {
-        let time = |line: &&String| line.split_whitespace().next().and_then(|ms| ms.parse::<f64>().ok());
-        let is_before = |line: &&String| time(line).zip(self.since).is_some_and(|(ms, s)| ms < s * 1_000.0);
-        let mut lines = verdict.trace.iter().skip_while(is_before).peekable();
-        if self.since.is_some() && lines.peek().is_none() {
-            eprintln!(
-                "chaos: the run ends before --since, which takes seconds; the trace shows milliseconds"
-            );
-        }
-        let most = if self.trace == 0 { usize::MAX } else { self.trace };
-        lines.take(most).for_each(|line| println!("{line}"));
-    }
-}
-
 impl Draw {
     fn plan(&self, seed: u64) -> Result<Plan, String> {
         let drawn = match self.nodes {
@@ -168,8 +143,12 @@ impl Draw {
             Nodes::One => " --nodes one",
             Nodes::Several => " --nodes several",
         };
-        let set: String = self.set.iter().map(|set| format!(" --set '{set}'")).collect();
-        format!("cargo chaos {}explain {seed}{nodes}{set}", mutants::planted())
+        format!("cargo chaos {}explain {seed}{nodes}{}", mutants::planted(), self.sets())
+    }
+
+    /// The flags that set fields, as words of a shell.
+    fn sets(&self) -> String {
+        self.set.iter().map(|set| format!(" --set '{set}'")).collect()
     }
 
     /// The plan with the fields that were set.
@@ -248,11 +227,15 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         Command::Guarantees(guarantees) => guarantees.carry_out(),
         Command::Live(live) => live.carry_out(),
         Command::Mutants(mutants) => mutants.carry_out(),
-        Command::Replay { file, telling } => {
-            read(&file).map(|plan| tell(&plan, &run(&plan, telling.keep()), &telling))
-        }
+        Command::Replay { file, set, telling } => replay(&file, &set, &telling),
         Command::Report { file, output } => read(&file).and_then(|plan| {
             let output = output.unwrap_or_else(|| file.with_extension("html"));
+            if output.canonicalize().ok() == file.canonicalize().ok() {
+                return Err(format!(
+                    "the report would replace its plan {}: give another --output",
+                    file.display()
+                ));
+            }
             let page = report(&plan, &mutants::replay(&file));
             write(&output, &page.html)?;
             println!("{}\n{}", sentence(&page.verdict), output.display());
@@ -265,9 +248,26 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
     }
 }
 
-fn read(file: &PathBuf) -> Result<Plan, String> {
-    let text = std::fs::read_to_string(file).map_err(|e| format!("{}: {e}", file.display()))?;
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+fn replay(files: &[PathBuf], set: &[String], telling: &Telling) -> Result<ExitCode, String> {
+    let plans: Result<Vec<Plan>, String> = files.iter().map(|file| with_fields(&read(file)?, set)).collect();
+    let mut holds = true;
+    for (file, plan) in files.iter().zip(plans?) {
+        if 1 < files.len() && !telling.json {
+            println!("{}:", file.display());
+        }
+        holds &= tell(&plan, &run(&plan, telling.keep()), telling) == ExitCode::SUCCESS;
+    }
+    Ok(exit_code(holds))
+}
+
+/// Reads a text as editors and shells save it.
+fn read_text(file: &Path) -> Result<String, String> {
+    let bytes = std::fs::read(file).map_err(|e| format!("{}: {e}", file.display()))?;
+    Ok(decode_text(&bytes).replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+fn read(file: &Path) -> Result<Plan, String> {
+    let text = read_text(file)?;
     // `run` prints the verdict behind the plan.
     let plan = text.find("\n)\n").map_or(&*text, |end| &text[..end + 3]);
     Plan::parse(plan).map_err(|e| format!("{}: {e}", file.display()))
@@ -306,69 +306,6 @@ fn quoted(path: &Path) -> String {
 
 fn exit_code(holds: bool) -> ExitCode {
     if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-fn tell(plan: &Plan, verdict: &Verdict, telling: &Telling) -> ExitCode {
-    if telling.json {
-        println!("{}", json(plan, verdict));
-    } else {
-        telling.tell_trace(verdict);
-        println!("{:?}", verdict.counts);
-        println!("{:?} {:?}", verdict.groups, verdict.seen);
-        if let Some(told) = unlike_the_plan(verdict.missed, verdict.softened) {
-            println!("{told}");
-        }
-        let Misplaced { repeated, reordered } = verdict.misplaced;
-        if 0 < repeated + reordered {
-            println!("{repeated} records are stored again, and {reordered} out of their order");
-        }
-        verdict.violations.iter().skip(1).for_each(|violation| println!("also {violation}"));
-        println!("{}", sentence(verdict));
-    }
-    exit_code(verdict.violation.is_none())
-}
-
-/// Says which faults were others than the plan has.
-fn unlike_the_plan(missed: u64, softened: u64) -> Option<String> {
-    let told = [
-        (missed, "found nobody to hit"),
-        (
-            softened,
-            "did less harm than planned, since no promise covers it (--set oracle=Everything does all)",
-        ),
-    ];
-    let told: Vec<String> = told
-        .iter()
-        .filter(|(count, _)| 0 < *count)
-        .map(|(count, what)| format!("{count} faults {what}"))
-        .collect();
-    (!told.is_empty()).then(|| told.join("; "))
-}
-
-fn sentence(v: &Verdict) -> String {
-    let what = v.violation.clone().map_or("holds".to_owned(), |violation| format!("VIOLATED {violation}"));
-    let (ack, time) = (v.acknowledged, v.simulated.as_secs_f64());
-    format!(
-        "{what}; {ack} acknowledged in {time:.1} simulated seconds; {} events, trace {:016x}",
-        v.events, v.trace_hash
-    )
-}
-
-fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {
-    serde_json::json!({
-        "seed": plan.seed,
-        "plan": v.violation.as_ref().map(|_| plan.to_string()),
-        "holds": v.violation.is_none(),
-        "id": v.id(),
-        "violation": v.violation,
-        "acknowledged": v.acknowledged,
-        "simulated_seconds": v.simulated.as_secs_f64(),
-        "events": v.events,
-        "trace": format!("{:016x}", v.trace_hash),
-        "violations": v.violations,
-        "faults_missed": v.missed,
-        "faults_softened": v.softened,
-    })
 }
 
 fn shrink(plan: &Plan, output: &PathBuf, schedules: u64, jobs: usize) -> Result<ExitCode, String> {

@@ -68,7 +68,7 @@ pub async fn member<E: Env>(
     let mut config = ClientConfig::new(&bootstrap);
     config.request_timeout = Duration::from_secs(2);
     let client = Client::new(env.clone(), config);
-    let changes = history.clone();
+    let (changes, listening) = (history.clone(), env.clone());
     let listener = move |change: Change<'_>| {
         let told = match change {
             // The loop below notes it with its generation.
@@ -76,6 +76,9 @@ pub async fn member<E: Env>(
             Change::Revoked(partitions) => Told::GaveUp(partitions.clone()),
             Change::Lost(_) => Told::Lost,
         };
+        if let Change::Revoked(partitions) | Change::Lost(partitions) = change {
+            listening.remark(format_args!("member: gives up {}", in_words(partitions)));
+        }
         changes.lock().expect(NO_PANIC).push((at, told));
     };
     let has_pattern = plan.has_pattern && plan.protocol == Protocol::Consumer;
@@ -123,6 +126,7 @@ pub async fn member<E: Env>(
         if owned != owns && !is_joining {
             if !owns.1.is_empty() {
                 note(Told::Owns(owns.0, owns.1.clone()));
+                env.remark(format_args!("member: owns {} in generation {}", in_words(&owns.1), owns.0));
             }
             owned = owns;
         }
@@ -137,11 +141,25 @@ pub async fn member<E: Env>(
         let offsets: Offsets =
             places.filter_map(|place| Some((place.clone(), consumer.position(&place.0, place.1)?))).collect();
         commits += 1;
+        let places: Vec<String> =
+            offsets.iter().map(|((topic, index), at)| format!("{topic}-{index} at {at}")).collect();
         note(Told::Commits(commits, owned.0, offsets));
         if let Some(Ok(())) = maybe_dropped(&env, drops_commits, consumer.commit()).await {
             note(Told::Committed(commits));
+            env.remark(format_args!(
+                "member: has committed {} in generation {}",
+                places.join(" and "),
+                owned.0
+            ));
         }
     }
+}
+
+fn in_words(partitions: &Partitions) -> String {
+    let names = partitions
+        .iter()
+        .flat_map(|(topic, indexes)| indexes.iter().map(move |index| format!("{topic}-{index}")));
+    names.collect::<Vec<_>>().join(", ")
 }
 
 /// How many records members were given.

@@ -154,7 +154,13 @@ impl Plan {
             Ok(())
         } else {
             Err(format!(
-                "{event:?} does not fit: it needs more nodes, another partition or member, or another value"
+                "events: '{event}' does not fit: nodes are 1 to {} (a lost or damaged disk, moves and elections need 3), partitions 0 to {}, \
+                 the group has {} members, one_in is 1 or more, and a changed min_in_sync {} to {}",
+                self.nodes,
+                self.partitions - 1,
+                self.members.len(),
+                self.min_in_sync,
+                self.replicas()
             ))
         }
     }

@@ -33,7 +33,10 @@ impl fmt::Display for Harm {
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "at {:.3} s {}", self.at_ms as f64 / 1_000.0, self.fault)
+        match self.fault {
+            Fault::AtEvent { .. } => self.fault.fmt(f),
+            fault => write!(f, "at {:.3} s {fault}", self.at_ms as f64 / 1_000.0),
+        }
     }
 }
 
@@ -84,9 +87,9 @@ impl fmt::Display for Fault {
                     "b{node} and the next node crash, and b{node} comes back after {for_ms} ms with empty log files"
                 )
             }
-            Fault::SplitVote { .. } => {
-                f.write_str("the controller loses power twice while the others are in two halves")
-            }
+            Fault::SplitVote { .. } => f.write_str(
+                "the controller restarts between two halves of the others, and loses power after its vote",
+            ),
             Fault::RemoveVoter { node } => write!(f, "an operator removes b{node} from the voters"),
             Fault::Cut { node, for_ms } => {
                 write!(f, "b{node} is cut off from the other nodes, and not from clients, for {for_ms} ms")

@@ -1,16 +1,26 @@
 //! The steps of a record's life that are to blame for a violation.
 
-use super::life::{Culprit, Kind, LOSES_DISK, Step};
+use super::{
+    life::Culprit,
+    trace::{Kind, LOSES_DISK, Step},
+};
 use crate::run::verdict::is_invariant;
 
 /// The step of the record's life that broke the promise, behind those that led to it.
-pub(super) fn of(violation: &str, culprit: &Culprit, life: &[Step]) -> Vec<Step> {
+pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Vec<&'a Step> {
+    if culprit.partition.is_none() {
+        return Vec::new();
+    }
     let named = culprit.node.map(|node| format!("b{node}"));
     let last = |kind| life.iter().rposition(|step| step.kind == kind);
     let found = if violation.starts_with("STUCK") || violation.starts_with("UNREADABLE") {
         // The partition has stayed as the last decision left it.
         let end = life.iter().position(|step| step.kind == Kind::End).unwrap_or(life.len());
         life[..end].iter().rposition(|step| step.kind == Kind::Decision)
+    } else if violation.starts_with("LOG-8") {
+        life.iter().rposition(|step| step.kind == Kind::Compaction && Some(&step.node) == named.as_ref())
+    } else if violation.starts_with("REPEATED") || violation.starts_with("REFUSED") {
+        life.iter().position(|step| step.kind == Kind::Disk)
     } else if is_invariant(violation) && !violation.starts_with("LOG") {
         // An invariant is noticed at once: the last change that concerns it has broken it.
         life.iter().rposition(|step| match step.kind {
@@ -21,19 +31,18 @@ pub(super) fn of(violation: &str, culprit: &Culprit, life: &[Step]) -> Vec<Step>
     } else {
         last(Kind::Loss).or_else(|| last(Kind::Cut).filter(|_| violation.starts_with("CHANGED")))
     };
-    let mut steps = match found {
+    match found {
         Some(at) => with_causes(&life[at], &life[..at], named.as_deref()),
         None if violation.starts_with("CHANGED") || violation.starts_with("LOST") => unseen_loss(life),
         None => Vec::new(),
-    };
-    steps.sort_by_key(|step| step.at);
-    steps.into_iter().cloned().collect()
+    }
 }
 
 /// A step, and the `earlier` ones that led to it. The violation may have `named` the node that lacks the record.
 fn with_causes<'a>(step: &'a Step, earlier: &'a [Step], named: Option<&str>) -> Vec<&'a Step> {
     let last = |is_it: &dyn Fn(&Step) -> bool| earlier.iter().rfind(|s| is_it(s));
-    let election = |by: u64| last(&|s| s.at <= by && s.what.contains(" is elected"));
+    let election =
+        |by: u64| last(&|s| s.at <= by && s.kind == Kind::Decision && s.what.contains(" is elected"));
     let of_named = |s: &Step| Some(&*s.node) == named;
     let causes = match step.kind {
         Kind::Loss => {

@@ -1,13 +1,14 @@
 //! The life of the record that is to blame: sent, appended here and there, acknowledged, gone.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use serde::Serialize;
-
-use super::Event;
+use super::{
+    quorum::is_committed,
+    trace::{Event, Kind, Step, crashes, number_after, words},
+};
 use crate::{
     history::{Outcome, Sent},
-    run::{Moment, Observed},
+    run::{LOOK, Moment, Observed},
     workload::TOPIC,
 };
 
@@ -27,10 +28,10 @@ pub struct Culprit {
 impl Culprit {
     /// Reads the sentence of a run with these topics.
     pub fn of(violation: &str, topics: &[&str]) -> Culprit {
-        let words: Vec<&str> = violation.split([' ', ',', ';', ':']).collect();
-        let after = |name: &str| words.windows(2).find(|pair| pair[0] == name)?[1].parse::<i64>().ok();
-        let named =
-            words.iter().filter_map(|word| word.rsplit_once('-')).find(|(topic, _)| topics.contains(topic));
+        let after = |name| number_after(violation, name);
+        let named = words(violation)
+            .filter_map(|word| word.rsplit_once('-'))
+            .find(|(topic, _)| topics.contains(topic));
         // These count partitions of the topics of transactions.
         let is_of_transactions = violation.starts_with("COPIED") || violation.starts_with("TWICE");
         let numbered = after("partition").and_then(|p| p.try_into().ok()).filter(|_| !is_of_transactions);
@@ -49,65 +50,20 @@ impl Culprit {
     }
 }
 
-/// The part that a step has in a violation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Kind {
-    /// The record is sent or acknowledged.
-    Client,
-    /// A node appends the record, or begins to lead.
-    Replica,
-    /// A node writes the record to its file, begins to sync that, or fetches before it has.
-    Disk,
-    /// The leader commits the record.
-    Commit,
-    /// The controller changes the partition.
-    Decision,
-    /// A node crashes, or loses its disks.
-    Fault,
-    /// The syncs of a node begin to fail.
-    FailingSyncs,
-    /// All nodes restart at the end of the run.
-    End,
-    /// A follower truncates its log.
-    Cut,
-    /// A node no longer has the record.
-    Loss,
-}
-
-/// A step in the life of a record.
-#[derive(Clone, Debug, Serialize)]
-pub struct Step {
-    /// Microseconds of the run.
-    pub at: u64,
-    /// The node or client that takes the step.
-    pub node: String,
-    /// The step's part.
-    pub kind: Kind,
-    /// The rest of a sentence that begins with the node.
-    pub what: String,
-}
-
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "at {:.3} s {} {}", self.at as f64 / 1_000_000.0, self.node, self.what)
-    }
-}
-
-/// The words of a step in which a node's disk is replaced by an empty one.
-pub(super) const LOSES_DISK: &str = "loses its disk";
+const ACKNOWLEDGED: &str = "gets its acknowledgement";
 
 fn step(at: Duration, node: &str, kind: Kind, what: String) -> Step {
     Step { at: at.as_micros() as u64, node: node.to_owned(), kind, what }
 }
 
-/// The steps of the record's life, and of its partition's leadership, by time.
+/// The steps of the record's life, and of its partition's leadership.
 pub(super) fn of(
     culprit: &Culprit,
+    partition: i32,
     observed: &Observed,
     moments: &[&Moment],
     events: &[Event<'_>],
 ) -> Vec<Step> {
-    let Some(partition) = culprit.partition else { return Vec::new() };
     let mut steps = of_replicas(culprit.offset, moments);
     let client = observed.histories.iter().position(|history| history.partition == partition);
     let is_it =
@@ -117,36 +73,48 @@ pub(super) fn of(
     {
         let (client, name) = (format!("c{at}"), crate::workload::name(&sent.value));
         steps.push(step(sent.sent, &client, Kind::Client, format!("sends {name}")));
-        steps.extend(sent.told.map(|at| step(at, &client, Kind::Client, "gets its acknowledgement".into())));
+        steps.extend(sent.told.map(|at| step(at, &client, Kind::Client, ACKNOWLEDGED.into())));
     }
     let name = format!("{}-{partition}", culprit.topic());
     let (decides, cuts) = (format!("decides {name}: "), format!("cuts {name} "));
     let holds = |node: &str| {
         moments.iter().any(|moment| node.strip_prefix('b').and_then(|n| n.parse().ok()) == Some(moment.node))
     };
-    let healed =
-        events.iter().find(|event| (event.node, event.what) == ("plan", "heal")).map(|event| event.at);
     steps.extend(culprit.offset.into_iter().flat_map(|offset| of_files(&name, offset, events)));
-    steps.extend(events.iter().filter_map(failing_syncs).filter(|step| holds(&step.node)));
-    for Event { at, node, what } in events {
-        let (fault, last) = match healed.is_some_and(|healed| healed < *at) {
-            true => (Kind::End, ", as all nodes do at the end of a run"),
-            false => (Kind::Fault, ""),
-        };
-        let (kind, what) = match *what {
-            what if what.starts_with(&decides) => {
-                (Kind::Decision, what.replacen(&decides, "decides as the controller: ", 1))
-            }
-            what if what.starts_with(&cuts) => (Kind::Cut, what.to_owned()),
-            what if what.starts_with("crash Power") && holds(node) => (fault, format!("loses power{last}")),
-            what if what.starts_with("crash ") && holds(node) => (fault, format!("crashes{last}")),
-            what if what.starts_with("its disks are lost") && holds(node) => (Kind::Fault, LOSES_DISK.into()),
-            _ => continue,
-        };
-        steps.push(Step { at: *at, node: (*node).to_owned(), kind, what });
+    steps.extend(
+        events.iter().filter_map(failing_syncs).chain(crashes(events)).filter(|step| holds(&step.node)),
+    );
+    for (at, event) in events.iter().enumerate() {
+        if let Some(decision) = event.what.strip_prefix(&decides) {
+            steps.push(match is_committed(&events[at..]) {
+                true => event.step(Kind::Decision, format!("decides as the controller: {decision}")),
+                false => event
+                    .step(Kind::Attempt, format!("tries as the controller, and sees no commit: {decision}")),
+            });
+        } else if event.what.starts_with(&cuts) {
+            steps.push(event.step(Kind::Cut, event.what));
+        } else if let Some(what) = event.remark(&name) {
+            steps.push(event.step(Kind::Compaction, what));
+        }
     }
-    steps.sort_by_key(|step| step.at);
+    date_back(&mut steps);
     steps
+}
+
+/// Moves each step that a look at the replicas found late before the step that proves it.
+fn date_back(steps: &mut [Step]) {
+    for at in 0..steps.len() {
+        let seen = &steps[at];
+        let proves = |proof: &&Step| match seen.kind {
+            Kind::Replica => proof.node == seen.node && proof.what.starts_with("writes "),
+            Kind::Commit => proof.what == ACKNOWLEDGED,
+            _ => false,
+        };
+        let since = seen.at.saturating_sub(LOOK.as_micros() as u64);
+        if let Some(proof) = steps.iter().filter(proves).find(|proof| (since..seen.at).contains(&proof.at)) {
+            steps[at].at = proof.at;
+        }
+    }
 }
 
 /// The step of a plan that lets syncs fail.
@@ -169,11 +137,10 @@ fn of_files(partition: &str, offset: i64, events: &[Event<'_>]) -> Vec<Step> {
         else {
             continue;
         };
-        let mut add = |event: &Event<'_>, what| {
-            steps.push(Step { at: event.at, node: event.node.to_owned(), kind: Kind::Disk, what })
-        };
+        let mut add = |event: &Event<'_>, what: String| steps.push(event.step(Kind::Disk, what));
         add(write, format!("writes offset {offset} to the page cache"));
-        let own = events[at + 1..].iter().filter(|event| event.node == write.node);
+        let own =
+            events[at + 1..].iter().filter(|event| event.node == write.node && !event.what.starts_with('#'));
         let mut later = own.take_while(|event| !event.what.starts_with("crash ")).peekable();
         // A later fetch may be that of another log.
         if let Some(fetch) = later.next_if(|next| next.at <= write.at + 1 && next.what.contains(": Fetch ")) {
@@ -201,7 +168,7 @@ fn of_replicas(offset: Option<i64>, moments: &[&Moment]) -> Vec<Step> {
         let before = last.insert(node, **moment);
         let mut add = |kind, what| steps.push(step(at, &format!("b{node}"), kind, what));
         if leads && !before.is_some_and(|before| before.leads && before.epoch == epoch) {
-            add(Kind::Replica, format!("leads in epoch {epoch}; its log ends at {log_end}"));
+            add(Kind::Replica, format!("leads in epoch {epoch}"));
         }
         let Some(offset) = offset else { continue };
         match (before.is_some_and(|before| offset < before.log_end), offset < log_end) {

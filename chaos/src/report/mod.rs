@@ -1,10 +1,15 @@
 //! A run that failed, as a page: its verdict, the life of the record that is to blame, the space-time diagram of nodes and
 //! messages, the plan, and how to replay it.
 
+mod group;
 mod guilty;
 mod life;
+mod quorum;
+mod trace;
+mod transaction;
 
-pub use life::{Culprit, Kind, Step};
+pub use life::Culprit;
+pub use trace::{Kind, Step};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +17,7 @@ use serde::Serialize;
 
 use ottla_core::gather::Gather;
 
+use self::trace::{Event, Story, remarks};
 use crate::{
     Verdict,
     plan::Plan,
@@ -49,6 +55,8 @@ struct Data<'a> {
     /// When, lane, and what happened to the record that is to blame, or to its partition.
     life: &'a [Step],
     guilty: &'a [Step],
+    subject: &'a str,
+    deviations: &'a [Step],
 }
 
 type Message<'a> = (u64, usize, usize, u64, u64, &'a str);
@@ -59,7 +67,11 @@ pub struct Page {
     pub verdict: Verdict,
     /// The page of HTML.
     pub html: String,
-    /// The life of the record that is to blame, by time.
+    /// The subject of the violation: the record, the partition, the transaction, the group or the quorum.
+    pub subject: &'static str,
+    /// The nodes that aimed faults hit, and the faults that were weakened or hit nobody.
+    pub deviations: Vec<Step>,
+    /// The life of the subject, by time.
     pub life: Vec<Step>,
     /// The step of that life that broke the promise, behind those that led to it.
     pub guilty: Vec<Step>,
@@ -83,18 +95,25 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     lanes.dedup();
     let lane_of: BTreeMap<&str, usize> = lanes.iter().enumerate().map(|(at, lane)| (*lane, at)).gather();
     let topics: Vec<&str> = observed.moments.keys().map(String::as_str).collect();
-    let culprit = Culprit::of(verdict.violation.as_deref().unwrap_or_default(), &topics);
-    let partition = culprit.partition.unwrap_or(0);
-    let moments: Vec<&Moment> = observed
-        .moments
-        .get(culprit.topic())
-        .into_iter()
-        .flatten()
-        .filter(|m| m.partition == partition)
-        .collect();
+    let violation = verdict.violation.as_deref().unwrap_or_default();
+    let culprit = Culprit::of(
+        verdict.violation.as_ref().or(verdict.misplaced.first.as_ref()).map_or("", |text| text),
+        &topics,
+    );
+    let of_topic = observed.moments.get(culprit.topic()).into_iter().flatten();
+    // Without a culprit, the partition with most elections is shown.
+    let partition =
+        culprit.partition.or_else(|| Some(of_topic.clone().max_by_key(|m| m.epoch)?.partition)).unwrap_or(0);
+    let moments: Vec<&Moment> = of_topic.filter(|m| m.partition == partition).collect();
     let lane_of_node = |node: usize| lane_of.get(&*format!("b{node}")).copied().unwrap_or(0);
-    let life = life::of(&culprit, &observed, &moments, &events);
-    let guilty = guilty::of(verdict.violation.as_deref().unwrap_or_default(), &culprit, &life);
+    let story =
+        [quorum::story, group::story, transaction::story].iter().find_map(|story| story(violation, &events));
+    let Story { subject, life, guilty } = story.unwrap_or_else(|| {
+        let subject = if culprit.offset.is_some() { "the record" } else { "the partition" };
+        let life = life::of(&culprit, partition, &observed, &moments, &events);
+        Story::new(subject, life, |life| guilty::of(violation, &culprit, life))
+    });
+    let deviations = remarks(&events, "fault", Kind::Fault);
     let spans = spans(&events, &lane_of, end);
     let data = Data {
         holds: verdict.violation.is_none(),
@@ -115,6 +134,8 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
                 (at, lane_of_node(m.node), m.epoch, m.leads, m.log_end, m.high_watermark)
             })
             .collect(),
+        subject,
+        deviations: &deviations,
         life: &life,
         guilty: &guilty,
         lanes,
@@ -123,31 +144,13 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let json = serde_json::to_string(&data).expect("numbers and texts");
     // A text of the run must not end the script.
     let html = PAGE.replace("\"DATA\"", &json.replace("</", "<\\/"));
-    Page { verdict, html, life, guilty, culprit, end }
+    Page { verdict, html, subject, deviations, life, guilty, culprit, end }
 }
 
 /// Brokers come first, then clients and members, then the others.
 fn order(lane: &str) -> usize {
     let kind = lane.trim_end_matches(|c: char| c.is_ascii_digit());
     ["b", "c", "m"].iter().position(|known| *known == kind).unwrap_or(3)
-}
-
-/// A line of the trace.
-struct Event<'a> {
-    /// Microseconds.
-    at: u64,
-    node: &'a str,
-    what: &'a str,
-}
-
-impl<'a> Event<'a> {
-    fn parse(line: &'a str) -> Option<Event<'a>> {
-        let (time, rest) = line.trim_start().split_once(' ')?;
-        let (ms, ns) = time.split_once('.')?;
-        let at = ms.parse::<u64>().ok()? * 1_000 + ns.parse::<u64>().ok()? / 1_000;
-        let (node, what) = rest.split_once(' ')?;
-        Some(Event { at, node, what: what.trim_start() })
-    }
 }
 
 fn messages<'a>(events: &[Event<'a>], lane_of: &BTreeMap<&str, usize>) -> Vec<Message<'a>> {

@@ -20,7 +20,7 @@ impl Run<'_> {
     /// with an old disk.
     pub(super) async fn start_copies(&mut self, nodes: &[usize]) {
         if !self.is_calm() {
-            return;
+            return self.soften();
         }
         for &node in nodes {
             let (world, copy) = (self.world, copy_name(node));

@@ -43,7 +43,7 @@ impl Run<'_> {
         if how == Crash::Power && !self.world.is_up(&name(node)) {
             match self.plan.oracle {
                 Oracle::Everything => self.world.crash(&name(node), how).await,
-                Oracle::Promise => self.softened += 1,
+                Oracle::Promise => self.soften(),
             }
         }
         self.down(node, how).await;
@@ -73,9 +73,24 @@ impl Run<'_> {
         if may {
             self.harmed_at = now;
         } else {
-            self.softened += 1;
+            self.soften();
         }
         may
+    }
+
+    /// Counts a fault that does less harm than the plan says.
+    pub(super) fn soften(&mut self) {
+        self.softened += 1;
+        self.world.remark(
+            "plan",
+            format_args!("fault: weakens this fault to a restart or to nothing, as no promise covers it"),
+        );
+    }
+
+    /// Counts a fault that has nobody to hit.
+    pub(super) fn miss(&mut self) {
+        self.missed += 1;
+        self.world.remark("plan", format_args!("fault: finds nobody to hit"));
     }
 
     /// Whether the cluster stands the loss of any one disk: what is committed is on two at least, everybody is there, every
@@ -133,6 +148,8 @@ impl Run<'_> {
         }
         if is_begin && is_due {
             self.swapped.insert(nodes);
+        } else if is_begin {
+            self.soften();
         }
         for node in nodes {
             self.downs[node] -= u32::from(!is_begin);
@@ -185,6 +202,7 @@ impl Run<'_> {
 
     /// A node meets a harm now.
     pub(super) fn harm(&mut self, node: usize, harm: Harm, for_ms: u64) {
+        self.world.remark("plan", format_args!("fault: hits b{node}"));
         let now = self.world.elapsed().as_millis() as u64;
         for (at, action) in moments(self.plan, now, aimed(node, harm, for_ms)) {
             self.schedule(at, action);
@@ -207,7 +225,7 @@ impl Run<'_> {
     /// [`ask_again`](Self::ask_again) does the rest.
     pub(super) async fn split_vote(&mut self, for_ms: u64) {
         let controls = self.quorum().into_iter().filter_map(|(node, view)| Some((view.controls?, node)));
-        let Some((epoch, asked)) = controls.max() else { return };
+        let Some((epoch, asked)) = controls.max() else { return self.miss() };
         let others: Vec<usize> = (1..=self.plan.nodes).filter(|node| *node != asked).collect();
         let (left, right) = others.split_at(others.len() / 2);
         self.part(left, right, for_ms);

@@ -136,7 +136,7 @@ impl Run<'_> {
         let Some(newest) = views.iter().max_by_key(|view| view.replayed) else { return missing };
         for view in &views {
             if !newest.members.voters.has(view.replica) {
-                missing.push(format!("{:?} is no voter of {:?}", view.replica, newest.members));
+                missing.push(format!("b{} is no voter with its present disk", view.replica.node));
             }
         }
         for topic in newest.image.topics() {

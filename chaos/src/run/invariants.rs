@@ -189,7 +189,7 @@ impl Invariants {
             let known = *self.quorum_leaders.entry(epoch).or_insert(leader);
             if known != leader {
                 return Err(format!(
-                    "RAFT-2: node {node} takes {leader} for the quorum's leader in epoch {epoch}, which {known} was"
+                    "RAFT-2: b{known} and b{leader} both lead the quorum in epoch {epoch}, as node {node} shows"
                 ));
             }
         }

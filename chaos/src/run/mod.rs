@@ -58,7 +58,7 @@ pub use spent::Spent;
 pub use verdict::Verdict;
 
 /// How often the invariants are looked at.
-const LOOK: Duration = Duration::from_millis(10);
+pub(crate) const LOOK: Duration = Duration::from_millis(10);
 /// How long a supervisor waits before it starts a process again whose disk has failed: faults of disks go on for a second.
 const RESTART_AFTER: Duration = Duration::from_secs(2);
 /// The operator's node.
@@ -111,7 +111,7 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
                 counts: world.counts(),
                 groups: run.groups,
                 seen: run.seen,
-                misplaced: run.misplaced,
+                misplaced: run.misplaced.clone(),
                 missed: run.missed,
                 softened: run.softened,
                 reached: situations::take(),
@@ -126,7 +126,11 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
         // The message of an assertion that checks an invariant begins with the invariant's id.
         let violation = if is_invariant(&text) { text } else { format!("PANIC: {text}") };
         let trace = lines.to_vec().into_iter().map(named).collect();
+        let (trace_hash, events, simulated) = lines.reached();
         Verdict {
+            trace_hash,
+            events,
+            simulated,
             violation: Some(violation.clone()),
             violations: vec![violation],
             trace,

@@ -175,10 +175,7 @@ impl Run<'_> {
                 }
             }
             Action::Aim(who, harm, for_ms) => {
-                let Some(node) = self.find(who) else {
-                    self.missed += 1;
-                    return;
-                };
+                let Some(node) = self.find(who) else { return self.miss() };
                 // A leader that was hit is a follower after the election, and may be found again.
                 let now = world.elapsed();
                 self.missed += u64::from(
@@ -215,7 +212,11 @@ impl Run<'_> {
                     self.down(node, Crash::Power).await;
                     world.put_disks(&name(node), copy);
                 } else {
+                    let softened = self.softened;
                     self.crash(node, Crash::Power).await;
+                    if softened == self.softened {
+                        self.soften();
+                    }
                 }
             }
             Action::MemberDown(member) => {
@@ -245,7 +246,7 @@ impl Run<'_> {
             }
             Action::SplitVote(for_ms) => self.split_vote(for_ms).await,
             // Removing a voter while another voter's disk is lost may leave no majority.
-            Action::Operate(Operation::RemoveVoter(_)) if self.is_any_lost() => {}
+            Action::Operate(Operation::RemoveVoter(_)) if self.is_any_lost() => self.soften(),
             Action::Operate(operation) => {
                 if matches!(operation, Operation::RemoveVoter(_)) {
                     self.removal_at = Some(world.elapsed());

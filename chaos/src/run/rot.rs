@@ -25,13 +25,16 @@ impl Run<'_> {
         let is_log =
             |(path, size): &(String, u64)| path.starts_with(&dir) && path.ends_with(".log") && 0 < *size;
         let logs: Vec<(String, u64)> = world.files(&name).into_iter().filter(is_log).collect();
-        let [(path, size), (next, _), ..] = &logs[..] else { return };
+        let [(path, size), (next, _), ..] = &logs[..] else { return self.miss() };
         let next: Option<i64> = next[dir.len()..].strip_suffix(".log").and_then(|base| base.parse().ok());
         let known = world.read_file(&name, checkpoint::RECOVERY_POINT_FILE).unwrap_or_default();
         let known =
             String::from_utf8(known).ok().and_then(|text| checkpoint::parse(&text)).unwrap_or_default();
         let durable = known.get(&(TOPIC.to_owned(), PartitionIndex(partition))).map(|offset| offset.0);
-        if next.is_none_or(|next| durable.is_none_or(|durable| durable < next)) || !self.may_harm() {
+        if next.is_none_or(|next| durable.is_none_or(|durable| durable < next)) {
+            return self.miss();
+        }
+        if !self.may_harm() {
             return;
         }
         let at = self.image_draws.below(*size);

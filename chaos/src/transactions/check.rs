@@ -73,9 +73,9 @@ pub fn check(transactions: &[Written], [written, copied]: &Found) -> Result<(), 
         let copies = &copied[partition];
         if values != copies {
             let at = values.iter().zip(copies).take_while(|(value, copy)| value == copy).count();
-            let (value, copy) = (values.get(at), copies.get(at));
+            let [value, copy] = [values, copies].map(|all| all.get(at).map_or("nothing", |value| value));
             return Err(format!(
-                "COPIED: at record {at} of partition {partition} is {value:?}, and its copy {copy:?}"
+                "COPIED: at record {at} of partition {partition} is {value}, and in its copy {copy}"
             ));
         }
     }

@@ -5,6 +5,7 @@ mod wire;
 pub(crate) mod zombie;
 
 use std::{
+    fmt::Display,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -70,6 +71,15 @@ fn begin(transactions: &Transactions) -> usize {
     all.len() - 1
 }
 
+/// Tells the trace the answer to a commit or an abort.
+fn tell_end<T>(env: &impl Env, name: &str, commits: bool, ended: &Result<T, impl Display>) {
+    let end = if commits { "commit" } else { "abort" };
+    match ended {
+        Ok(_) => env.remark(format_args!("transaction: is told that the {end} of {name} is done")),
+        Err(e) => env.remark(format_args!("transaction: is told that the {end} of {name} has failed: {e}")),
+    }
+}
+
 /// Writes one transaction after the other until it is told to stop.
 pub(crate) async fn write<E: Env>(
     env: E,
@@ -114,6 +124,7 @@ async fn write_one<E: Env>(
     }
     let commits = !env.random_u64().is_multiple_of(4);
     let ended = if commits { producer.commit().await } else { producer.abort().await };
+    tell_end(env, &format!("t{at}-{number:05}"), commits, &ended);
     let (is_committed, goes_on) = match ended {
         Ok(()) => (Some(commits), true),
         Err(TransactionError::Abort(_)) => (Some(false), producer.abort().await.is_ok()),
@@ -171,6 +182,7 @@ async fn copy_some<E: Env>(
         producer.begin()?;
         for record in records {
             let value = record.value.unwrap_or_default();
+            env.remark(format_args!("transaction: reads {} as committed", value.escape_ascii()));
             let copy =
                 ProducerRecord { partition: Some(record.partition), ..ProducerRecord::new(TOPICS[1], value) };
             drop(producer.post(copy).await);
@@ -221,7 +233,11 @@ async fn finish<E: Env>(env: E, bootstrap: String, writers: usize) -> Result<Fou
                     return Err(format!("STUCK: {topic}-{partition} has an open transaction"));
                 }
                 for record in consumer.poll().await.unwrap_or_default() {
-                    values.push(String::from_utf8_lossy(&record.value.unwrap_or_default()).into_owned());
+                    let value = String::from_utf8_lossy(&record.value.unwrap_or_default()).into_owned();
+                    env.remark(format_args!(
+                        "transaction: reads {value} as committed in {topic}-{partition}"
+                    ));
+                    values.push(value);
                 }
             }
         }

@@ -98,6 +98,10 @@ impl<E: Env> Wire<E> {
         let code = |answer: &InitProducerIdResponse| answer.error_code;
         let answer = self.ask(To::Coordinator, ApiKey::InitProducerId, [4, 5], &request, code).await?;
         self.has_unanswered = false;
+        self.client.env().remark(format_args!(
+            "transaction: starts a new producer of {}, in epoch {}",
+            self.id, answer.producer_epoch
+        ));
         Ok(Identity { id: ProducerId(answer.producer_id), epoch: answer.producer_epoch })
     }
 

@@ -20,7 +20,7 @@ use ottla_core::{env::Env, record::marker::Marker};
 use super::{
     PARTITIONS, TOPICS, Transactions, begin,
     check::Written,
-    client, create_topics,
+    client, create_topics, tell_end,
     wire::{Identity, Record, TIMEOUT, Version, Wire},
 };
 use crate::{NO_PANIC, workload::Target};
@@ -147,6 +147,7 @@ impl<E: Env> Zombie<E> {
         let number = begin(&self.transactions);
         self.wire.client.env().trace(format_args!("transaction {number}: {twist:?}, {producer:?}"));
         self.note(number, |written| written.is_committed = Some(false));
+        self.remark(format_args!("begins {}", self.name(number)));
         let first = self.record(producer, number);
         let offset = self.send(&first).await?;
         self.deliver_late(number).await;
@@ -159,7 +160,7 @@ impl<E: Env> Zombie<E> {
                 self.late = Some(Late::Replaced { record: second, number });
                 return Ok(None);
             }
-            Twist::LateRecord => return self.abort_before(&second).await.map(|()| None),
+            Twist::LateRecord => return self.abort_before(&second, number).await.map(|()| None),
             Twist::AbortsReplaced | Twist::EndsTwice | Twist::LateEnd | Twist::LateMarker => {}
         }
         self.send(&second).await?;
@@ -176,9 +177,7 @@ impl<E: Env> Zombie<E> {
             (Twist::AbortsReplaced, _) => {
                 let replaced = std::mem::replace(&mut next, self.wire.init().await?);
                 if self.wire.end(replaced, false).await.is_ok() {
-                    self.note(number, |written| {
-                        written.zombie = Some(format!("an abort after {}", second.value))
-                    });
+                    self.note_zombie(number, format!("an abort after {}", second.value));
                 }
             }
             (Twist::EndsTwice, _) => next = self.end(producer, commits, number).await?,
@@ -199,7 +198,7 @@ impl<E: Env> Zombie<E> {
         let sequence = self.sequences[partition as usize];
         self.sequences[partition as usize] += 1;
         let value = self.note(number, |written| {
-            let value = format!("{}-{number:05}-{}", self.wire.id, written.records.len());
+            let value = format!("{}-{}", self.name(number), written.records.len());
             written.records.push((partition, value.clone()));
             value
         });
@@ -220,6 +219,7 @@ impl<E: Env> Zombie<E> {
     ) -> Result<Identity, ClientError> {
         self.note(number, |written| written.is_committed = (!commits).then_some(false));
         let ended = self.wire.end(producer, commits).await;
+        tell_end(self.wire.client.env(), &self.name(number), commits, &ended);
         match ended {
             Ok(_) => self.note(number, |written| written.is_committed = Some(commits)),
             Err(ClientError::Broker(ErrorCode::InvalidTxnState, _)) => {
@@ -231,9 +231,9 @@ impl<E: Env> Zombie<E> {
     }
 
     /// Aborts a transaction, and then writes its record: before the marker, or behind it.
-    async fn abort_before(&mut self, record: &Record) -> Result<(), ClientError> {
+    async fn abort_before(&mut self, record: &Record, number: usize) -> Result<(), ClientError> {
         self.wire.add(record).await?;
-        self.wire.end(record.producer, false).await?;
+        self.end(record.producer, false, number).await?;
         self.wire.client.env().sleep(Duration::from_millis(self.draw(30))).await;
         self.wire.produce(record).await.map(drop)
     }
@@ -241,6 +241,9 @@ impl<E: Env> Zombie<E> {
     /// Lets the request of an earlier transaction arrive. The judge sees in the end whether it has harmed the open one.
     async fn deliver_late(&mut self, open: usize) {
         self.note(open, |written| written.steps.extend(self.late.as_ref().map(Late::words)));
+        if let Some(late) = &self.late {
+            self.remark(format_args!("disturbs {}: {}", self.name(open), late.words()));
+        }
         match self.late.take() {
             Some(Late::End { producer, commits }) => drop(self.wire.end(producer, commits).await),
             Some(Late::Marker { producer, partition, marker }) => {
@@ -248,11 +251,9 @@ impl<E: Env> Zombie<E> {
             }
             Some(Late::Replaced { record, number }) => {
                 if self.send(&record).await.is_ok() {
-                    self.note(number, |written| written.zombie = Some(record.value));
+                    self.note_zombie(number, record.value);
                 } else if self.wire.end(record.producer, true).await.is_ok() {
-                    self.note(number, |written| {
-                        written.zombie = Some(format!("the commit of {}", record.value))
-                    });
+                    self.note_zombie(number, format!("the commit of {}", record.value));
                 }
             }
             None => {}
@@ -267,9 +268,23 @@ impl<E: Env> Zombie<E> {
         consumer.read_committed();
         consumer.assign(TOPICS[0], record.partition, Position::Offset(offset)).await?;
         if consumer.poll().await?.iter().any(|read| read.offset == offset) {
+            self.remark(format_args!("reads {} as committed", record.value));
             self.note(number, |written| written.read_early = Some(record.value.clone()));
         }
         Ok(())
+    }
+
+    fn name(&self, number: usize) -> String {
+        format!("{}-{number:05}", self.wire.id)
+    }
+
+    fn remark(&self, what: std::fmt::Arguments<'_>) {
+        self.wire.client.env().remark(format_args!("transaction: {what}"));
+    }
+
+    fn note_zombie(&self, number: usize, request: String) {
+        self.remark(format_args!("has succeeded with {request} as the replaced producer"));
+        self.note(number, |written| written.zombie = Some(request));
     }
 
     fn note<T>(&self, number: usize, change: impl FnOnce(&mut Written) -> T) -> T {

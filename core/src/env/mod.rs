@@ -107,6 +107,12 @@ pub trait Env: Clone + Send + Sync + 'static {
         let _ = event;
     }
 
+    /// Tells the reader of a simulation's trace what a node does, as `subject: sentence`. A remark is no event: it changes
+    /// neither the hash nor the numbers of events.
+    fn remark(&self, remark: fmt::Arguments<'_>) {
+        let _ = remark;
+    }
+
     /// A point at which somebody else may come between: nothing in production. Simulation lets time pass there in some
     /// runs, so that a race with what goes on meanwhile can happen in one thread.
     fn race(&self, point: &'static str) -> impl Future<Output = ()> + Send {

@@ -1,0 +1,136 @@
+//! The verdict of a run, for people and for programs.
+
+use std::{
+    fmt::Debug,
+    process::{Command, ExitCode},
+    sync::LazyLock,
+};
+
+use clap::Args;
+use ottla_chaos::{Plan, Verdict, check::Misplaced};
+
+use super::exit_code;
+
+/// The commit of the simulated code, with `-dirty` if the sources differed from it.
+pub(super) static COMMIT: LazyLock<String> =
+    LazyLock::new(|| checked_out().unwrap_or_else(|| env!("SIMULATES_COMMIT").into()));
+
+/// The commit that is checked out. It is the program's own only if cargo runs the
+/// program, and has just built it.
+fn checked_out() -> Option<String> {
+    let sources = std::env::var("CARGO_MANIFEST_DIR").ok().filter(|dir| dir == env!("CARGO_MANIFEST_DIR"))?;
+    let output =
+        Command::new("git").args(["-C", &sources, "describe", "--always", "--dirty"]).output().ok()?;
+    let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
+    Some(text.trim().to_owned())
+}
+
+#[derive(Args)]
+pub(super) struct Telling {
+    /// Prints the last lines of the trace.
+    #[arg(long, default_value_t = 0)]
+    trace: usize,
+    /// Prints the trace from this second of the run on, as many lines as `--trace` says, or all.
+    #[arg(long, value_name = "SECONDS")]
+    since: Option<f64>,
+    /// Prints the verdict as JSON, and nothing else.
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+impl Telling {
+    /// How many lines of the trace are to be kept.
+    pub(super) fn keep(&self) -> usize {
+        if self.since.is_some() { usize::MAX } else { self.trace }
+    }
+
+    fn tell_trace(&self, verdict: &Verdict) {
+        let time = |line: &&String| line.split_whitespace().next().and_then(|ms| ms.parse::<f64>().ok());
+        let is_before = |line: &&String| time(line).zip(self.since).is_some_and(|(ms, s)| ms < s * 1_000.0);
+        let mut lines = verdict.trace.iter().skip_while(is_before).peekable();
+        if self.since.is_some() && lines.peek().is_none() {
+            eprintln!(
+                "chaos: the run ends before --since, which takes seconds; the trace shows milliseconds"
+            );
+        }
+        let most = if self.trace == 0 { usize::MAX } else { self.trace };
+        lines.take(most).for_each(|line| println!("{line}"));
+    }
+}
+
+pub(super) fn tell(plan: &Plan, verdict: &Verdict, telling: &Telling) -> ExitCode {
+    if telling.json {
+        println!("{}", json(plan, verdict));
+    } else {
+        telling.tell_trace(verdict);
+        tell_counts("world", &verdict.counts);
+        tell_counts("coordinators", &verdict.groups);
+        tell_counts("members", &verdict.seen);
+        if let Some(told) = unlike_the_plan(verdict.missed, verdict.softened) {
+            println!("{told}");
+        }
+        if let Misplaced { repeated, reordered, first: Some(first) } = &verdict.misplaced {
+            println!("{repeated} records are stored again, and {reordered} out of their order: {first}");
+        }
+        verdict.violations.iter().skip(1).for_each(|violation| println!("also {violation}"));
+        println!("{}", sentence(verdict));
+    }
+    exit_code(verdict.violation.is_none())
+}
+
+/// Says which faults were others than the plan has.
+pub(super) fn unlike_the_plan(missed: u64, softened: u64) -> Option<String> {
+    let told = [
+        (missed, "found nobody to hit"),
+        (
+            softened,
+            "did less harm than planned, since no promise covers it (--set oracle=Everything does all)",
+        ),
+    ];
+    let told: Vec<String> = told
+        .iter()
+        .filter(|(count, _)| 0 < *count)
+        .map(|(count, what)| format!("{count} of the faults {what}"))
+        .collect();
+    (!told.is_empty()).then(|| told.join("; "))
+}
+
+pub(super) fn sentence(v: &Verdict) -> String {
+    let what = v.violation.clone().map_or("holds".to_owned(), |violation| format!("VIOLATED {violation}"));
+    let (ack, time) = (v.acknowledged, v.simulated.as_secs_f64());
+    format!(
+        "{what}; {ack} acknowledged in {time:.1} simulated seconds; {} events, trace {:016x}",
+        v.events, v.trace_hash
+    )
+}
+
+pub(super) fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {
+    serde_json::json!({
+        "seed": plan.seed,
+        "commit": *COMMIT,
+        "plan": v.violation.as_ref().map(|_| plan.to_string()),
+        "holds": v.violation.is_none(),
+        "id": v.id(),
+        "violation": v.violation,
+        "acknowledged": v.acknowledged,
+        "simulated_seconds": v.simulated.as_secs_f64(),
+        "events": v.events,
+        "trace": format!("{:016x}", v.trace_hash),
+        "violations": v.violations,
+        "faults_missed": v.missed,
+        "faults_softened": v.softened,
+    })
+}
+
+/// Prints a line with the counts that are above 0, by the names of their fields.
+pub(super) fn tell_counts(label: &str, counts: &dyn Debug) {
+    let fields = format!("{counts:?}");
+    let named = fields.split(['{', '}', ',']).filter_map(|field| field.trim().split_once(": "));
+    let told: Vec<String> = named
+        .filter(|(_, count)| *count != "0")
+        .map(|(name, count)| format!("{} {count}", name.replace('_', " ")))
+        .collect();
+    if !told.is_empty() {
+        println!("{label}: {}", told.join(", "));
+    }
+}

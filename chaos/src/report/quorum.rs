@@ -1,0 +1,57 @@
+//! The story of the quorum: votes, leaders and commits.
+
+use super::trace::{Event, Kind, Step, Story, crashes, number_after, remarks};
+
+/// The story of a violation, if that is one of the quorum.
+pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
+    if !violation.starts_with("RAFT-") && !violation.starts_with("META-") {
+        return None;
+    }
+    let life = [remarks(events, "quorum", Kind::Decision), crashes(events)].concat();
+    Some(Story::new("the quorum", life, |life| match number_after(violation, "epoch") {
+        Some(epoch) if violation.starts_with("RAFT-2") => two_leaders(life, epoch),
+        _ => lost_commit(life),
+    }))
+}
+
+/// The votes and leaders of an epoch, and a crash between two votes of one node.
+fn two_leaders(life: &[Step], epoch: i64) -> Vec<&Step> {
+    let of_epoch = |start: &'static str| {
+        life.iter().filter(move |step| {
+            step.what.starts_with(start) && number_after(&step.what, "epoch") == Some(epoch)
+        })
+    };
+    let twice = of_epoch("votes").find_map(|first| {
+        Some((first, of_epoch("votes").find(|other| other.node == first.node && other.what != first.what)?))
+    });
+    let Some((first, second)) = twice else { return of_epoch("votes").chain(of_epoch("leads")).collect() };
+    let crash = life
+        .iter()
+        .find(|s| s.kind == Kind::Fault && s.node == first.node && (first.at..second.at).contains(&s.at));
+    [first, second].into_iter().chain(crash).collect()
+}
+
+/// A leader that lacks what another node commits, with that commit; or else the last leader.
+fn lost_commit(life: &[Step]) -> Vec<&Step> {
+    let all = |start: &'static str| life.iter().filter(move |step| step.what.starts_with(start));
+    let [epoch, offset] = ["epoch", "offset"].map(|word| move |step: &Step| number_after(&step.what, word));
+    let lacks = all("leads").find_map(|lead| {
+        let commit =
+            all("commits").find(|commit| epoch(commit) < epoch(lead) && offset(lead) < offset(commit))?;
+        Some(vec![commit, lead])
+    });
+    lacks.unwrap_or_else(|| all("leads").next_back().into_iter().collect())
+}
+
+/// Whether the controller saw the commit of the decision with which `events` begin.
+pub(super) fn is_committed(events: &[Event<'_>]) -> bool {
+    let own = events.iter().filter(|event| event.node == events[0].node);
+    let mut remarks =
+        own.take_while(|event| !event.what.starts_with("crash ")).filter_map(|event| event.remark("quorum"));
+    let appended = remarks.next().unwrap_or_default();
+    remarks.any(|what| {
+        what.starts_with("commits")
+            && number_after(what, "epoch") == number_after(appended, "epoch")
+            && number_after(appended, "offset") <= number_after(what, "offset")
+    })
+}

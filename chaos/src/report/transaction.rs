@@ -1,0 +1,109 @@
+//! The story of a transaction: what its client was told, and the records and markers in the logs.
+
+use std::collections::BTreeSet;
+
+use super::trace::{Event, Kind, Step, Story, crashes, number_after, remarks, words};
+
+/// The story of a violation, if that names a record of a transaction, or a transaction is stuck.
+pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
+    let mut seen = BTreeSet::new();
+    let mut writes = remarks(events, "batch", Kind::Disk);
+    // The leader writes first. Followers and compaction write the same again.
+    writes.retain(|write| seen.insert(write.what.clone()));
+    let is_stuck = violation.starts_with("STUCK") && !violation.contains("after the last fault");
+    let open = || writes.iter().find(|write| !is_marker(write) && marker_of(write, &writes).is_none());
+    let records = records_in(if is_stuck { &open()?.what } else { violation });
+    let transactions: Vec<&str> =
+        records.iter().filter_map(|record| Some(record.rsplit_once('-')?.0)).collect();
+    let is_part = |step: &&Step| transactions.iter().any(|name| step.what.contains(name));
+    let told = remarks(events, "transaction", Kind::Client);
+    let own: Vec<&Step> = writes.iter().chain(&told).filter(is_part).collect();
+    let markers = own.iter().filter_map(|write| marker_of(write, &writes));
+    let times =
+        || own.iter().copied().filter(|step| !is_read(step)).chain(markers.clone()).map(|step| step.at);
+    let during = times().min()?..=times().max()?;
+    let is_beside = |step: &&Step| {
+        let is_alike = |own: &&Step| match step.kind {
+            Kind::Disk => producer(own) == producer(step),
+            _ => own.node == step.node,
+        };
+        is_part(step) || !is_read(step) && during.contains(&step.at) && own.iter().any(is_alike)
+    };
+    let mut life: Vec<Step> = writes.iter().chain(&told).filter(is_beside).cloned().collect();
+    life.extend(crashes(events).into_iter().filter(|crash| *during.start() <= crash.at));
+    Some(Story::new("the transaction", life, |life| guilty(violation, &records, life)))
+}
+
+/// The values of records in a sentence, such as `t0-00013-2`: writer, transaction and record.
+fn records_in(sentence: &str) -> Vec<&str> {
+    let is_record = |word: &&str| {
+        let numbers = word.strip_prefix(['t', 'z']).unwrap_or_default().split('-');
+        numbers.map(|number| number.parse::<u32>().is_ok()).eq([true; 3])
+    };
+    words(sentence).filter(is_record).collect()
+}
+
+fn producer(write: &Step) -> Option<i64> {
+    number_after(&write.what, "producer")
+}
+
+fn partition(write: &Step) -> Option<&str> {
+    words(write.what.split_once(" to ")?.1).next()
+}
+
+fn is_read(step: &Step) -> bool {
+    step.what.starts_with("reads")
+}
+
+fn is_marker(write: &Step) -> bool {
+    write.kind == Kind::Disk && write.what.contains(" marker ")
+}
+
+/// The marker that decides the fate of a write: its producer's next in the partition.
+fn marker_of<'a>(write: &Step, steps: &'a [Step]) -> Option<&'a Step> {
+    let later = &steps[steps.partition_point(|step| step.at < write.at)..];
+    later.iter().find(|s| {
+        is_marker(s)
+            && (producer(s), partition(s)) == (producer(write), partition(write))
+            && number_after(&write.what, "offset") < number_after(&s.what, "offset")
+    })
+}
+
+fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a Step> {
+    let id = violation.split(':').next().unwrap_or_default();
+    let names = |step: &&Step| records.iter().any(|record| step.what.contains(record));
+    let told = || life.iter().filter(|step| step.kind == Kind::Client);
+    let writes = life.iter().filter(|step| step.kind == Kind::Disk).filter(names);
+    let writes = writes.filter(|write| id == "COPIED" || !write.what.contains(" to copied-"));
+    match id {
+        "READ OPEN" => writes.chain(told().filter(names).filter(|step| is_read(step))).collect(),
+        "ZOMBIE" => {
+            let accepted = told().rfind(|step| step.what.starts_with("has succeeded"));
+            let before = || told().filter(|step| accepted.is_some_and(|accepted| step.at <= accepted.at));
+            before().rfind(|step| step.what.starts_with("starts")).into_iter().chain(accepted).collect()
+        }
+        _ => {
+            let mut steps: Vec<&Step> =
+                writes.flat_map(|write| [Some(write), marker_of(write, life)]).flatten().collect();
+            let is_own = |step: &&Step| {
+                words(&step.what)
+                    .any(|word| records[0].rsplit_once('-').is_some_and(|(name, _)| name == word))
+            };
+            steps.extend(
+                told().filter(is_own).filter(|step| id != "COPIED" && !step.what.starts_with("begins")),
+            );
+            if id == "ABORTED" {
+                steps.extend(told().filter(names).find(|step| is_read(step)));
+            }
+            // A node that starts again rebuilds what it knows of transactions.
+            let last = steps.iter().map(|step| step.at).max().filter(|_| id != "STUCK").unwrap_or(u64::MAX);
+            let is_of_a_writer =
+                |crash: &&Step| steps.iter().any(|s| s.node == crash.node && s.at < crash.at);
+            let crash = life
+                .iter()
+                .filter(|s| matches!(s.kind, Kind::Fault | Kind::End) && s.at < last)
+                .find(is_of_a_writer);
+            steps.into_iter().chain(crash).collect()
+        }
+    }
+}
