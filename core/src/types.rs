@@ -156,8 +156,23 @@ impl ops::Add<Duration> for Mono {
 }
 
 /// A 128-bit id of a topic, cluster or directory; Kafka prints it as 22 characters of base64.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Uuid(pub [u8; 16]);
+
+/// The order of the bytes, without a call of `memcmp` at each node of a map.
+impl Ord for Uuid {
+    #[inline]
+    fn cmp(&self, other: &Uuid) -> std::cmp::Ordering {
+        u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+    }
+}
+
+impl PartialOrd for Uuid {
+    #[inline]
+    fn partial_cmp(&self, other: &Uuid) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl Uuid {
     /// 'No id'.

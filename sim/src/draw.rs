@@ -6,6 +6,8 @@ use rand_chacha::{
     rand_core::{Rng, SeedableRng},
 };
 
+use crate::trace::fnv;
+
 /// Draws of one run.
 #[derive(Clone, Copy, Debug)]
 pub struct Draws {
@@ -20,9 +22,13 @@ impl Draws {
 
     /// Sixty-four bits for the `n`-th draw of `entity` in `domain`.
     pub fn bits(&self, domain: &str, entity: u64, n: u64) -> u64 {
+        self.keyed(fnv(domain.as_bytes()), entity, n)
+    }
+
+    fn keyed(&self, domain: u64, entity: u64, n: u64) -> u64 {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&self.seed.to_le_bytes());
-        key[8..16].copy_from_slice(&crate::trace::fnv(domain.as_bytes()).to_le_bytes());
+        key[8..16].copy_from_slice(&domain.to_le_bytes());
         key[16..24].copy_from_slice(&entity.to_le_bytes());
         key[24..].copy_from_slice(&n.to_le_bytes());
         ChaCha8Rng::from_seed(key).next_u64()
@@ -30,7 +36,7 @@ impl Draws {
 
     /// A stream of draws for one purpose.
     pub fn stream(&self, domain: &'static str, entity: u64) -> Stream {
-        Stream { draws: *self, domain, entity, n: 0 }
+        Stream { draws: *self, domain: fnv(domain.as_bytes()), entity, n: 0 }
     }
 }
 
@@ -38,7 +44,7 @@ impl Draws {
 #[derive(Clone, Debug)]
 pub struct Stream {
     draws: Draws,
-    domain: &'static str,
+    domain: u64,
     entity: u64,
     n: u64,
 }
@@ -47,7 +53,7 @@ impl Stream {
     /// The next sixty-four bits.
     pub fn bits(&mut self) -> u64 {
         self.n += 1;
-        self.draws.bits(self.domain, self.entity, self.n)
+        self.draws.keyed(self.domain, self.entity, self.n)
     }
 
     /// A number below `bound`.

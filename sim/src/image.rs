@@ -125,20 +125,35 @@ pub(crate) struct DiskState {
     pub(crate) crash_draws: Stream,
 }
 
+/// A name, and all names below it.
+fn tree(names: &BTreeMap<String, Entry>, root: &String) -> Vec<String> {
+    let alike =
+        names.range::<String, _>(root..).map(|(path, _)| path).take_while(|path| path.starts_with(root));
+    alike.filter(|path| matches!(path.as_bytes().get(root.len()), None | Some(b'/'))).cloned().collect()
+}
+
+/// Writes into the image of a file, which grows as needed.
+fn put(image: &mut Vec<u8>, at: usize, bytes: &[u8]) {
+    if image.len() < at {
+        image.resize(at, 0);
+    }
+    let (inside, behind) = bytes.split_at(bytes.len().min(image.len() - at));
+    image[at..at + inside.len()].copy_from_slice(inside);
+    image.extend_from_slice(behind);
+}
+
 pub(crate) fn apply_change(names: &mut BTreeMap<String, Entry>, change: &NameChange) {
     match change {
         NameChange::Set(path, Some(entry)) => {
             names.insert(path.clone(), entry.clone());
         }
         NameChange::Set(path, None) => {
-            let inside = format!("{path}/");
-            names.retain(|p, _| p != path && !p.starts_with(&inside));
+            for path in tree(names, path) {
+                names.remove(&path);
+            }
         }
         NameChange::Rename(from, to) => {
-            let inside = format!("{from}/");
-            let moved: Vec<String> =
-                names.keys().filter(|p| *p == from || p.starts_with(&inside)).cloned().collect();
-            for path in moved {
+            for path in tree(names, from) {
                 let entry = names.remove(&path).expect("it was listed");
                 names.insert(format!("{to}{}", &path[from.len()..]), entry);
             }
@@ -179,11 +194,8 @@ pub(crate) fn change_dir(change: &NameChange) -> &str {
 impl Inode {
     pub(crate) fn write(&mut self, at: usize, bytes: &[u8]) {
         let end = at + bytes.len();
-        if self.cached.len() < end {
-            self.cached.resize(end, 0);
-            self.len_dirty = true;
-        }
-        self.cached[at..end].copy_from_slice(bytes);
+        self.len_dirty |= self.cached.len() < end;
+        put(&mut self.cached, at, bytes);
         self.dirty.extend(at / SECTOR..end.div_ceil(SECTOR));
         // A disk has spare sectors.
         self.unreadable.retain(|sector| !(at / SECTOR..end.div_ceil(SECTOR)).contains(sector));
@@ -204,11 +216,7 @@ impl Inode {
 
     /// Puts a sector into the medium's image; the length is a matter of its own.
     pub(crate) fn put_durable(&mut self, sector: usize, bytes: &[u8]) {
-        let (start, end) = (sector * SECTOR, sector * SECTOR + bytes.len());
-        if self.durable.len() < end {
-            self.durable.resize(end, 0);
-        }
-        self.durable[start..end].copy_from_slice(bytes);
+        put(&mut self.durable, sector * SECTOR, bytes);
     }
 }
 

@@ -403,7 +403,8 @@ impl<F: File> BatchReader<'_, F> {
         self.buf.drain(..(self.at - self.buf_at) as usize);
         self.buf_at = self.at;
         let start = self.buf.len();
-        self.buf.resize(len.max(READ_BYTES), 0);
+        let left = self.size.saturating_sub(self.at).min(READ_BYTES as u64);
+        self.buf.resize(len.max(left as usize), 0);
         let read = self.file.read_at(self.buf_at + start as u64, &mut self.buf[start..])?;
         self.buf.truncate(start + read);
         Ok(len <= self.buf.len())
