@@ -1,4 +1,4 @@
-//! How fast runs are: simulated seconds for each real one, on one core. `cargo bench -p ottla-chaos --bench speed`
+//! How fast runs are: simulated seconds for each real one, on one core. `cargo bench -p ottla-chaos --bench speed --profile sweep`
 #![allow(clippy::disallowed_methods)]
 
 use std::time::Instant;
@@ -35,6 +35,8 @@ fn alone(seed: u64) -> Plan {
         clients,
         partitions: 4,
         members: Vec::new(),
+        transactional: 0,
+        zombies: 0,
         readers: 0,
         images: 0,
         checkpoint_ms: 5_000,
@@ -63,6 +65,8 @@ fn cluster(seed: u64) -> Plan {
         clients: clients(15),
         readers: 0,
         members: vec![member; 2],
+        // The zombie and the copier feed the judge of transactions. More writers would add to the 500 operations.
+        transactional: 0,
         partitions: 4,
         // Members would miss what they never read.
         retained_bytes: 0,

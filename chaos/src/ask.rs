@@ -2,12 +2,12 @@
 
 use std::str::FromStr;
 
+use ottla_chaos_run::aimed;
 use ottla_sim::draw::Draws;
 
 use crate::{
     guarantees::Configuration,
     plan::{Event, Fault, Harm, Plan, Who},
-    run::nemesis::aimed,
 };
 
 /// The nodes that a fault hits.

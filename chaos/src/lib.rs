@@ -24,31 +24,14 @@
 //! `core/src/env/contract.rs` checks durability and errors on the disk in memory, the simulated disk, and, by `.ci/power`, on ext4
 //! and XFS that are shut down under load. The simulated disk may lose more than these do.
 
-/// A run makes and drops millions of small values; the system's allocator takes a fifth of its time.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 pub mod ask;
-pub mod check;
 pub mod explain;
-pub mod group;
 pub mod guarantees;
-pub mod history;
-pub mod live;
 pub mod mutants;
-pub mod plan;
-pub mod readers;
 pub mod report;
-pub mod run;
 pub mod shrink;
-pub mod transactions;
 
 mod promises;
-mod serve;
-mod workload;
 
-pub use plan::Plan;
-pub use run::{Verdict, run};
-pub use serve::serve;
-
-const NO_PANIC: &str = "a run ends with its first panic";
+pub use ottla_chaos_plan::{self as plan, Plan};
+pub use ottla_chaos_run::{Verdict, check, group, history, live, readers, run, serve, transactions};

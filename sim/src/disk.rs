@@ -379,8 +379,8 @@ impl Disk for SimDisk {
             format_args!("write inode={} at={at} len={} hash={:016x}", file.inode, bytes.len(), hash(&bytes)),
             || {
                 let path = self.names(&[file.inode]);
-                for batch in written::of_transactions(&path, &bytes) {
-                    self.env_world.remark(&self.life.node, format_args!("batch: {batch}"));
+                for remark in written::remarks(&path, &bytes) {
+                    self.env_world.remark(&self.life.node, format_args!("{remark}"));
                 }
                 written::with_offsets(path, &bytes)
             },
@@ -392,9 +392,10 @@ impl Disk for SimDisk {
                 return Err(failing("writing"));
             }
             let capacity = disk.faults.capacity_bytes;
-            let used = disk.used_bytes() + bytes.len() as u64;
+            let is_full = capacity != u64::MAX
+                && capacity.saturating_add(RESERVED_BYTES) < disk.used_bytes() + bytes.len() as u64;
             let is_taken = disk.draws.chance(disk.faults.room_taken) && disk.needs_room(file.inode);
-            if is_taken || capacity.saturating_add(RESERVED_BYTES) < used {
+            if is_taken || is_full {
                 counts.failed_operations += 1;
                 return Err(io::Error::new(
                     io::ErrorKind::StorageFull,
@@ -460,7 +461,14 @@ impl Disk for SimDisk {
             self.env_world.trace(&self.life.node, format_args!("the sync will fail"));
         }
         match begun {
-            Ok((due_ns, fails)) => self.ticket(due_ns, What::Sync { fails }),
+            Ok((due_ns, fails)) => {
+                let end = if fails { "fail" } else { "end" };
+                self.env_world.remark(
+                    &self.life.node,
+                    format_args!("sync: is to {end} at {:.4} s", due_ns as f64 / 1e9),
+                );
+                self.ticket(due_ns, What::Sync { fails })
+            }
             Err(e) => self.ticket(0, What::Failed(Some(e))),
         }
     }

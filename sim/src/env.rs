@@ -71,7 +71,7 @@ impl Env for SimEnv {
 
     fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let _ = name;
-        self.world.spawn_of(&self.life, task);
+        self.world.spawn_of(&self.life, Box::pin(task));
     }
 
     fn cores(&self) -> usize {

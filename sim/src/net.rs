@@ -272,6 +272,13 @@ fn request(bytes: &[u8]) -> Option<String> {
     is_one.then(|| format!("request {id}: api {} version {}", number(4), number(6)))
 }
 
+/// Reads the number of the request that a whole frame answers.
+fn answer(bytes: &[u8]) -> Option<String> {
+    let (len, rest) = bytes.split_first_chunk()?;
+    let id = i32::from_be_bytes(*rest.first_chunk()?);
+    (u32::from_be_bytes(*len) as usize == rest.len()).then(|| format!("answer {id}"))
+}
+
 impl SimNetwork {
     fn alive(&self) -> io::Result<()> {
         self.life.check()
@@ -443,6 +450,7 @@ impl SimStream {
         let blocked = state.net.is_blocked(from, to);
         let peer_up = state.nodes.get(&**to).is_some_and(|n| n.life.is_some());
         let latency = state.net.latency_ns(from, to);
+        let is_lost = 1_000 * state.net.faults.latency_max_us < latency;
         drop(state);
         let mut inner = self.out.lock();
         let arrival_ns = if inner.silent || blocked || inner.held {
@@ -456,8 +464,20 @@ impl SimStream {
         self.network.world.trace_with(
             from,
             format_args!("send {to} len={} hash={:016x} takes={takes_us}", bytes.len(), hash(&bytes)),
-            || if self.asks { request(&bytes).unwrap_or_default() } else { String::new() },
+            || {
+                if self.asks {
+                    request(&bytes).unwrap_or_default()
+                } else {
+                    answer(&bytes).unwrap_or_default()
+                }
+            },
         );
+        if is_lost && arrival_ns != u64::MAX {
+            self.network.world.remark(
+                from,
+                format_args!("network: loses a segment to {to}, which comes {} ms late", latency / 1_000_000),
+            );
+        }
         if inner.silent {
             if peer_up && !blocked {
                 // The kernel that came back knows nothing of the connection.

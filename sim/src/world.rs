@@ -28,6 +28,9 @@ use crate::{
     trace::{Lines, Trace},
 };
 
+/// A boxed task: the executor is compiled once for all of them.
+type Task = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
+
 /// How a node goes down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Crash {
@@ -376,11 +379,11 @@ impl World {
         F: Future<Output = ()> + Send + 'static,
     {
         let handle = self.state().nodes[name].handle.clone().expect("the node is up");
-        drop(handle.spawn(task));
+        drop(handle.spawn(Box::pin(task) as Task));
     }
 
     /// Spawns a task of a process on its node, whoever has called it: it ends with the process.
-    pub(crate) fn spawn_of(&self, life: &Arc<Life>, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn_of(&self, life: &Arc<Life>, task: Task) {
         let handle = {
             let state = self.state();
             let own = state.nodes.get(&*life.node);
@@ -421,7 +424,11 @@ impl World {
             for (path, disk) in
                 state.disks.iter_mut().filter(|(path, _)| path.starts_with(&format!("{name}:")))
             {
+                let before = self.0.keeps_trace.then(|| disk.clone());
                 disk.crash(how, now, &mut state.counts);
+                for loss in before.iter().flat_map(|before| crate::written::losses(before, disk)) {
+                    state.trace.remark(now, name, format_args!("{loss}"));
+                }
                 state.trace.add(now, name, format_args!("disk {path} {}", disk.digest()));
             }
             state.net.crash(name, how, now);

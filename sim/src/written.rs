@@ -1,11 +1,16 @@
-//! The content of a write to a log, in words for the trace.
+//! The changes of logs, in words for the trace.
 
-use ottla_core::record::{
-    BatchView,
-    batch::{batches, records},
-    marker::Marker,
-    retain::plain,
+use ottla_core::{
+    env::disk::parent,
+    record::{
+        BatchView,
+        batch::{batches, records},
+        marker::Marker,
+        retain::plain,
+    },
 };
+
+use crate::image::DiskState;
 
 /// The longest value that is quoted.
 const QUOTED_BYTES: usize = 32;
@@ -24,9 +29,45 @@ pub(crate) fn with_offsets(path: String, bytes: &[u8]) -> String {
     }
 }
 
+/// The remarks about a write.
+pub(crate) fn remarks(path: &str, bytes: &[u8]) -> Vec<String> {
+    path.strip_suffix(".cleaned")
+        .map_or_else(|| of_transactions(path, bytes), |path| of_compaction(path, bytes))
+}
+
+/// A sentence for each range of offsets without records.
+fn of_compaction(path: &str, bytes: &[u8]) -> Vec<String> {
+    let mut told = Vec::new();
+    for batch in batches_of(path, bytes) {
+        let (plain, mut from) = (plain(&batch).unwrap_or_default(), batch.base_offset());
+        let kept = records(&plain).map(|record| batch.base_offset() + record.offset_delta);
+        for next in kept.chain([batch.last_offset() + 1]) {
+            if from < next {
+                told.push(format!("{}: compacts offsets {from} to {} away", parent(path), next.0 - 1));
+            }
+            from = next + 1;
+        }
+    }
+    told
+}
+
+/// The remarks about the logs that a crash has changed.
+pub(crate) fn losses(before: &DiskState, after: &DiskState) -> Vec<String> {
+    let logs = before.names.keys().filter(|path| path.ends_with(".log"));
+    let lost = |path: &String| match (before.read(path)?, after.read(path)) {
+        (_, None) => Some(format!(
+            "{}: loses the file {path}, whose name no sync of a directory covered",
+            parent(path)
+        )),
+        (had, Some(has)) => (!has.starts_with(&had))
+            .then(|| format!("{}: loses bytes of {path} that no sync covered", parent(path))),
+    };
+    logs.filter_map(lost).collect()
+}
+
 /// A sentence for each record and marker of a transaction. Records whose values are no short texts are left out.
-pub(crate) fn of_transactions(path: &str, bytes: &[u8]) -> Vec<String> {
-    let (partition, mut told) = (path.split('/').next().unwrap_or_default(), Vec::new());
+fn of_transactions(path: &str, bytes: &[u8]) -> Vec<String> {
+    let (partition, mut told) = (parent(path), Vec::new());
     for batch in batches_of(path, bytes).filter(BatchView::is_transactional) {
         let (producer, epoch) = (batch.producer_id().map_or(-1, |id| id.0), batch.producer_epoch());
         for record in records(&plain(&batch).unwrap_or_default()) {
@@ -40,7 +81,7 @@ pub(crate) fn of_transactions(path: &str, bytes: &[u8]) -> Vec<String> {
             };
             let offset = batch.base_offset() + record.offset_delta;
             told.push(format!(
-                "writes {what} to {partition} at offset {offset}, for producer {producer} in epoch {epoch}"
+                "batch: writes {what} to {partition} at offset {offset}, for producer {producer} in epoch {epoch}"
             ));
         }
     }

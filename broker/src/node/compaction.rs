@@ -182,7 +182,7 @@ impl<E: Env> Cleaner<E> {
                 Step::Replace(new) => {
                     self.disk.sync(&new.files, &[]).await?;
                     let Some((dir, replaced)) = partition.replace(*new) else { return gives_up() };
-                    self.env.remark(format_args!("{topic}-{index}: replaces segments by a compacted one"));
+
                     self.disk.sync(&[], &[dir.as_str()]).await?;
                     for path in partition.retire(&replaced) {
                         match self.disk.remove_beside(&path).await {

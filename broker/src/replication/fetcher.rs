@@ -492,8 +492,9 @@ impl<E: Env> Fetcher<E> {
                     Err(code) if self.wait_for_room(all, key, code) => continue,
                     Err(code) => code,
                 };
+                let (topic, index) = (&partition.topic, partition.index);
+                all.env.remark(format_args!("{topic}-{index}: cannot fetch from b{}: {code}", self.leader));
                 if !self.note_failure(&partition, code, all.env.now()) {
-                    let (topic, index) = (&partition.topic, partition.index);
                     tracing::debug!("{topic}-{index} cannot be fetched from {}: {code}", self.leader);
                     must_pause = true;
                 }

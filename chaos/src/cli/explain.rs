@@ -11,11 +11,11 @@ use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
     Plan,
     explain::explain,
-    report::{Kind, Page, report},
+    report::{Kind, Page, Step, report},
     shrink::Shrinker,
 };
 
-use super::{Draw, exit_code, mutants, quoted, read, write};
+use super::{Draw, exit_code, mutants, quoted, write};
 
 #[derive(Args)]
 pub(super) struct Explain {
@@ -47,7 +47,7 @@ impl Explain {
             Err(_) => {
                 let file = PathBuf::from(&self.what);
                 let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-                (self.draw.change(read(&file)?)?, name)
+                (self.draw.change(self.draw.read(&file)?)?, name)
             }
         };
         explain_plan(&plan, &name, &self.output, self.jobs, self.time)
@@ -118,24 +118,36 @@ fn tell_faults(plan: &Plan, page: &Page) {
         planned.chain(page.deviations.iter().map(|step| (step.at, format!("  {step}")))).collect();
     lines.sort_by_key(|(at, _)| *at);
     lines.iter().for_each(|(_, line)| println!("          {line}"));
+    if 0 < plan.lost_one_in {
+        println!(
+            "          all the time one in {} segments is lost, and comes up to a second late",
+            plan.lost_one_in
+        );
+    }
 }
 
+/// Prints the steps around the guilty ones, or else around the record's first. Of like steps in a row one stands for all.
 fn tell_life(page: &Page) {
-    let life = &page.life;
-    if !life.is_empty() {
-        println!("life of {} (a log is seen up to 10 ms late):", page.subject);
-        // The steps from just before the record is first seen; without a record, the last ones.
-        let first = life.iter().position(|step| step.kind == Kind::Client || step.what.contains(" offset "));
-        let from = first.unwrap_or(usize::MAX).saturating_sub(2).min(life.len().saturating_sub(LIFE_LINES));
-        // The guilty step is among them.
-        let until = page.guilty.last().map(|last| life.partition_point(|step| step.at <= last.at));
-        let from = until
-            .filter(|until| !(from + 1..=from + LIFE_LINES).contains(until))
-            .map_or(from, |until| until.saturating_sub(LIFE_LINES));
-        life[from..].iter().take(LIFE_LINES).for_each(|step| println!("          {step}"));
-        if LIFE_LINES < life.len() {
-            println!("          … the report has all {} steps", life.len());
+    let is_guilty = |step: &Step| page.guilty.contains(step);
+    let is_routine = |step: &Step| step.kind == Kind::Trouble || step.what.starts_with("has committed");
+    let mut life: Vec<&Step> = page.life.iter().collect();
+    life.dedup_by(|next, first| !is_guilty(next) && is_routine(next) && is_routine(first));
+    let Some(last) = life.len().checked_sub(1) else { return };
+    let mut centres: Vec<usize> = (0..=last).filter(|at| is_guilty(life[*at])).collect();
+    centres.extend(life.iter().position(|step| step.kind == Kind::Disk));
+    let mut shown: Vec<usize> = (0..=last).collect();
+    shown.sort_by_key(|at| centres.iter().map(|centre| centre.abs_diff(*at)).min().unwrap_or(last - at));
+    shown.truncate(LIFE_LINES);
+    shown.sort_unstable();
+    println!("life of {} (a log is seen up to 10 ms late):", page.subject);
+    for (line, at) in shown.iter().enumerate() {
+        if 0 < line && shown[line - 1] + 1 < *at {
+            println!("          …");
         }
+        println!("        {} {}", if is_guilty(life[*at]) { '>' } else { ' ' }, life[*at]);
+    }
+    if shown.len() < page.life.len() {
+        println!("          … the report has all {} steps", page.life.len());
     }
 }
 

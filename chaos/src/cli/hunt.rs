@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    COMMIT, Draw, Nodes, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, tell_counts,
+    COMMIT, Draw, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, tell_counts,
     unlike_the_plan, write,
 };
 
@@ -127,16 +127,13 @@ fn stop_when_told(is_over: Arc<AtomicBool>) {
 
 impl Hunt {
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
-        let given = self.plan.as_deref().map(read).transpose()?;
+        let given = self.plan.as_deref().map(|file| self.draw.read(file)).transpose()?;
         let plan_of = |seed| match &given {
             Some(plan) => self.draw.change(Plan { seed, ..plan.clone() }),
             None => self.draw.plan(seed),
         };
         // Draw the first plan now, so that a wrong `--set` is refused at once.
         plan_of(self.from)?;
-        if given.is_some() && !matches!(self.draw.nodes, Nodes::Any) {
-            eprintln!("chaos: --nodes has no effect on a plan from a file: use --set nodes=N");
-        }
         let mut total = Total::default();
         let mut from = self.from;
         if let Some(state) = self.read_state()? {

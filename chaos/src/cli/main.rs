@@ -146,6 +146,14 @@ impl Draw {
         format!("cargo chaos {}explain {seed}{nodes}{}", mutants::planted(), self.sets())
     }
 
+    /// Reads a plan in place of drawing one.
+    fn read(&self, file: &Path) -> Result<Plan, String> {
+        if !matches!(self.nodes, Nodes::Any) {
+            eprintln!("chaos: --nodes has no effect on a plan from a file: use --set nodes=N");
+        }
+        read(file)
+    }
+
     /// The flags that set fields, as words of a shell.
     fn sets(&self) -> String {
         self.set.iter().map(|set| format!(" --set '{set}'")).collect()
@@ -267,6 +275,9 @@ fn read_text(file: &Path) -> Result<String, String> {
 }
 
 fn read(file: &Path) -> Result<Plan, String> {
+    if let Some(seed) = file.to_str().filter(|name| name.parse::<u64>().is_ok() && !file.exists()) {
+        return Err(format!("{seed} is no file: `run --seed {seed} > FILE` writes the plan of that seed"));
+    }
     let text = read_text(file)?;
     // `run` prints the verdict behind the plan.
     let plan = text.find("\n)\n").map_or(&*text, |end| &text[..end + 3]);

@@ -54,8 +54,13 @@ impl Mutants {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
         let chosen: Vec<(usize, &Mutant)> =
             ALL.iter().enumerate().filter(|(_, mutant)| mutant.name.contains(&self.only)).collect();
+        if chosen.is_empty() {
+            return Err(format!("--only {}: no mutant has that in its name; --list has all", self.only));
+        }
         if self.list {
-            chosen.iter().for_each(|(_, mutant)| println!("{}", mutant.name));
+            chosen
+                .chunk_by(|(_, a), (_, b)| a.name == b.name)
+                .for_each(|same| println!("{}", same[0].1.name));
             return Ok(ExitCode::SUCCESS);
         }
         if !cfg!(feature = "mutants") {

@@ -31,7 +31,7 @@ pub(super) struct Telling {
     #[arg(long, default_value_t = 0)]
     trace: usize,
     /// Prints the trace from this second of the run on, as many lines as `--trace` says, or all.
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = |text: &str| text.trim_end_matches('s').parse::<f64>())]
     since: Option<f64>,
     /// Prints the verdict as JSON, and nothing else.
     #[arg(long)]
@@ -51,6 +51,11 @@ impl Telling {
         if self.since.is_some() && lines.peek().is_none() {
             eprintln!(
                 "chaos: the run ends before --since, which takes seconds; the trace shows milliseconds"
+            );
+        }
+        if lines.peek().is_some() {
+            println!(
+                "  milliseconds node event; a message `takes` microseconds, or 0 if its link is blocked"
             );
         }
         let most = if self.trace == 0 { usize::MAX } else { self.trace };

@@ -24,7 +24,7 @@ fn guilty<'a>(violation: &str, life: &'a [Step]) -> Vec<&'a Step> {
         step.what.starts_with(start) && numbers_after(&step.what, "generation").eq([generation])
     };
     let partition =
-        violation.split(' ').find(|word| word.starts_with(crate::workload::TOPIC)).unwrap_or_default();
+        violation.split(' ').find(|word| word.starts_with(ottla_chaos_run::TOPIC)).unwrap_or_default();
     let found = match (&members[..], &generations[..]) {
         (&[one, other], &[generation]) => [one, other].map(|member| {
             life.iter().find(|s| {

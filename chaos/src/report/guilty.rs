@@ -1,10 +1,11 @@
 //! The steps of a record's life that are to blame for a violation.
 
+use ottla_chaos_run::is_invariant;
+
 use super::{
     life::Culprit,
-    trace::{Kind, LOSES_DISK, Step},
+    trace::{Kind, LOSES_DISK, Step, number_after},
 };
-use crate::run::verdict::is_invariant;
 
 /// The step of the record's life that broke the promise, behind those that led to it.
 pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Vec<&'a Step> {
@@ -18,9 +19,10 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
         let end = life.iter().position(|step| step.kind == Kind::End).unwrap_or(life.len());
         life[..end].iter().rposition(|step| step.kind == Kind::Decision)
     } else if violation.starts_with("LOG-8") {
-        life.iter().rposition(|step| step.kind == Kind::Compaction && Some(&step.node) == named.as_ref())
+        life.iter().position(|step| step.kind == Kind::Compaction && Some(&step.node) == named.as_ref())
     } else if violation.starts_with("REPEATED") || violation.starts_with("REFUSED") {
-        life.iter().position(|step| step.kind == Kind::Disk)
+        life.iter()
+            .position(|step| step.kind == Kind::Disk && number_after(&step.what, "offset") == culprit.offset)
     } else if is_invariant(violation) && !violation.starts_with("LOG") {
         // An invariant is noticed at once: the last change that concerns it has broken it.
         life.iter().rposition(|step| match step.kind {
@@ -55,11 +57,16 @@ fn with_causes<'a>(step: &'a Step, earlier: &'a [Step], named: Option<&str>) -> 
                     let had = last(&|s| s.node == step.node && s.kind == Kind::Disk).map_or(0, |s| s.at);
                     last(&|s| s.node == step.node && s.what == LOSES_DISK && (had..cause.at).contains(&s.at))
                         .or_else(|| failing_syncs(earlier, cause))
+                        .or_else(|| damage(earlier, cause))
                 }
             });
             [before, cause]
         }
         Kind::Cut => [election(step.at), None],
+        Kind::Disk => [
+            earlier.iter().find(|s| s.kind == Kind::Disk),
+            last(&|s| s.what.starts_with("sends a batch again")),
+        ],
         Kind::Commit => [last(&|s| s.kind == Kind::Decision), last(&|s| of_named(s) && s.kind == Kind::Disk)],
         Kind::Decision if named.is_none() => [last(&|s| s.kind == Kind::Fault), None],
         // The node has a record that it should have cut after the election.
@@ -74,6 +81,11 @@ fn with_causes<'a>(step: &'a Step, earlier: &'a [Step], named: Option<&str>) -> 
     causes.into_iter().flatten().chain([step]).collect()
 }
 
+/// The first file that a power loss has changed.
+fn damage<'a>(life: &'a [Step], fault: &Step) -> Option<&'a Step> {
+    life.iter().find(|s| s.kind == Kind::Damage && s.node == fault.node && s.at == fault.at)
+}
+
 /// The failure of syncs that a process met before it ended by `fault`.
 fn failing_syncs<'a>(life: &'a [Step], fault: &Step) -> Option<&'a Step> {
     let is_earlier = |s: &&Step| s.node == fault.node && s.at < fault.at;
@@ -85,5 +97,5 @@ fn failing_syncs<'a>(life: &'a [Step], fault: &Step) -> Option<&'a Step> {
 fn unseen_loss(life: &[Step]) -> Vec<&Step> {
     let Some(at) = life.iter().rposition(|step| step.kind == Kind::Client) else { return Vec::new() };
     let Some(fault) = life[at..].iter().find(|step| step.kind == Kind::Fault) else { return Vec::new() };
-    failing_syncs(life, fault).into_iter().chain([&life[at], fault]).collect()
+    failing_syncs(life, fault).into_iter().chain([&life[at], fault]).chain(damage(life, fault)).collect()
 }

@@ -2,14 +2,15 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use ottla_chaos_run::{LOOK, TOPIC, record_name};
+
 use super::{
     quorum::is_committed,
     trace::{Event, Kind, Step, crashes, number_after, words},
 };
 use crate::{
     history::{Outcome, Sent},
-    run::{LOOK, Moment, Observed},
-    workload::TOPIC,
+    run::{Moment, Observed},
 };
 
 /// The partition and the record that a violation is about, as far as its sentence names them.
@@ -71,7 +72,7 @@ pub(super) fn of(
     if let Some(at) = client.filter(|_| culprit.topic() == TOPIC)
         && let Some(sent) = observed.histories[at].records.iter().find(is_it)
     {
-        let (client, name) = (format!("c{at}"), crate::workload::name(&sent.value));
+        let (client, name) = (format!("c{at}"), record_name(&sent.value));
         steps.push(step(sent.sent, &client, Kind::Client, format!("sends {name}")));
         steps.extend(sent.told.map(|at| step(at, &client, Kind::Client, ACKNOWLEDGED.into())));
     }
@@ -94,7 +95,13 @@ pub(super) fn of(
         } else if event.what.starts_with(&cuts) {
             steps.push(event.step(Kind::Cut, event.what));
         } else if let Some(what) = event.remark(&name) {
-            steps.push(event.step(Kind::Compaction, what));
+            let is_among = culprit.offset.is_some()
+                && (number_after(what, "offsets")..=number_after(what, "to")).contains(&culprit.offset);
+            match words(what).next() {
+                Some("compacts") => steps.extend(is_among.then(|| event.step(Kind::Compaction, what))),
+                Some("loses") => steps.extend(holds(event.node).then(|| event.step(Kind::Damage, what))),
+                _ => steps.push(event.step(Kind::Trouble, what)),
+            }
         }
     }
     date_back(&mut steps);
@@ -130,7 +137,7 @@ fn failing_syncs(event: &Event<'_>) -> Option<Step> {
 }
 
 /// The writes of an offset of a partition, each with the sync that follows it, and a fetch that comes between.
-fn of_files(partition: &str, offset: i64, events: &[Event<'_>]) -> Vec<Step> {
+pub(super) fn of_files(partition: &str, offset: i64, events: &[Event<'_>]) -> Vec<Step> {
     let mut steps = Vec::new();
     for (at, write) in events.iter().enumerate() {
         let Some(file) = written(write, offset).filter(|file| file.split('/').next() == Some(partition))
@@ -147,7 +154,9 @@ fn of_files(partition: &str, offset: i64, events: &[Event<'_>]) -> Vec<Step> {
             add(fetch, format!("fetches again before it has synced offset {offset}"));
         }
         if let Some(sync) = later.find(|event| event.what.starts_with("sync ") && event.what.contains(file)) {
-            add(sync, format!("begins to sync offset {offset}"));
+            let behind = &events[events.element_offset(sync).unwrap_or(at)..];
+            let end = behind.iter().find_map(|event| event.remark("sync")).unwrap_or_default();
+            add(sync, format!("begins a sync of offset {offset} that {end}"));
         }
     }
     steps

@@ -17,7 +17,7 @@ use serde::Serialize;
 
 use ottla_core::gather::Gather;
 
-use self::trace::{Event, Story, remarks};
+use self::trace::{Event, Story, numbers_after, remarks};
 use crate::{
     Verdict,
     plan::Plan,
@@ -96,10 +96,8 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let lane_of: BTreeMap<&str, usize> = lanes.iter().enumerate().map(|(at, lane)| (*lane, at)).gather();
     let topics: Vec<&str> = observed.moments.keys().map(String::as_str).collect();
     let violation = verdict.violation.as_deref().unwrap_or_default();
-    let culprit = Culprit::of(
-        verdict.violation.as_ref().or(verdict.misplaced.first.as_ref()).map_or("", |text| text),
-        &topics,
-    );
+    let sentence = verdict.violation.as_ref().or(verdict.misplaced.first.as_ref()).map_or("", |text| text);
+    let culprit = Culprit::of(sentence, &topics);
     let of_topic = observed.moments.get(culprit.topic()).into_iter().flatten();
     // Without a culprit, the partition with most elections is shown.
     let partition =
@@ -110,7 +108,11 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         [quorum::story, group::story, transaction::story].iter().find_map(|story| story(violation, &events));
     let Story { subject, life, guilty } = story.unwrap_or_else(|| {
         let subject = if culprit.offset.is_some() { "the record" } else { "the partition" };
-        let life = life::of(&culprit, partition, &observed, &moments, &events);
+        let mut life = life::of(&culprit, partition, &observed, &moments, &events);
+        // A repeated record has a first copy.
+        if let Some(first) = numbers_after(sentence, "offset").nth(1) {
+            life.extend(life::of_files(&format!("{}-{partition}", culprit.topic()), first, &events));
+        }
         Story::new(subject, life, |life| guilty::of(violation, &culprit, life))
     });
     let deviations = remarks(&events, "fault", Kind::Fault);

@@ -46,8 +46,12 @@ pub enum Kind {
     Decision,
     /// A controller changes the partition, and sees no commit of that.
     Attempt,
-    /// A node replaces segments by compacted ones.
+    /// A node compacts the record away.
     Compaction,
+    /// A power loss takes a file of the partition, or a part of one.
+    Damage,
+    /// A request fails, or the network delays it.
+    Trouble,
     /// A node crashes, or loses its disks.
     Fault,
     /// The syncs of a node begin to fail.

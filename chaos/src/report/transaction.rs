@@ -74,9 +74,9 @@ fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a St
     let names = |step: &&Step| records.iter().any(|record| step.what.contains(record));
     let told = || life.iter().filter(|step| step.kind == Kind::Client);
     let writes = life.iter().filter(|step| step.kind == Kind::Disk).filter(names);
-    let writes = writes.filter(|write| id == "COPIED" || !write.what.contains(" to copied-"));
+    let writes = writes.filter(|write| (id == "COPIED") == write.what.contains(" to copied-"));
     match id {
-        "READ OPEN" => writes.chain(told().filter(names).filter(|step| is_read(step))).collect(),
+        "READ OPEN" => writes.chain(told().filter(names).find(|step| is_read(step))).collect(),
         "ZOMBIE" => {
             let accepted = told().rfind(|step| step.what.starts_with("has succeeded"));
             let before = || told().filter(|step| accepted.is_some_and(|accepted| step.at <= accepted.at));
@@ -92,7 +92,7 @@ fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a St
             steps.extend(
                 told().filter(is_own).filter(|step| id != "COPIED" && !step.what.starts_with("begins")),
             );
-            if id == "ABORTED" {
+            if id == "ABORTED" || id == "COPIED" {
                 steps.extend(told().filter(names).find(|step| is_read(step)));
             }
             // A node that starts again rebuilds what it knows of transactions.

@@ -168,6 +168,7 @@ impl<E: Env> Inner<E> {
                     return Ok(base);
                 }
                 Err(e) if e.is_retriable() => {
+                    env.remark(format_args!("{topic}-{partition}: sends a batch again: {e}"));
                     is_in_doubt |= !is_in_no_log(&e);
                     if e.may_be_stored() {
                         doubt = Some(e.clone());

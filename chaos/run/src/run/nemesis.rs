@@ -640,7 +640,7 @@ fn shuffled(nodes: usize, drawn: u64) -> Vec<usize> {
 }
 
 /// An aimed fault once its node is known.
-pub(crate) fn aimed(node: usize, harm: Harm, for_ms: u64) -> Fault {
+pub fn aimed(node: usize, harm: Harm, for_ms: u64) -> Fault {
     match harm {
         Harm::Process => Fault::Down { node, how: Crash::Process, for_ms },
         Harm::Power => Fault::Down { node, how: Crash::Power, for_ms },

@@ -306,7 +306,7 @@ pub enum Fault {
 
 impl Fault {
     /// How long the fault lasts, in milliseconds; `None` for one that is over at once.
-    pub(crate) fn lasts_ms(&mut self) -> Option<&mut u64> {
+    pub fn lasts_ms(&mut self) -> Option<&mut u64> {
         match self {
             Fault::Down { for_ms, .. }
             | Fault::AllDown { for_ms, .. }
@@ -366,7 +366,7 @@ pub enum BrokerSetting {
 
 impl BrokerSetting {
     /// Kafka's name of the setting, and the value as it is given.
-    pub(crate) fn named(self) -> (&'static str, u64) {
+    pub fn named(self) -> (&'static str, u64) {
         match self {
             BrokerSetting::MinInSync(min) => ("min.insync.replicas", min as u64),
             BrokerSetting::SegmentMs(ms) => ("log.roll.ms", ms),

@@ -60,7 +60,7 @@ impl Verdict {
 }
 
 /// Whether a violation begins with the id of an invariant, such as `REPL-5`.
-pub(crate) fn is_invariant(violation: &str) -> bool {
+pub fn is_invariant(violation: &str) -> bool {
     let id = violation.split(':').next().unwrap_or_default();
     id.contains('-') && id.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '-')
 }

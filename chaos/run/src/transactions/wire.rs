@@ -209,7 +209,11 @@ impl<E: Env> Wire<E> {
         let (version, deadline) = (versions[self.version as usize - 1], self.client.env().now() + TRIES_FOR);
         loop {
             let asked = async { self.connect(to).await?.call_version(api, version, request).await }.await;
-            let e = match asked.and_then(|answer| check(code(&answer), None).map(|()| answer)) {
+            let answered = asked.and_then(|answer| check(code(&answer), None).map(|()| answer));
+            if let Err(e) = &answered {
+                self.client.env().remark(format_args!("transaction: fails with {}: {e}", api.spec().name));
+            }
+            let e = match answered {
                 Err(e) if e.is_retriable() => e,
                 answered => return answered,
             };

@@ -159,12 +159,16 @@ impl Invariants {
         for (node, incarnation, state) in &states {
             self.check_replica(*node, *incarnation, state)?;
         }
+        let newest = self.newest.1.clone();
         for (leader, _, state) in states.iter().filter(|(_, _, s)| s.leads) {
             let view = up.iter().zip(&views).find(|((node, ..), _)| node == leader).map(|(_, view)| view);
-            let newest = self.newest.1.partition(state.topic_id, state.index).cloned();
+
             let counts = |node: usize| {
                 // A copy that the controller knows to be damaged is fetched again, whether the leader's node knows that or not.
-                if newest.as_ref().is_some_and(|partition| partition.damaged.contains(&(node as i32))) {
+                if newest
+                    .partition(state.topic_id, state.index)
+                    .is_some_and(|partition| partition.damaged.contains(&(node as i32)))
+                {
                     return false;
                 }
                 let own =
@@ -176,7 +180,7 @@ impl Invariants {
         if self.unclean {
             return Ok(());
         }
-        let newest = self.newest.1.clone();
+
         self.check_candidates(&newest, &states)
     }
 
@@ -232,9 +236,8 @@ impl Invariants {
         let place = (state.topic_id, state.index);
         let log = self.logs.entry((node, place)).or_default();
         // A copy that was found damaged is fetched again from an empty log, once the controller knows of it.
-        let partition = self.newest.1.partition(place.0, place.1);
-        let is_damaged = partition.is_some_and(|p| p.damaged.contains(&(node as i32)));
-        let is_replaced = is_damaged && state.log_end < log.watermark.1;
+        let is_replaced = state.log_end < log.watermark.1
+            && self.newest.1.partition(place.0, place.1).is_some_and(|p| p.damaged.contains(&(node as i32)));
         if log.read_in != (incarnation, state.cuts) || is_replaced {
             log.read_in = (incarnation, state.cuts);
             log.units.clear();
@@ -246,10 +249,13 @@ impl Invariants {
             log.compared = 0;
             return Ok(());
         }
+        let from = log.units.last().map_or(state.log_start, |unit| unit.end);
+        if state.readable_end <= from {
+            return Ok(());
+        }
         let image = running.quorum().image;
         let Some(topic) = image.topic_by_id(place.0) else { return Ok(()) };
         let is_compacted = is_compacted(topic);
-        let from = log.units.last().map_or(state.log_start, |unit| unit.end);
         let mut wrong = None;
         let (appended, last_written, mut gone) = (&mut self.appended, &mut self.last_written, Vec::new());
         let (is_of_groups, generations) = (topic.name.as_str() == OFFSETS_TOPIC, &mut self.generations);
@@ -326,9 +332,9 @@ impl Invariants {
     ) -> Result<(), String> {
         let place = (leader.topic_id, leader.index);
         for (node, _, other) in states {
-            let counts = leader.maximal_in_sync.contains(&(*node as i32)) && counts(*node);
+            let counts = || leader.maximal_in_sync.contains(&(*node as i32)) && counts(*node);
             let is_same = (other.topic_id, other.index) == place && other.epoch <= leader.epoch;
-            if counts && is_same && other.kept_end < leader.high_watermark {
+            if is_same && other.kept_end < leader.high_watermark && counts() {
                 return Err(format!(
                     "REPL-5: {}-{} is committed up to {} in epoch {}, and node {node}, which is in sync or proposed, lacks offset {} on disk",
                     leader.topic, place.1, leader.high_watermark, leader.epoch, other.kept_end
@@ -357,12 +363,16 @@ impl Invariants {
     ) -> Result<(), String> {
         for (node, _, state) in states {
             let place = (state.topic_id, state.index);
+            let Some(committed) = self.committed.get(&place) else { continue };
+            let log = self.logs.get_mut(&(*node, place)).expect("it was read");
+            if committed.end <= state.kept_end && log.compared == log.units.len() {
+                continue;
+            }
             let Some(partition) = image.partition(place.0, place.1) else { continue };
             let id = *node as i32;
             if !partition.in_sync.contains(&id) && !partition.eligible.contains(&id) {
                 continue;
             }
-            let Some(committed) = self.committed.get(&place) else { continue };
             if state.kept_end < committed.end {
                 return Err(format!(
                     "REPL-6: node {node} could lead {}-{} after epoch {}, lacks offset {} on disk, and all below {} was committed; in sync {:?}, eligible {:?}",
@@ -375,7 +385,7 @@ impl Invariants {
                     partition.eligible
                 ));
             }
-            let log = self.logs.get_mut(&(*node, place)).expect("it was read");
+
             while let Some(unit) = log.units.get(log.compared) {
                 // There may be holes in what is known: a leader that is stopping commits where nobody looks, and when its
                 // next life is read, retention has removed some of that.

@@ -33,12 +33,12 @@ use crate::{
 };
 
 /// The topic that is judged.
-pub(crate) const TOPIC: &str = "history";
+pub const TOPIC: &str = "history";
 /// Where coordinators keep what they know.
 pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// A value as it is told.
-pub(crate) fn name(value: &[u8]) -> String {
+pub fn name(value: &[u8]) -> String {
     String::from_utf8_lossy(&value[..value.len().min(20)]).into_owned()
 }
 

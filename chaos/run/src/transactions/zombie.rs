@@ -52,7 +52,7 @@ impl Twist {
         match self {
             Twist::Oversleeps => Some("its producer went on after the time-out"),
             Twist::IsReplaced => Some("its producer went on after it was replaced"),
-            Twist::LateRecord => Some("its last record came after the abort"),
+            Twist::LateRecord => Some("its producer sent one more record after the abort"),
             Twist::EndsTwice => Some("its EndTxn was sent twice"),
             Twist::IsRead | Twist::AbortsReplaced | Twist::LateEnd | Twist::LateMarker => None,
         }

@@ -94,7 +94,7 @@ impl Plan {
     }
 
     /// A plan that others are made from: one node, without clients, members and faults.
-    pub(crate) fn calm() -> Plan {
+    pub fn calm() -> Plan {
         Plan {
             seed: 1,
             nodes: 1,

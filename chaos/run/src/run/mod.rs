@@ -58,7 +58,7 @@ pub use spent::Spent;
 pub use verdict::Verdict;
 
 /// How often the invariants are looked at.
-pub(crate) const LOOK: Duration = Duration::from_millis(10);
+pub const LOOK: Duration = Duration::from_millis(10);
 /// How long a supervisor waits before it starts a process again whose disk has failed: faults of disks go on for a second.
 const RESTART_AFTER: Duration = Duration::from_secs(2);
 /// The operator's node.
