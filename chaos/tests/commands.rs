@@ -40,7 +40,12 @@ fn the_log_of_a_sweep_leads_to_the_cause_on_another_machine() {
         chaos(&ci, "hunt --json --seeds 1 --nodes one --set flush=PageCache --set oracle=Everything", 1);
     let failure: Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
     let again = failure["command"].as_str().unwrap();
-    assert!(log.contains(again) && failure["plan"].is_string() && failure.get("commit").is_some(), "{log}");
+    assert!(
+        log.contains(again)
+            && failure["plan"].is_string()
+            && log.contains(failure["commit"].as_str().unwrap()),
+        "{log}"
+    );
     assert!(
         1 < failure["violations"].as_array().unwrap().len() && ci.path().join("target/chaos/1.html").exists()
     );
@@ -73,7 +78,10 @@ fn a_failure_of_an_earlier_sweep_counts_until_its_seed_holds() {
     chaos(&dir, &format!("{hunt} --set flush=PageCache --seeds 1"), 1);
     chaos(&dir, &format!("{hunt} --set flush=PageCache --seeds 0 --failures state/none"), 1);
     let [_, log] = chaos(&dir, "hunt --nodes one --state state --seeds 0", 0);
-    assert!(log.contains("seed 1 failed in an earlier sweep, and holds now"), "{log}");
+    assert!(
+        log.contains("seed 1 failed in an earlier sweep, and holds now, but with other options"),
+        "{log}"
+    );
     let [_, why] = chaos(&dir, &format!("{hunt} --seeds 0"), 2);
     assert!(why.contains("no seed would run"), "{why}");
 }
@@ -96,7 +104,16 @@ fn repetition_is_counted_without_idempotence() {
         line(&told, "repetition").starts_with("in ") && line(&told, "loss").starts_with("none"),
         "{told}"
     );
-    chaos(&dir, ask, 0);
+    let [json, _] = chaos(&dir, &format!("{ask} --json"), 0);
+    let answers: Value = serde_json::from_str(&json).unwrap();
+    assert!(
+        answers["runs"] == 2
+            && answers["repetition"]["runs"] == 0
+            && answers["loss"]["chance_below"].is_f64(),
+        "{json}"
+    );
+    let [told, _] = chaos(&dir, "explain target/chaos/ask-repetition.ron", 0);
+    assert!(line(&told, "allowed:").ends_with(" too") && told.contains("sends a batch again"), "{told}");
 
     // The leader's bar ends where its node is down, and the trace says why another leads.
     let [trace, _] = chaos(&dir, "replay target/chaos/ask-repetition.ron --since 4", 0);
@@ -105,7 +122,8 @@ fn repetition_is_counted_without_idempotence() {
     let page = fs::read_to_string(dir.path().join("page")).unwrap();
     let drawn: Value = serde_json::from_str(line(&page, "const d =").trim_end_matches(';')).unwrap();
     let [leaders, spans] = ["leaders", "spans"].map(|name| drawn[name].as_array().unwrap());
-    assert!(!leaders.is_empty());
+    assert!(!leaders.is_empty() && drawn["life"].to_string().contains("because broker"));
+    assert!(trace.contains(".log offsets ") && trace.contains(": Produce version"));
     for (led, down) in leaders.iter().flat_map(|led| spans.iter().map(move |span| (led, span))) {
         let overlaps =
             led[0] == down[0] && led[1].as_u64() < down[2].as_u64() && down[1].as_u64() < led[2].as_u64();
@@ -127,11 +145,14 @@ fn a_partition_without_a_leader_is_no_loss_and_softened_faults_are_told() {
     let [told, _] =
         chaos(&dir, "hunt --plan target/chaos/ask-unavailability.ron --set oracle=Promise --seeds 1", 0);
     assert!(told.contains("did less harm than planned"), "{told}");
+    let [told, _] = chaos(&dir, "replay target/chaos/ask-unavailability.ron", 1);
+    assert!(told.lines().count() < 10 && told.contains("STUCK") && told.contains("UNREADABLE"), "{told}");
 }
 
 #[test]
 fn a_record_that_no_disk_has_is_lost() {
     for question in [
+        "--nodes 3 --fault 'all disk' --runs 1",
         "--fault '2 crash followers @2 8s' --fault 'disk leader @6.5' --runs 1",
         "--nodes 1 --flush page-cache --fault 'crash @2 3s' --fault 'power @3 1s' --runs 4",
     ] {
@@ -162,4 +183,33 @@ fn a_power_loss_at_each_event_finds_the_page_cache_with_any_seed() {
     let late = "events=[(at_ms: 0, fault: AtEvent(event: 999999, harm: Power, for_ms: 100))]";
     let [told, _] = chaos(&dir, &format!("hunt --plan plan --seeds 1 --set flush=each --set '{late}'"), 0);
     assert!(told.contains("found nobody to hit"), "{told}");
+}
+
+#[test]
+fn a_fault_that_does_nothing_is_counted() {
+    let dir = tempdir().unwrap();
+    // As PowerShell saves it.
+    let wide: Vec<u8> =
+        format!("\u{feff}{}", Plan::short(3)).encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(dir.path().join("plan"), wide).unwrap();
+    for (fault, count) in [
+        ("At(who: Leader(0), harm: Power, for_ms: 9)", "faults_missed"),
+        ("Rot(node: 1, partition: 0)", "faults_missed"),
+        ("SplitVote(for_ms: 9)", "faults_missed"),
+        ("StaleDisk(node: 1, age_ms: 1)", "faults_softened"),
+        ("SwapDisks(node: 1, other: 2, for_ms: 9)", "faults_softened"),
+    ] {
+        let [json, _] =
+            chaos(&dir, &format!("replay plan --json --set 'events=[(at_ms: 1, fault: {fault})]'"), 0);
+        assert_eq!(serde_json::from_str::<Value>(&json).unwrap()[count], 1, "{fault}");
+    }
+}
+
+#[test]
+fn a_trace_with_its_remarks_changes_no_hash() {
+    let dir = tempdir().unwrap();
+    let [[plain, _], [traced, _]] =
+        ["", "--since 0"].map(|flag| chaos(&dir, &format!("run --seed 7 {flag}"), 0));
+    assert!(traced.contains(" # quorum: ") && traced.contains(" # batch: "));
+    assert_eq!(plain.lines().last(), traced.lines().last());
 }

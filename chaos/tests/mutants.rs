@@ -122,12 +122,19 @@ fn the_guilty_step_is_named() {
     for (bug, step) in [
         ("fetcher/fetches-before-sync", "fetches again before it has synced"),
         ("controller/knows-no-eligible", "nobody leads"),
+        ("flusher/syncs-no-directories", "whose name no sync of a directory covered"),
+        ("producer/appends-duplicates", "sends a batch again"),
+        ("raft/needs-no-majority", "votes for"),
+        ("transaction/names-nothing-aborted", "writes an abort marker"),
+        ("group/keeps-its-generation", " owns history-"),
+        ("compaction/removes-the-last", "compacts offsets"),
     ] {
         let scenario = fail::FailScenario::setup();
         fail::cfg(bug, "return").expect("the name of a bug");
         let told = |plan: Plan| explain(&plan, &report(&plan, "")).join("\n");
         let is_named = |told: String| told.lines().nth(2).is_some_and(|by| by.contains(step));
-        assert!(Plans::Several.from(1).take(10).map(told).any(is_named), "{bug}");
+        let plans = ALL.iter().find(|mutant| mutant.name == bug).expect("it is there").plans;
+        assert!(plans.from(1).take(20).map(told).any(is_named), "{bug}");
         scenario.teardown();
     }
 }

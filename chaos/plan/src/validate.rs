@@ -150,18 +150,35 @@ impl Plan {
             Fault::AtEvent { harm, .. } => harm != Harm::Disk && harm != Harm::Cut,
             Fault::Elect | Fault::SplitVote { .. } | Fault::Swizzle { .. } => 3 <= self.nodes,
         };
-        if fits {
-            Ok(())
-        } else {
-            Err(format!(
-                "events: '{event}' does not fit: nodes are 1 to {} (a lost or damaged disk, moves and elections need 3), partitions 0 to {}, \
-                 the group has {} members, one_in is 1 or more, and a changed min_in_sync {} to {}",
+        if fits { Ok(()) } else { Err(format!("events: '{event}' does not fit: {}", self.limits_of(event))) }
+    }
+
+    /// The limits that a fault may have missed.
+    fn limits_of(&self, event: &Event) -> String {
+        if self.nodes == 1 && (Plan { nodes: 3, ..self.clone() }).validate_fault(event).is_ok() {
+            return "it needs 3 nodes or more".into();
+        }
+        match event.fault {
+            Fault::MemberDown { .. }
+            | Fault::MemberPause { .. }
+            | Fault::MemberReset { .. }
+            | Fault::At { who: Who::Coordinator, .. } => {
+                format!("the group has {} members, counted from 0", self.members.len())
+            }
+            Fault::Trim { .. } if !self.members.is_empty() => "members would miss the records".into(),
+            Fault::Configure { .. } | Fault::ConfigureBrokers { .. } => format!(
+                "MinInSync is {} to {} and for all brokers (node 0), SegmentMs 1 or more, MessageBytes 1024 or more, node {} at most",
+                self.min_in_sync,
+                self.replicas(),
+                self.nodes
+            ),
+            Fault::AtEvent { .. } => "its harm is Process, Power, Pause or Isolate".into(),
+            _ => format!(
+                "nodes are 1 to {}, partitions 0 to {} with {} replicas each, and one_in is 1 or more",
                 self.nodes,
                 self.partitions - 1,
-                self.members.len(),
-                self.min_in_sync,
                 self.replicas()
-            ))
+            ),
         }
     }
 }

@@ -15,7 +15,7 @@ use ottla_chaos::{
     shrink::Shrinker,
 };
 
-use super::{Draw, exit_code, mutants, quoted, write};
+use super::{Draw, FIRST_PANIC, exit_code, mutants, quoted, telling::with_origin, write};
 
 #[derive(Args)]
 pub(super) struct Explain {
@@ -82,13 +82,15 @@ pub(super) fn explain_plan(
     if bar.is_hidden() && !time.is_zero() {
         eprintln!("the plan fails; looking for a smaller one for up to {time:?}");
     }
+    // A smaller plan may fail in another way, which is not what is explained.
+    FIRST_PANIC.get_or_init(|| ());
     let until = Instant::now() + time;
     shrinker.stop_once(move || until <= Instant::now());
     while shrinker.step(|what| bar.set_message(format!("looks for a smaller plan: {what}"))) {}
     let (small, is_cut_short) = (shrinker.plan(), until <= Instant::now());
     let at = |ending: &str| output.join(format!("{name}.{ending}"));
     let (file, page_file) = (at("small.ron"), at("html"));
-    write(&file, &small.to_string())?;
+    write(&file, &with_origin(small, shrinker.violation()))?;
     bar.set_message("writes the report");
     let page = report(small, &mutants::replay(&file));
     write(&page_file, &page.html)?;

@@ -31,7 +31,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
     COMMIT, Draw, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, tell_counts,
-    unlike_the_plan, write,
+    telling::with_origin, unlike_the_plan, write,
 };
 
 #[derive(Args)]
@@ -84,6 +84,7 @@ struct Total {
     /// The runs of the sweeps that this one continues.
     earlier_runs: u64,
     failed: BTreeMap<u64, String>,
+    commands: BTreeMap<u64, String>,
     /// The first seed that failed in this sweep.
     first: Option<u64>,
     /// A signal has ended the sweep.
@@ -101,6 +102,9 @@ struct State {
     next: u64,
     runs: u64,
     failed: BTreeMap<u64, String>,
+    /// The command that explains each failure.
+    #[serde(default)]
+    commands: BTreeMap<u64, String>,
 }
 
 /// Ends a sweep at Ctrl-C or SIGTERM, after the runs that are under way: then it prints its summary. The next one ends the
@@ -137,7 +141,11 @@ impl Hunt {
         let mut total = Total::default();
         let mut from = self.from;
         if let Some(state) = self.read_state()? {
+            if 1 < from && from < state.next {
+                eprintln!("chaos: the state goes on at seed {}, not at --from", state.next);
+            }
             from = state.next.max(from);
+            total.commands = state.commands;
             (total.earlier_runs, total.failed) = (state.runs, state.failed);
         }
         let end = from.saturating_add(self.seeds);
@@ -212,6 +220,8 @@ impl Hunt {
     fn take(&self, total: &mut Total, from: u64, plan: &Plan, verdict: &Verdict, bar: &ProgressBar) {
         let seed = plan.seed;
         total.runs += 1;
+        // A seed that runs again counts once.
+        total.earlier_runs = total.earlier_runs.saturating_sub((seed < from).into());
         total.counts += verdict.counts;
         total.groups += verdict.groups;
         total.seen.generations += verdict.seen.generations;
@@ -237,8 +247,9 @@ impl Hunt {
         }
         if let Some(violation) = &verdict.violation {
             total.failed.insert(seed, violation.clone());
+            total.commands.insert(seed, again.clone());
             total.first = total.first.or(Some(seed));
-            if let Err(e) = write(&file, &format!("// Failed at commit {}.\n{plan}", *COMMIT)) {
+            if let Err(e) = write(&file, &with_origin(plan, violation)) {
                 eprintln!("chaos: {e}");
             }
             if !self.json {
@@ -249,12 +260,20 @@ impl Hunt {
             // A log of CI may be all that is left: a seed and a commit are enough for any machine.
             bar.suspend(|| eprintln!("seed {seed} fails: {again}  # at commit {}", *COMMIT));
         } else if total.failed.remove(&seed).is_some() {
-            bar.suspend(|| eprintln!("seed {seed} failed in an earlier sweep, and holds now"));
+            let other = total.commands.remove(&seed).filter(|command| *command != again);
+            let other =
+                other.map_or(String::new(), |command| format!(", but with other options: try {command}"));
+            bar.suspend(|| eprintln!("seed {seed} failed in an earlier sweep, and holds now{other}"));
         }
         total.done.insert(seed);
         if let Some(file) = &self.state {
             let next = (from..).find(|seed| !total.done.contains(seed)).unwrap_or(u64::MAX);
-            let state = State { next, runs: total.earlier_runs + total.runs, failed: total.failed.clone() };
+            let state = State {
+                next,
+                runs: total.earlier_runs + total.runs,
+                failed: total.failed.clone(),
+                commands: total.commands.clone(),
+            };
             let text = serde_json::to_string(&state).expect("numbers and texts");
             if let Err(e) = write(file, &text) {
                 eprintln!("chaos: {e}");

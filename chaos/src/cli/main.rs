@@ -325,7 +325,7 @@ fn shrink(plan: &Plan, output: &PathBuf, schedules: u64, jobs: usize) -> Result<
     println!("{}", shrinker.violation());
     while shrinker.step(|what| println!("  {what}")) {}
     let (small, runs) = (shrinker.plan(), shrinker.runs());
-    write(output, &small.to_string())?;
+    write(output, &telling::with_origin(small, shrinker.violation()))?;
     print!("{small}");
     println!("{}", shrinker.violation());
     println!(

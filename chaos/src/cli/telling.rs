@@ -9,7 +9,7 @@ use std::{
 use clap::Args;
 use ottla_chaos::{Plan, Verdict, check::Misplaced};
 
-use super::exit_code;
+use super::{exit_code, mutants::planted};
 
 /// The commit of the simulated code, with `-dirty` if the sources differed from it.
 pub(super) static COMMIT: LazyLock<String> =
@@ -81,6 +81,12 @@ pub(super) fn tell(plan: &Plan, verdict: &Verdict, telling: &Telling) -> ExitCod
         println!("{}", sentence(verdict));
     }
     exit_code(verdict.violation.is_none())
+}
+
+/// The text of a plan that fails, below comments that say where and how.
+pub(super) fn with_origin(plan: &Plan, violation: &str) -> String {
+    let violation = violation.lines().next().unwrap_or_default();
+    format!("// Failed at commit {}, in `cargo chaos {}replay`:\n// {violation}\n{plan}", *COMMIT, planted())
 }
 
 /// Says which faults were others than the plan has.

@@ -9,12 +9,18 @@ use super::{
 
 /// The step of the record's life that broke the promise, behind those that led to it.
 pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Vec<&'a Step> {
+    let is_unserved = violation.starts_with("STUCK") || violation.starts_with("UNREADABLE");
+    if let Some(at) = life.iter().position(|step| is_unserved && step.kind == Kind::Refusal) {
+        let fault =
+            life[..at].iter().rfind(|s| matches!(s.kind, Kind::Fault | Kind::End) && s.node == life[at].node);
+        return fault.into_iter().chain([&life[at]]).collect();
+    }
     if culprit.partition.is_none() {
         return Vec::new();
     }
     let named = culprit.node.map(|node| format!("b{node}"));
     let last = |kind| life.iter().rposition(|step| step.kind == kind);
-    let found = if violation.starts_with("STUCK") || violation.starts_with("UNREADABLE") {
+    let found = if is_unserved {
         // The partition has stayed as the last decision left it.
         let end = life.iter().position(|step| step.kind == Kind::End).unwrap_or(life.len());
         life[..end].iter().rposition(|step| step.kind == Kind::Decision)
@@ -97,5 +103,11 @@ fn failing_syncs<'a>(life: &'a [Step], fault: &Step) -> Option<&'a Step> {
 fn unseen_loss(life: &[Step]) -> Vec<&Step> {
     let Some(at) = life.iter().rposition(|step| step.kind == Kind::Client) else { return Vec::new() };
     let Some(fault) = life[at..].iter().find(|step| step.kind == Kind::Fault) else { return Vec::new() };
-    failing_syncs(life, fault).into_iter().chain([&life[at], fault]).chain(damage(life, fault)).collect()
+    let disks = life[at..].iter().filter(|step| step.what == LOSES_DISK);
+    failing_syncs(life, fault)
+        .into_iter()
+        .chain(disks)
+        .chain([&life[at], fault])
+        .chain(damage(life, fault))
+        .collect()
 }

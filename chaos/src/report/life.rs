@@ -83,7 +83,11 @@ pub(super) fn of(
     };
     steps.extend(culprit.offset.into_iter().flat_map(|offset| of_files(&name, offset, events)));
     steps.extend(
-        events.iter().filter_map(failing_syncs).chain(crashes(events)).filter(|step| holds(&step.node)),
+        events
+            .iter()
+            .filter_map(failing_syncs)
+            .chain(crashes(events))
+            .filter(|step| step.kind == Kind::Refusal || holds(&step.node)),
     );
     for (at, event) in events.iter().enumerate() {
         if let Some(decision) = event.what.strip_prefix(&decides) {

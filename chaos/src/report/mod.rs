@@ -68,7 +68,7 @@ pub struct Page {
     /// The page of HTML.
     pub html: String,
     /// The subject of the violation: the record, the partition, the transaction, the group or the quorum.
-    pub subject: &'static str,
+    pub subject: String,
     /// The nodes that aimed faults hit, and the faults that were weakened or hit nobody.
     pub deviations: Vec<Step>,
     /// The life of the subject, by time.
@@ -104,14 +104,15 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         culprit.partition.or_else(|| Some(of_topic.clone().max_by_key(|m| m.epoch)?.partition)).unwrap_or(0);
     let moments: Vec<&Moment> = of_topic.filter(|m| m.partition == partition).collect();
     let lane_of_node = |node: usize| lane_of.get(&*format!("b{node}")).copied().unwrap_or(0);
+    let name = format!("{}-{partition}", culprit.topic());
     let story =
         [quorum::story, group::story, transaction::story].iter().find_map(|story| story(violation, &events));
     let Story { subject, life, guilty } = story.unwrap_or_else(|| {
-        let subject = if culprit.offset.is_some() { "the record" } else { "the partition" };
+        let subject = if culprit.offset.is_some() { "the record" } else { &name };
         let mut life = life::of(&culprit, partition, &observed, &moments, &events);
         // A repeated record has a first copy.
         if let Some(first) = numbers_after(sentence, "offset").nth(1) {
-            life.extend(life::of_files(&format!("{}-{partition}", culprit.topic()), first, &events));
+            life.extend(life::of_files(&name, first, &events));
         }
         Story::new(subject, life, |life| guilty::of(violation, &culprit, life))
     });
@@ -128,7 +129,7 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         spans,
         faults: plan.events.iter().map(|event| (1_000 * event.at_ms, event.fault.to_string())).collect(),
         messages: messages(&events, &lane_of),
-        partition: format!("{}-{partition}", culprit.topic()),
+        partition: name,
         moments: moments
             .iter()
             .map(|m| {
@@ -136,7 +137,7 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
                 (at, lane_of_node(m.node), m.epoch, m.leads, m.log_end, m.high_watermark)
             })
             .collect(),
-        subject,
+        subject: &subject,
         deviations: &deviations,
         life: &life,
         guilty: &guilty,

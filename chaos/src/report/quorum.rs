@@ -1,16 +1,23 @@
 //! The story of the quorum: votes, leaders and commits.
 
+use ottla_chaos_run::is_invariant;
+
 use super::trace::{Event, Kind, Step, Story, crashes, number_after, remarks};
 
 /// The story of a violation, if that is one of the quorum.
 pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
-    if !violation.starts_with("RAFT-") && !violation.starts_with("META-") {
+    let life = [remarks(events, "quorum", Kind::Decision), crashes(events)].concat();
+    // Nodes that disagree about committed metadata break other invariants too.
+    let is_caused =
+        (is_invariant(violation) || violation.starts_with("STUCK")) && lost_commit(&life).is_some();
+    if !violation.starts_with("RAFT-") && !violation.starts_with("META-") && !is_caused {
         return None;
     }
-    let life = [remarks(events, "quorum", Kind::Decision), crashes(events)].concat();
     Some(Story::new("the quorum", life, |life| match number_after(violation, "epoch") {
         Some(epoch) if violation.starts_with("RAFT-2") => two_leaders(life, epoch),
-        _ => lost_commit(life),
+        _ => lost_commit(life).unwrap_or_else(|| {
+            life.iter().rfind(|step| step.what.starts_with("leads")).into_iter().collect()
+        }),
     }))
 }
 
@@ -31,16 +38,15 @@ fn two_leaders(life: &[Step], epoch: i64) -> Vec<&Step> {
     [first, second].into_iter().chain(crash).collect()
 }
 
-/// A leader that lacks what another node commits, with that commit; or else the last leader.
-fn lost_commit(life: &[Step]) -> Vec<&Step> {
+/// A leader that lacks what another node commits, with that commit.
+fn lost_commit(life: &[Step]) -> Option<Vec<&Step>> {
     let all = |start: &'static str| life.iter().filter(move |step| step.what.starts_with(start));
     let [epoch, offset] = ["epoch", "offset"].map(|word| move |step: &Step| number_after(&step.what, word));
-    let lacks = all("leads").find_map(|lead| {
+    all("leads").find_map(|lead| {
         let commit =
             all("commits").find(|commit| epoch(commit) < epoch(lead) && offset(lead) < offset(commit))?;
         Some(vec![commit, lead])
-    });
-    lacks.unwrap_or_else(|| all("leads").next_back().into_iter().collect())
+    })
 }
 
 /// Whether the controller saw the commit of the decision with which `events` begin.

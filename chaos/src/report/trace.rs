@@ -50,7 +50,9 @@ pub enum Kind {
     Compaction,
     /// A power loss takes a file of the partition, or a part of one.
     Damage,
-    /// A request fails, or the network delays it.
+    /// A node ceases to serve, and does not come back.
+    Refusal,
+    /// A request fails, or a node ceases to serve for a while.
     Trouble,
     /// A node crashes, or loses its disks.
     Fault,
@@ -91,11 +93,11 @@ pub(super) fn remarks(events: &[Event<'_>], subject: &str, kind: Kind) -> Vec<St
     events.iter().filter_map(|event| Some(event.step(kind, event.remark(subject)?))).collect()
 }
 
-/// The crashes of brokers, and the losses of their disks.
+/// The crashes of brokers, the losses of their disks, and their refusals to serve.
 pub(super) fn crashes(events: &[Event<'_>]) -> Vec<Step> {
-    let healed = events.iter().find(|event| (event.node, event.what) == ("plan", "heal"));
+    let end = end(events);
     let step = |event: &Event<'_>| {
-        let (kind, last) = match healed.is_some_and(|healed| healed.at < event.at) {
+        let (kind, last) = match end <= event.at {
             true => (Kind::End, ", as all nodes do at the end of a run"),
             false => (Kind::Fault, ""),
         };
@@ -106,7 +108,35 @@ pub(super) fn crashes(events: &[Event<'_>]) -> Vec<Step> {
             _ => None,
         }
     };
-    events.iter().filter(|event| event.node.starts_with('b')).filter_map(step).collect()
+    let of_faults =
+        events.windows(2).filter(|pair| pair[0].remark("supervisor").is_none()).map(|pair| &pair[1]);
+    let crashes = of_faults.filter(|event| event.node.starts_with('b')).filter_map(step);
+    crashes.chain(refusals(events)).collect()
+}
+
+/// When the restart begins that ends a run.
+fn end(events: &[Event<'_>]) -> u64 {
+    events.iter().find(|event| event.remark("end").is_some()).map_or(u64::MAX, |event| event.at)
+}
+
+/// Each time that a broker ceases to serve of its own accord, with its first reason.
+fn refusals(events: &[Event<'_>]) -> Vec<Step> {
+    let (mut steps, end) = (Vec::<Step>::new(), end(events));
+    for event in events {
+        let lasting = steps.iter_mut().find(|step| step.kind == Kind::Refusal && step.node == event.node);
+        match lasting {
+            Some(step) if event.what.starts_with("serves on") && (event.at < end || end <= step.at) => {
+                step.kind = Kind::Trouble
+            }
+            None if event.what.starts_with("did not start")
+                || event.what.starts_with("leaves the quorum") =>
+            {
+                steps.push(event.step(Kind::Refusal, event.what))
+            }
+            _ => {}
+        }
+    }
+    steps
 }
 
 /// The words of a sentence.
@@ -128,7 +158,7 @@ pub(super) fn number_after(sentence: &str, word: &str) -> Option<i64> {
 /// The steps of whatever a violation is about.
 pub(super) struct Story {
     /// The record, the transaction, and so on.
-    pub(super) subject: &'static str,
+    pub(super) subject: String,
     /// All steps, by time.
     pub(super) life: Vec<Step>,
     /// The steps that are to blame, by time.
@@ -138,13 +168,13 @@ pub(super) struct Story {
 impl Story {
     /// Sorts the steps, and lets `blame` choose among them.
     pub(super) fn new(
-        subject: &'static str,
+        subject: &str,
         mut life: Vec<Step>,
         blame: impl FnOnce(&[Step]) -> Vec<&Step>,
     ) -> Story {
         life.sort_by_key(|step| step.at);
         let blamed = blame(&life);
         let guilty = life.iter().filter(|step| blamed.contains(step)).cloned().collect();
-        Story { subject, life, guilty }
+        Story { subject: subject.to_owned(), life, guilty }
     }
 }

@@ -12,7 +12,11 @@ pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
     writes.retain(|write| seen.insert(write.what.clone()));
     let is_stuck = violation.starts_with("STUCK") && !violation.contains("after the last fault");
     let open = || writes.iter().find(|write| !is_marker(write) && marker_of(write, &writes).is_none());
-    let records = records_in(if is_stuck { &open()?.what } else { violation });
+    let last = || {
+        let writer = format!("writes t{}-", words(violation).find_map(|word| word.strip_prefix("writer-"))?);
+        writes.iter().rfind(|write| write.what.starts_with(&writer) && !write.what.contains(" to copied-"))
+    };
+    let records = records_in(if is_stuck { &last().or_else(open)?.what } else { violation });
     let transactions: Vec<&str> =
         records.iter().filter_map(|record| Some(record.rsplit_once('-')?.0)).collect();
     let is_part = |step: &&Step| transactions.iter().any(|name| step.what.contains(name));

@@ -13,7 +13,6 @@ use super::{Run, links, member_name, name};
 use crate::{
     NO_PANIC,
     group::{self, REBALANCE, SESSION},
-    history::{Contents, Outcome},
     plan::Oracle,
     workload::{TOPIC, sent, slot, stuck},
 };
@@ -22,6 +21,9 @@ use crate::{
 const HEAL: Duration = Duration::from_secs(60);
 /// The same where it need not: who is stuck then mostly stays so.
 pub(super) const HEAL_SOON: Duration = Duration::from_secs(15);
+
+/// The reasons that a violation names.
+const TOLD_REASONS: usize = 4;
 
 /// The state of a partition and of its replicas.
 fn in_words(p: &PartitionImage, states: &[(usize, ReplicaState)]) -> String {
@@ -79,11 +81,15 @@ impl Run<'_> {
         let marks = sent(&self.histories);
         loop {
             self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
-            let missing = self.missing(&marks);
+            let mut missing = self.missing(&marks);
             if missing.is_empty() {
                 return Ok(());
             }
             if until < self.world.elapsed() {
+                if TOLD_REASONS + 1 < missing.len() {
+                    let more = missing.split_off(TOLD_REASONS).len();
+                    missing.push(format!("and {more} more"));
+                }
                 return Err(format!("STUCK: {within:?} after the last fault {}", missing.join("; ")));
             }
         }
@@ -102,25 +108,6 @@ impl Run<'_> {
             );
         }
         states
-    }
-
-    /// Finds an acknowledged record that lies beyond all replicas of a partition which cannot be `read`.
-    pub(super) fn on_no_disk(&self, read: &Contents) -> Option<String> {
-        let image = self.quorum().into_iter().map(|(_, view)| view).max_by_key(|view| view.replayed)?.image;
-        let topic = image.topic(TOPIC)?;
-        self.histories.iter().find_map(|history| {
-            let history = history.lock().expect(NO_PANIC);
-            let index = Some(history.partition).filter(|index| !read.contains_key(index))?;
-            let states = self.states_of(topic.id, index);
-            let are_all = topic.partitions.get(index as usize)?.replicas.len() == states.len();
-            let end = states.iter().map(|(_, state)| state.log_end.0).max().filter(|_| are_all)?;
-            history.records.iter().find_map(|sent| match sent.outcome {
-                Outcome::Acknowledged(at) if end <= at => Some(format!(
-                    "LOST: partition {index} has acknowledged offset {at}, and no replica has it"
-                )),
-                _ => None,
-            })
-        })
     }
 
     /// Returns the reasons why the cluster does not serve everything yet.

@@ -7,6 +7,7 @@ mod images;
 mod invariants;
 pub(crate) mod nemesis;
 mod observed;
+mod remains;
 mod retained;
 mod rot;
 mod spent;
@@ -43,7 +44,7 @@ use crate::{
     NO_PANIC,
     check::{Misplaced, Removed, check},
     group::{self, GroupHistory, SESSION, check::Seen},
-    history::{ClientHistory, Outcome, Sent},
+    history::{ClientHistory, Contents, Outcome, Sent},
     plan::{ClientPlan, Fault, Flush, Harm, Oracle, Plan},
     readers::{self, Allowed, Readings},
     transactions::{self, Transactions},
@@ -469,6 +470,7 @@ impl<'a> Run<'a> {
         for client in self.clients() {
             world.crash(&client, Crash::Process).await;
         }
+        world.remark("plan", format_args!("end: restarts all nodes"));
         // Cut the power where records are promised to be on disk: all data on no medium is lost.
         let how = if plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
         for node in 1..=plan.nodes {
@@ -478,12 +480,15 @@ impl<'a> Run<'a> {
         self.goes_on(found.map_or(Ok(()), Err))?;
         (1..=plan.nodes).for_each(|node| self.boot(node));
         let before = spent::now();
-        let mut read = read_back(world, &Target::of(plan), !plan.members.is_empty()).await?;
+        let read = read_back(world, &Target::of(plan), !plan.members.is_empty()).await;
+        if plan.oracle == Oracle::Everything {
+            self.violations
+                .extend(self.on_no_disk(read.as_ref().map_or(&Contents::new(), |read| &read.contents)));
+        }
+        let mut read = read?;
         read.kept.generations.extend(self.invariants.generations());
         self.violations.extend(read.unreadable.clone());
-        if plan.oracle == Oracle::Everything {
-            self.violations.extend(self.on_no_disk(&read.contents));
-        }
+
         // Where a leader may lack what was committed, nothing is promised of transactions.
         if 0 < plan.writers() && (!plan.unclean || plan.oracle == Oracle::Everything) {
             let bootstrap = Target::of(plan).bootstrap;
@@ -578,6 +583,7 @@ impl<'a> Run<'a> {
                 self.refused[node].store(true, Ordering::Relaxed);
             }
             if self.refused[node].swap(false, Ordering::Relaxed) && self.world.is_up(&name(node)) {
+                self.world.remark(&name(node), format_args!("supervisor: starts the ended process again"));
                 self.down(node, Crash::Process).await;
                 self.boot(node);
             }

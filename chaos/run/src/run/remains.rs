@@ -1,0 +1,59 @@
+//! Judges a partition that nobody serves, by the files of all nodes.
+
+use std::collections::BTreeSet;
+
+use ottla_core::record::{
+    batch::{batches, records},
+    retain::plain,
+};
+
+use super::{Run, name};
+use crate::{
+    NO_PANIC,
+    history::{Contents, Outcome},
+    workload::{self, TOPIC},
+};
+
+impl Run<'_> {
+    /// Finds an acknowledged record that no disk has, in a partition which cannot be `read`.
+    pub(super) fn on_no_disk(&self, read: &Contents) -> Option<String> {
+        self.histories.iter().find_map(|history| {
+            let history = history.lock().expect(NO_PANIC);
+            let index = Some(history.partition).filter(|index| !read.contains_key(index))?;
+            let (names, start) = self.remains(index);
+            let is_cut = 0 < self.plan.retained_bytes + self.plan.retained_ms
+                || self.trimmed.lock().expect(NO_PANIC).contains_key(&index);
+            history.records.iter().find_map(|sent| {
+                let (Outcome::Acknowledged(at), name) = (sent.outcome, workload::name(&sent.value)) else {
+                    return None;
+                };
+                let is_lost = (!is_cut || start <= at) && !names.contains(&name);
+                is_lost.then(|| match at {
+                    0.. => {
+                        format!("LOST: partition {index} has acknowledged offset {at}, and no replica has it")
+                    }
+                    _ => format!("LOST: partition {index} lacks {name}, and no replica has it"),
+                })
+            })
+        })
+    }
+
+    /// The names of a partition's records on all disks, and the highest offset at which a node's log starts.
+    fn remains(&self, index: i32) -> (BTreeSet<String>, i64) {
+        let (mut names, mut start, dir) = (BTreeSet::new(), 0, format!("{TOPIC}-{index}/"));
+        let base = |path: &str| path.strip_prefix(&dir)?.strip_suffix(".log")?.parse::<i64>().ok();
+        for node in (1..=self.plan.nodes).map(name) {
+            let files = self.world.files(&node);
+            start = start.max(files.iter().find_map(|(path, _)| base(path)).unwrap_or(0));
+            // A copy that was put aside counts too.
+            for (path, _) in files.iter().filter(|(path, _)| path.contains(TOPIC) && path.contains(".log")) {
+                let bytes = self.world.read_file(&node, path).unwrap_or_default();
+                for (_, batch) in batches(&bytes).filter(|(_, batch)| batch.is_intact()) {
+                    let plain = plain(&batch).unwrap_or_default();
+                    names.extend(records(&plain).filter_map(|record| record.value.map(workload::name)));
+                }
+            }
+        }
+        (names, start)
+    }
+}
