@@ -42,6 +42,8 @@ pub struct Faults {
 
 /// When faults begin, unless they say otherwise.
 const AT_MS: u64 = 4_000;
+/// The default of a broker. A checkpoint syncs the logs, so frequent ones would hide losses of the page cache.
+const CHECKPOINT_MS: u64 = 60_000;
 /// The last second in which one may begin.
 const LAST_S: f64 = 60.0;
 
@@ -163,7 +165,14 @@ impl Question {
         }
         events.sort_by_key(|event| event.at_ms);
         let (nodes, replicas, seconds) = (self.nodes, self.replicas, end_ms.div_ceil(1_000) + 4);
-        let plan = Plan { nodes, replicas, seconds, events, ..self.configuration.plan(seed) };
+        let plan = Plan {
+            nodes,
+            replicas,
+            seconds,
+            events,
+            checkpoint_ms: CHECKPOINT_MS,
+            ..self.configuration.plan(seed)
+        };
         plan.validate().map(|()| plan)
     }
 }

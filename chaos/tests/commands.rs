@@ -84,6 +84,7 @@ fn a_failure_of_an_earlier_sweep_counts_until_its_seed_holds() {
     );
     let [_, why] = chaos(&dir, &format!("{hunt} --seeds 0"), 2);
     assert!(why.contains("no seed would run"), "{why}");
+    chaos(&dir, "hunt --seeds 1 --state state/below-a-file", 2);
 }
 
 #[test]
@@ -152,6 +153,8 @@ fn a_partition_without_a_leader_is_no_loss_and_softened_faults_are_told() {
 #[test]
 fn a_record_that_no_disk_has_is_lost() {
     for question in [
+        // Records stay in the page cache for as long as on a broker.
+        "--nodes 1 --flush page-cache --fault 'isolate @2 9s' --fault 'power @8' --set partitions=5 --runs 4",
         "--nodes 3 --fault 'all disk' --runs 1",
         "--fault '2 crash followers @2 8s' --fault 'disk leader @6.5' --runs 1",
         "--nodes 1 --flush page-cache --fault 'crash @2 3s' --fault 'power @3 1s' --runs 4",
@@ -195,6 +198,7 @@ fn a_fault_that_does_nothing_is_counted() {
     for (fault, count) in [
         ("At(who: Leader(0), harm: Power, for_ms: 9)", "faults_missed"),
         ("Rot(node: 1, partition: 0)", "faults_missed"),
+        ("NoReads(for_ms: 9)", "faults_softened"),
         ("SplitVote(for_ms: 9)", "faults_missed"),
         ("StaleDisk(node: 1, age_ms: 1)", "faults_softened"),
         ("SwapDisks(node: 1, other: 2, for_ms: 9)", "faults_softened"),

@@ -95,6 +95,12 @@ impl Decision<'_> {
             None if let Some(new) = now.in_sync.iter().find(|node| !then.in_sync.contains(node)) => {
                 format!("the leader has taken broker {new} for in sync")
             }
+            None if let Some(gone) = then.in_sync.iter().find(|node| !now.in_sync.contains(node)) => {
+                format!("broker {gone} has fallen behind, or has started again")
+            }
+            None if let Some(gone) = then.eligible.iter().find(|node| !now.eligible.contains(node)) => {
+                format!("broker {gone} may have lost records, or min.insync.replicas has changed")
+            }
             None => "a broker or a setting asked for it".to_owned(),
         };
         let (name, epoch) = (&self.after.topic_by_id(id)?.name, now.leader_epoch);

@@ -72,7 +72,7 @@ pub struct Plan {
     /// Producers drop futures of `send` and `flush` at drawn moments, and members those of `commit`. Members always drop polls.
     #[serde(default)]
     pub drops_futures: bool,
-    /// Milliseconds between two recovery checkpoints.
+    /// Milliseconds between two recovery checkpoints. Each syncs the logs.
     pub checkpoint_ms: u64,
     /// `broker.session.timeout.ms`.
     pub session_ms: u64,

@@ -23,6 +23,10 @@ impl Plan {
             })?;
             plan = ron::from_str(&text).map_err(|e| format!("{field}={value}: {}", e.code))?;
         }
+        // Each partition has a client. If only their number was set, the clients follow it.
+        if plan.clients.len() == self.clients.len() && (1..=1_000).contains(&plan.partitions) {
+            plan.clients = plan.clients.iter().copied().cycle().take(plan.partitions as usize).collect();
+        }
         plan.validate().map(|()| plan)
     }
 }

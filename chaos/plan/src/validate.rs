@@ -150,7 +150,11 @@ impl Plan {
             Fault::AtEvent { harm, .. } => harm != Harm::Disk && harm != Harm::Cut,
             Fault::Elect | Fault::SplitVote { .. } | Fault::Swizzle { .. } => 3 <= self.nodes,
         };
-        if fits { Ok(()) } else { Err(format!("events: '{event}' does not fit: {}", self.limits_of(event))) }
+        if fits {
+            Ok(())
+        } else {
+            Err(format!("events: {:?} does not fit: {}", event.fault, self.limits_of(event)))
+        }
     }
 
     /// The limits that a fault may have missed.

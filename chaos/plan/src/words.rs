@@ -167,13 +167,15 @@ impl super::Plan {
             _ => "some",
         };
         format!(
-            "nodes={} replicas={} acks={} idempotent={} min_in_sync={} flush={:?} unclean={} session_ms={} lag_ms={} latency_ms={} lost_one_in={} oracle={:?}",
+            "nodes={} partitions={} replicas={} acks={} idempotent={} min_in_sync={} flush={:?} checkpoint_ms={} unclean={} session_ms={} lag_ms={} latency_ms={} lost_one_in={} oracle={:?}",
             self.nodes,
+            self.partitions,
             self.replicas(),
             acks.map(|(_, name)| name).collect::<Vec<_>>().join(","),
             idempotent,
             self.min_in_sync,
             self.flush,
+            self.checkpoint_ms,
             self.unclean,
             self.session_ms,
             self.lag_ms,

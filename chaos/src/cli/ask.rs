@@ -1,6 +1,7 @@
 //! `chaos ask`: what a configuration promises under faults, counted in runs.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -24,7 +25,7 @@ use super::{
 enum FlushArgument {
     /// Before a record is acknowledged: Ottla's default.
     Each,
-    /// Some time after it is in the page cache: Kafka's default.
+    /// At the next checkpoint (`checkpoint_ms`), as by Kafka's default. The simulated kernel writes nothing back by itself.
     PageCache,
 }
 
@@ -119,6 +120,8 @@ struct Seen {
     /// For each answer how many runs say no, and the first plan that does.
     violated: [(u64, Option<Plan>); ANSWERS.len()],
     other: Option<(u64, String)>,
+    /// The ids of the violations of each seed.
+    outcomes: BTreeMap<u64, Vec<String>>,
     /// The longest silence of each run in which service returned.
     silences: Vec<Duration>,
 }
@@ -128,7 +131,7 @@ impl Seen {
         // Faults that precede all records prove nothing about them.
         let last_fault = Duration::from_millis(plan.events.last().map_or(u64::MAX, |event| event.at_ms));
         let is_early = verdict.violation.is_none() && verdict.served_at.is_none_or(|at| last_fault < at);
-        if verdict.missed != 0 || is_early {
+        if verdict.missed + verdict.softened != 0 || is_early {
             self.missed += 1;
             return;
         }
@@ -137,10 +140,11 @@ impl Seen {
         let mut ids: Vec<String> = verdict.violations.iter().map(|text| id(text)).collect();
         ids.extend((0 < verdict.misplaced.repeated).then(|| REPEATED.to_owned()));
         ids.extend((0 < verdict.misplaced.reordered).then(|| REORDERED.to_owned()));
-        if !ids.iter().any(|id| UNAVAILABLE.contains(&&**id)) {
+        if !verdict.has_panicked && !ids.iter().any(|id| UNAVAILABLE.contains(&&**id)) {
             self.silences.push(verdict.silence);
         }
-        self.unreadable += u64::from(ids.iter().any(|id| id == "UNREADABLE"));
+        self.unreadable += u64::from(ids.iter().any(|id| id == "UNREADABLE") || verdict.has_panicked);
+        self.outcomes.insert(plan.seed, ids.clone());
         for ((count, first), (_, known)) in self.violated.iter_mut().zip(ANSWERS) {
             if ids.iter().any(|id| known.contains(&&**id)) {
                 *count += 1;
@@ -223,7 +227,7 @@ impl Ask {
         bar.finish_and_clear();
         if seen.runs == 0 {
             return Err(format!(
-                "in each of {} runs a fault found nobody to hit, or came before the first records: let it come at another time",
+                "in each of {} runs a fault found nobody to hit, was weakened by oracle=Promise, or came before the first records: let it come at another time",
                 seen.missed
             ));
         }
@@ -256,6 +260,7 @@ fn json(seen: &Seen, first: &Plan) -> serde_json::Value {
         "runs_unreadable": seen.unreadable,
         "silences_seconds": seen.silences.iter().map(Duration::as_secs_f64).collect::<Vec<_>>(),
         "also": seen.other,
+        "seeds": seen.outcomes,
     });
     for ((count, first), (name, _)) in seen.violated.iter().zip(ANSWERS) {
         told[name] = serde_json::json!({
@@ -273,17 +278,24 @@ fn tell(seen: &Seen, output: &Path) -> Result<(), String> {
         seen.runs,
         match seen.missed {
             0 => String::new(),
-            missed => format!(", and {missed} in which some found nobody, or no records yet"),
+            missed => format!(
+                ", and {missed} in which some found nobody or no records yet, or were weakened (a later @ may help)"
+            ),
         }
     );
     let read = seen.runs - seen.unreadable;
     let bound = format!("less than {:.1} % of such runs show any (95 % confidence)", 100.0 * bound(read));
+    let why = if seen.other.is_some() {
+        "a partition stays without a leader, or an assertion fails"
+    } else {
+        "a partition stays without a leader"
+    };
     let none = match seen.unreadable {
         0 => format!("none; {bound}"),
-        _ if read == 0 => "not known: in each run a partition stays without a leader".to_owned(),
+        _ if read == 0 => format!("not known: in each run {why}"),
         // A bound would leave out the very runs that are likely to lose.
         unread => {
-            format!("none in {read} runs; not known in {unread}, in which a partition stays without a leader")
+            format!("none in {read} runs; not known in {unread}, in which {why}")
         }
     };
     for ((count, first), (name, _)) in seen.violated.iter().zip(ANSWERS) {
@@ -300,6 +312,15 @@ fn tell(seen: &Seen, output: &Path) -> Result<(), String> {
                 );
             }
         }
+    }
+    let is_stranded = |ids: &&Vec<String>| {
+        ids.iter().any(|id| id == "UNREADABLE") && !ids.iter().any(|id| ANSWERS[0].1.contains(&&**id))
+    };
+    if let count @ 1.. = seen.outcomes.values().filter(is_stranded).count() {
+        println!(
+            "{:<15} in {count} runs each record is on some disk, but not served: an unclean election may lose it",
+            "stranded"
+        );
     }
     if let Some((seed, violation)) = &seen.other {
         println!("{:<15} {violation}, with seed {seed}", "also");

@@ -15,7 +15,11 @@ use ottla_chaos::{
     shrink::Shrinker,
 };
 
-use super::{Draw, FIRST_PANIC, exit_code, mutants, quoted, telling::with_origin, write};
+use super::{
+    Draw, FIRST_PANIC, exit_code, mutants, quoted,
+    telling::{replay_at_commit, with_origin},
+    write,
+};
 
 #[derive(Args)]
 pub(super) struct Explain {
@@ -92,7 +96,7 @@ pub(super) fn explain_plan(
     let (file, page_file) = (at("small.ron"), at("html"));
     write(&file, &with_origin(small, shrinker.violation()))?;
     bar.set_message("writes the report");
-    let page = report(small, &mutants::replay(&file));
+    let page = report(small, &replay_at_commit(&file));
     write(&page_file, &page.html)?;
     bar.finish_and_clear();
     explain(small, &page).iter().for_each(|line| println!("{line}"));
@@ -106,7 +110,11 @@ pub(super) fn explain_plan(
     tell_faults(small, &page);
     tell_life(&page);
     if is_cut_short {
-        println!("smaller:  the time is up, and a smaller plan may fail too: {}", command(&file));
+        println!(
+            "smaller:  the time is up, and a smaller plan may fail too: {} --output {}",
+            command(&file),
+            quoted(output)
+        );
     }
     println!("report:   {}", page_file.display());
     println!("again:    {}", mutants::replay(&file));

@@ -206,7 +206,7 @@ With `acks=all`, `min.insync.replicas=2` and no unclean elections no acknowledge
 happens. Only records that were acknowledged from the page cache are lost if all their replicas lose power at once.
 
 Below are all configurations of `acks` (0, 1, all), `min.insync.replicas` (1, 2), unclean elections and flush, under five
-classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync.
+classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync. Logs are synced every 2 s.
 
 `cargo chaos guarantees --write docs/guarantees.md` makes this page: {seeds} seeds for each cell in which all of its faults
 happen; five nodes, topics with three replicas, 100 records a second to each partition. Seeds and counts change with the code.

@@ -30,8 +30,11 @@ use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    COMMIT, Draw, exit_code, explain, in_parallel, json, mutants::replay, read, sentence, tell_counts,
-    telling::with_origin, unlike_the_plan, write,
+    COMMIT, Draw, exit_code, explain, in_parallel, json,
+    mutants::replay,
+    read, sentence, tell_counts,
+    telling::{replay_at_commit, with_origin},
+    unlike_the_plan, write,
 };
 
 #[derive(Args)]
@@ -131,6 +134,9 @@ fn stop_when_told(is_over: Arc<AtomicBool>) {
 
 impl Hunt {
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
+        if self.draw.set.iter().any(|set| set.starts_with("seed=")) {
+            return Err("--set seed: a sweep sets the seed itself; use --from".into());
+        }
         let given = self.plan.as_deref().map(|file| self.draw.read(file)).transpose()?;
         let plan_of = |seed| match &given {
             Some(plan) => self.draw.change(Plan { seed, ..plan.clone() }),
@@ -156,6 +162,8 @@ impl Hunt {
                 "no seed would run: --seeds and --time must be above 0, and --from below 2^64 - 1".into()
             );
         }
+        // A sweep that cannot keep its state would repeat the same seeds each night.
+        self.write_state(&total, from)?;
         let bar = if self.json { ProgressBar::hidden() } else { ProgressBar::new(count) };
         let style = ProgressStyle::with_template("{bar:30} {pos}/{len} seeds, {per_sec}, {msg}, {eta} left");
         bar.set_style(style.expect("a legal template"));
@@ -205,7 +213,7 @@ impl Hunt {
     /// Writes the report of the first failure: whoever looks at it later may have no machine to run it again.
     fn report(&self, seed: u64) -> Result<(), String> {
         let (plan, page) = (self.file(seed, "ron"), self.file(seed, "html"));
-        write(&page, &report(&read(&plan)?, &replay(&plan)).html)?;
+        write(&page, &report(&read(&plan)?, &replay_at_commit(&plan)).html)?;
         eprintln!("the report of the first failure: {}", page.display());
         Ok(())
     }
@@ -266,19 +274,22 @@ impl Hunt {
             bar.suspend(|| eprintln!("seed {seed} failed in an earlier sweep, and holds now{other}"));
         }
         total.done.insert(seed);
-        if let Some(file) = &self.state {
-            let next = (from..).find(|seed| !total.done.contains(seed)).unwrap_or(u64::MAX);
-            let state = State {
-                next,
-                runs: total.earlier_runs + total.runs,
-                failed: total.failed.clone(),
-                commands: total.commands.clone(),
-            };
-            let text = serde_json::to_string(&state).expect("numbers and texts");
-            if let Err(e) = write(file, &text) {
-                eprintln!("chaos: {e}");
-            }
+        if let Err(e) = self.write_state(total, from) {
+            eprintln!("chaos: {e}");
         }
+    }
+
+    fn write_state(&self, total: &Total, from: u64) -> Result<(), String> {
+        let Some(file) = &self.state else { return Ok(()) };
+        let next = (from..).find(|seed| !total.done.contains(seed)).unwrap_or(u64::MAX);
+        let state = State {
+            next,
+            runs: total.earlier_runs + total.runs,
+            failed: total.failed.clone(),
+            commands: total.commands.clone(),
+        };
+        let text = serde_json::to_string(&state).expect("numbers and texts");
+        write(file, &text)
     }
 
     fn tell(&self, total: &Total, real: f64) {
@@ -310,6 +321,16 @@ impl Hunt {
         tell_counts("members", &total.seen);
         unlike_the_plan(total.missed, total.softened).iter().for_each(|told| println!("{told}"));
         self.tell_reached(&total.reached);
+        let mut kinds = BTreeMap::new();
+        for (seed, violation) in &total.failed {
+            kinds
+                .entry(violation.split(':').next().unwrap_or_default())
+                .or_insert((0, total.commands.get(seed)))
+                .0 += 1;
+        }
+        for (id, (count, command)) in kinds {
+            println!("{count} × {id}: {}", command.map_or("in an earlier sweep", |command| command));
+        }
         let first = total
             .failed
             .keys()

@@ -244,7 +244,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
                     file.display()
                 ));
             }
-            let page = report(&plan, &mutants::replay(&file));
+            let page = report(&plan, &telling::replay_at_commit(&file));
             write(&output, &page.html)?;
             println!("{}\n{}", sentence(&page.verdict), output.display());
             Ok(exit_code(page.verdict.violation.is_none()))
@@ -258,14 +258,19 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
 
 fn replay(files: &[PathBuf], set: &[String], telling: &Telling) -> Result<ExitCode, String> {
     let plans: Result<Vec<Plan>, String> = files.iter().map(|file| with_fields(&read(file)?, set)).collect();
-    let mut holds = true;
+    let mut failed = Vec::new();
     for (file, plan) in files.iter().zip(plans?) {
         if 1 < files.len() && !telling.json {
             println!("{}:", file.display());
         }
-        holds &= tell(&plan, &run(&plan, telling.keep()), telling) == ExitCode::SUCCESS;
+        if tell(&plan, &run(&plan, telling.keep()), telling) != ExitCode::SUCCESS {
+            failed.push(quoted(file));
+        }
     }
-    Ok(exit_code(holds))
+    if 1 < files.len() && !telling.json {
+        println!("{} of {} failed {}", failed.len(), files.len(), failed.join(" "));
+    }
+    Ok(exit_code(failed.is_empty()))
 }
 
 /// Reads a text as editors and shells save it.
@@ -279,6 +284,16 @@ fn read(file: &Path) -> Result<Plan, String> {
         return Err(format!("{seed} is no file: `run --seed {seed} > FILE` writes the plan of that seed"));
     }
     let text = read_text(file)?;
+    let origin = text.lines().next().and_then(|line| line.strip_prefix("// Failed at "));
+    if let Some(origin) =
+        origin.map(|origin| origin.trim_end_matches([':', '.'])).filter(|origin| *origin != telling::origin())
+    {
+        eprintln!(
+            "chaos: {} failed at {origin}; this run may differ: it is at {}",
+            file.display(),
+            telling::origin()
+        );
+    }
     // `run` prints the verdict behind the plan.
     let plan = text.find("\n)\n").map_or(&*text, |end| &text[..end + 3]);
     Plan::parse(plan).map_err(|e| format!("{}: {e}", file.display()))

@@ -2,6 +2,7 @@
 
 use std::{
     fmt::Debug,
+    path::Path,
     process::{Command, ExitCode},
     sync::LazyLock,
 };
@@ -9,7 +10,10 @@ use std::{
 use clap::Args;
 use ottla_chaos::{Plan, Verdict, check::Misplaced};
 
-use super::{exit_code, mutants::planted};
+use super::{
+    exit_code,
+    mutants::{planted, replay},
+};
 
 /// The commit of the simulated code, with `-dirty` if the sources differed from it.
 pub(super) static COMMIT: LazyLock<String> =
@@ -68,14 +72,16 @@ pub(super) fn tell(plan: &Plan, verdict: &Verdict, telling: &Telling) -> ExitCod
         println!("{}", json(plan, verdict));
     } else {
         telling.tell_trace(verdict);
-        tell_counts("world", &verdict.counts);
+        tell_counts("world, with the restart at the end", &verdict.counts);
         tell_counts("coordinators", &verdict.groups);
         tell_counts("members", &verdict.seen);
         if let Some(told) = unlike_the_plan(verdict.missed, verdict.softened) {
             println!("{told}");
         }
         if let Misplaced { repeated, reordered, first: Some(first) } = &verdict.misplaced {
-            println!("{repeated} records are stored again, and {reordered} out of their order: {first}");
+            println!(
+                "{repeated} records are stored again, and {reordered} out of their order, which is allowed without idempotence: {first}"
+            );
         }
         verdict.violations.iter().skip(1).for_each(|violation| println!("also {violation}"));
         println!("{}", sentence(verdict));
@@ -86,7 +92,17 @@ pub(super) fn tell(plan: &Plan, verdict: &Verdict, telling: &Telling) -> ExitCod
 /// The text of a plan that fails, below comments that say where and how.
 pub(super) fn with_origin(plan: &Plan, violation: &str) -> String {
     let violation = violation.lines().next().unwrap_or_default();
-    format!("// Failed at commit {}, in `cargo chaos {}replay`:\n// {violation}\n{plan}", *COMMIT, planted())
+    format!("// Failed at {}:\n// {violation}\n{plan}", origin())
+}
+
+/// The code that this process runs: its commit, and its planted bug.
+pub(super) fn origin() -> String {
+    format!("commit {} {}", *COMMIT, planted()).trim_end().to_owned()
+}
+
+/// The command that a report names.
+pub(super) fn replay_at_commit(file: &Path) -> String {
+    format!("{}  # at commit {}", replay(file), *COMMIT)
 }
 
 /// Says which faults were others than the plan has.

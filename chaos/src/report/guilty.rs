@@ -84,7 +84,10 @@ fn with_causes<'a>(step: &'a Step, earlier: &'a [Step], named: Option<&str>) -> 
         }
         _ => [None, None],
     };
-    causes.into_iter().flatten().chain([step]).collect()
+    // A commit behind a failed sync has believed that sync.
+    let failed = last(&|s| step.kind == Kind::Loss && s.node == step.node && s.what.contains(" is to fail "));
+    let commit = failed.and_then(|failed| last(&|s| s.kind == Kind::Commit && failed.at <= s.at));
+    causes.into_iter().chain([commit.and(failed), commit]).flatten().chain([step]).collect()
 }
 
 /// The first file that a power loss has changed.

@@ -110,6 +110,9 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let Story { subject, life, guilty } = story.unwrap_or_else(|| {
         let subject = if culprit.offset.is_some() { "the record" } else { &name };
         let mut life = life::of(&culprit, partition, &observed, &moments, &events);
+        life.extend(
+            remarks(&events, "stuck", Kind::Trouble).pop().filter(|_| violation.starts_with("STUCK")),
+        );
         // A repeated record has a first copy.
         if let Some(first) = numbers_after(sentence, "offset").nth(1) {
             life.extend(life::of_files(&name, first, &events));

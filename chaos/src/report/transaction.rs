@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 
 use super::trace::{Event, Kind, Step, Story, crashes, number_after, remarks, words};
 
+/// The markers among which the replacement of a lost one is looked for.
+const REPLACED_WITHIN: usize = 32;
+
 /// The story of a violation, if that names a record of a transaction, or a transaction is stuck.
 pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
     let mut seen = BTreeSet::new();
@@ -11,7 +14,17 @@ pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
     // The leader writes first. Followers and compaction write the same again.
     writes.retain(|write| seen.insert(write.what.clone()));
     let is_stuck = violation.starts_with("STUCK") && !violation.contains("after the last fault");
-    let open = || writes.iter().find(|write| !is_marker(write) && marker_of(write, &writes).is_none());
+    let open = || {
+        let mut ended = BTreeSet::new();
+        let open = writes.iter().rev().filter(|write| {
+            let place = (producer(write), partition(write));
+            if is_marker(write) {
+                ended.insert(place);
+            }
+            !ended.contains(&place)
+        });
+        open.min_by_key(|write| write.at)
+    };
     let last = || {
         let writer = format!("writes t{}-", words(violation).find_map(|word| word.strip_prefix("writer-"))?);
         writes.iter().rfind(|write| write.what.starts_with(&writer) && !write.what.contains(" to copied-"))
@@ -66,11 +79,20 @@ fn is_marker(write: &Step) -> bool {
 /// The marker that decides the fate of a write: its producer's next in the partition.
 fn marker_of<'a>(write: &Step, steps: &'a [Step]) -> Option<&'a Step> {
     let later = &steps[steps.partition_point(|step| step.at < write.at)..];
-    later.iter().find(|s| {
+    let first = later.iter().find(|s| {
         is_marker(s)
             && (producer(s), partition(s)) == (producer(write), partition(write))
             && number_after(&write.what, "offset") < number_after(&s.what, "offset")
-    })
+    })?;
+    // Another marker may take the place of one that was lost.
+    let place = |s: &'a Step| (producer(s), partition(s), number_after(&s.what, "offset"));
+    later
+        .iter()
+        .filter(|s| is_marker(s))
+        .take(REPLACED_WITHIN)
+        .filter(|s| place(s) == place(first))
+        .last()
+        .or(Some(first))
 }
 
 fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a Step> {

@@ -165,6 +165,9 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
         (0..self.members.len()).for_each(|member| self.start_member(member));
         while let Some((at, action)) = self.timeline.pop_front() {
             self.env.sleep_until(self.began + at).await;
+            if let (0, Some(why)) = (acknowledged(&self.histories), self.nodes.first_ended()) {
+                return Ok(Verdict { violations: vec![why], ..Verdict::default() });
+            }
             let now = self.elapsed().as_secs_f64();
             (self.told)(&format!("{now:>8.3} {action:?}"));
             self.act(action)?;

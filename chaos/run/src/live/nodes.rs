@@ -87,10 +87,18 @@ impl Nodes {
         self.processes.remove(&node);
         // A process that is told to stop exits with success.
         if !status.success() {
-            self.ended
-                .push(format!("PANIC: the process of node {node} ended by itself: {status}; see its log"));
+            self.ended.push(format!(
+                "PANIC: the process of node {node} ended by itself: {status}; its log is in {}",
+                self.dir.display()
+            ));
         }
         false
+    }
+
+    /// The first process that ended as nobody told it to.
+    pub(super) fn first_ended(&mut self) -> Option<String> {
+        self.ended = self.ended();
+        self.ended.first().cloned()
     }
 
     /// The processes that ended as nobody told them to, as violations.

@@ -80,6 +80,11 @@ impl Run<'_> {
 
     /// Counts a fault that does less harm than the plan says.
     pub(super) fn soften(&mut self) {
+        // One fault may have an action for each node.
+        let now = self.world.elapsed();
+        if self.softened_at.replace(now) == Some(now) {
+            return;
+        }
         self.softened += 1;
         self.world.remark(
             "plan",

@@ -101,6 +101,7 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
             Verdict {
                 violation: run.violations.first().cloned(),
                 violations: std::mem::take(&mut run.violations),
+                has_panicked: false,
                 trace_hash,
                 events,
                 events_under_load: run.events_under_load,
@@ -134,6 +135,7 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
             simulated,
             violation: Some(violation.clone()),
             violations: vec![violation],
+            has_panicked: true,
             trace,
             ..Verdict::default()
         }
@@ -203,6 +205,7 @@ struct Run<'a> {
     missed: u64,
     /// Faults that did less harm than the plan says.
     softened: u64,
+    softened_at: Option<Duration>,
     spent: Spent,
     violations: Vec<String>,
     observer: Option<Observer>,
@@ -424,6 +427,7 @@ impl<'a> Run<'a> {
             events_under_load: 0,
             missed: 0,
             softened: 0,
+            softened_at: None,
             spent: Spent::default(),
             violations: Vec::new(),
             observer: None,

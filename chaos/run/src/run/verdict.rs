@@ -16,6 +16,8 @@ pub struct Verdict {
     pub violation: Option<String>,
     /// All of them, the first of each kind and the gravest first. A broken invariant ends a run.
     pub violations: Vec<String>,
+    /// An assertion has ended the run before its records were judged.
+    pub has_panicked: bool,
     /// The trace's hash.
     pub trace_hash: u64,
     /// Events of the trace.

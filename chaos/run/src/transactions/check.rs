@@ -59,7 +59,10 @@ pub fn check(transactions: &[Written], [written, copied]: &Found) -> Result<(), 
                 ));
             }
             (Some(false), Some(there), _) => {
-                return Err(format!("ABORTED: {} was aborted, and is read{steps}", name(there.as_bytes())));
+                return Err(format!(
+                    "ABORTED: {} was aborted or never committed, and is read{steps}",
+                    name(there.as_bytes())
+                ));
             }
             (None, Some(there), Some(missing)) => {
                 return Err(format!(

@@ -142,6 +142,9 @@ pub(crate) async fn copy<E: Env>(env: E, bootstrap: String, stop: Option<Arc<Ato
     let is_told = || stop.as_ref().is_some_and(|stop| stop.load(Ordering::Relaxed));
     while !is_told() {
         let copied = copy_some(&env, &client, &is_told, stop.is_none()).await;
+        if let Err(e) = &copied {
+            env.remark(format_args!("stuck: cannot copy: {e}"));
+        }
         if copied.is_ok_and(|is_all| is_all && stop.is_none()) {
             return;
         }

@@ -46,19 +46,6 @@ enum Twist {
     LateMarker,
 }
 
-impl Twist {
-    /// Describes what happens to the twist's own transaction.
-    fn words(self) -> Option<&'static str> {
-        match self {
-            Twist::Oversleeps => Some("its producer went on after the time-out"),
-            Twist::IsReplaced => Some("its producer went on after it was replaced"),
-            Twist::LateRecord => Some("its producer sent one more record after the abort"),
-            Twist::EndsTwice => Some("its EndTxn was sent twice"),
-            Twist::IsRead | Twist::AbortsReplaced | Twist::LateEnd | Twist::LateMarker => None,
-        }
-    }
-}
-
 /// The frequent ones. A time-out holds up all readers for seconds.
 const TWISTS: [Twist; 7] = [
     Twist::AbortsReplaced,
@@ -152,10 +139,13 @@ impl<E: Env> Zombie<E> {
         let offset = self.send(&first).await?;
         self.deliver_late(number).await;
         let second = self.record(producer, number);
-        self.note(number, |written| written.steps.extend(twist.words()));
+
         match twist {
             Twist::IsRead => self.read(&first, offset, number).await?,
-            Twist::Oversleeps => self.wire.client.env().sleep(2 * TIMEOUT).await,
+            Twist::Oversleeps => {
+                self.wire.client.env().sleep(2 * TIMEOUT).await;
+                self.disturb(number, "its producer went on after the time-out");
+            }
             Twist::IsReplaced => {
                 self.late = Some(Late::Replaced { record: second, number });
                 return Ok(None);
@@ -180,7 +170,10 @@ impl<E: Env> Zombie<E> {
                     self.note_zombie(number, format!("an abort after {}", second.value));
                 }
             }
-            (Twist::EndsTwice, _) => next = self.end(producer, commits, number).await?,
+            (Twist::EndsTwice, _) => {
+                self.disturb(number, "its EndTxn was sent twice");
+                next = self.end(producer, commits, number).await?;
+            }
             (Twist::LateEnd, Version::Two) => self.late = Some(Late::End { producer, commits }),
             (Twist::LateMarker, Version::Two) => self.late = Some(marker(coordinator_epoch)),
             // Version 1 fences only the markers of an earlier coordinator.
@@ -235,14 +228,15 @@ impl<E: Env> Zombie<E> {
         self.wire.add(record).await?;
         self.end(record.producer, false, number).await?;
         self.wire.client.env().sleep(Duration::from_millis(self.draw(30))).await;
-        self.wire.produce(record).await.map(drop)
+        self.wire.produce(record).await?;
+        self.disturb(number, "one more record was accepted after the abort");
+        Ok(())
     }
 
     /// Lets the request of an earlier transaction arrive. The judge sees in the end whether it has harmed the open one.
     async fn deliver_late(&mut self, open: usize) {
-        self.note(open, |written| written.steps.extend(self.late.as_ref().map(Late::words)));
         if let Some(late) = &self.late {
-            self.remark(format_args!("disturbs {}: {}", self.name(open), late.words()));
+            self.disturb(open, late.words());
         }
         match self.late.take() {
             Some(Late::End { producer, commits }) => drop(self.wire.end(producer, commits).await),
@@ -250,6 +244,7 @@ impl<E: Env> Zombie<E> {
                 drop(self.wire.mark(producer, partition, marker).await)
             }
             Some(Late::Replaced { record, number }) => {
+                self.disturb(number, "its producer went on after it was replaced");
                 if self.send(&record).await.is_ok() {
                     self.note_zombie(number, record.value);
                 } else if self.wire.end(record.producer, true).await.is_ok() {
@@ -280,6 +275,12 @@ impl<E: Env> Zombie<E> {
 
     fn remark(&self, what: std::fmt::Arguments<'_>) {
         self.wire.client.env().remark(format_args!("transaction: {what}"));
+    }
+
+    /// Notes an unusual step of a transaction, as it happens.
+    fn disturb(&self, number: usize, how: &'static str) {
+        self.remark(format_args!("disturbs {}: {how}", self.name(number)));
+        self.note(number, |written| written.steps.push(how));
     }
 
     fn note_zombie(&self, number: usize, request: String) {
