@@ -8,6 +8,8 @@
 //! - **Disks** keep synced data at a power loss, and a drawn choice of other sectors, lengths and names; some runs recover several
 //!   such choices. Syncs fail or take seconds; reads fail, on all nodes at once too; one call fails while a node stops or starts;
 //!   bytes change; disks are lost, or filled by other programs.
+//!   A power loss keeps each unsynced sector by one chance, drawn from 0, 0, 50, 50, 50, 90 and 100 %. So a rate of loss
+//!   describes this model, and no real disk.
 //! - **Networks** delay and lose segments, and block links one way or both.
 //! - **Nodes** crash, lose power, pause, restart, start with another node's disk, or run beside their own copy.
 //! - **Operators** move partitions, remove voters and records, and change settings and topics. Elections are unclean, and

@@ -60,7 +60,7 @@ pub fn check(transactions: &[Written], [written, copied]: &Found) -> Result<(), 
             }
             (Some(false), Some(there), _) => {
                 return Err(format!(
-                    "ABORTED: {} was aborted or never committed, and is read{steps}",
+                    "ABORTED: {} is read, though to its client it was not committed{steps}",
                     name(there.as_bytes())
                 ));
             }
