@@ -302,6 +302,9 @@ fn with_broker<E: Env>(
         ("log.flush.interval.messages", "9223372036854775807"),
         // What is written now and then belongs to no request.
         ("replica.high.watermark.checkpoint.interval.ms", "3600000"),
+        ("log.flush.offset.checkpoint.interval.ms", "3600000"),
+        ("log.cleaner.backoff.ms", "3600000"),
+        ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "3600000"),
     ] {
         config.set(name, value).unwrap();
     }
