@@ -105,6 +105,8 @@ pub struct Question {
     pub nodes: usize,
     /// The replicas of each partition.
     pub replicas: usize,
+    /// The partitions among which aimed faults choose: 1 to 3.
+    pub targets: u64,
     /// The configuration, which says what is promised.
     pub configuration: Configuration,
     /// The faults.
@@ -125,7 +127,7 @@ impl Question {
             return Err(format!("replicas is {}: there are {} nodes", self.replicas, self.nodes));
         }
         let mut draw = Draws::new(seed).stream("ask", 0);
-        let (partition, delay_ms) = (draw.below(3) as i32, draw.below(400));
+        let (partition, delay_ms) = (draw.below(self.targets) as i32, draw.below(400));
         let (mut events, mut end_ms) = (Vec::new(), 0_u64);
         let (mut turns, followers) =
             (Draws::new(seed).stream("ask", 1), self.replicas.saturating_sub(1).max(1));

@@ -156,6 +156,7 @@ fn a_record_that_no_disk_has_is_lost() {
         // Records stay in the page cache for as long as on a broker.
         "--nodes 1 --flush page-cache --fault 'isolate @2 9s' --fault 'power @8' --set partitions=5 --runs 4",
         "--nodes 3 --fault 'all disk' --runs 1",
+        "--set partitions=1 --fault '3 disk replicas' --runs 2",
         "--fault '2 crash followers @2 8s' --fault 'disk leader @6.5' --runs 1",
         "--nodes 1 --flush page-cache --fault 'crash @2 3s' --fault 'power @3 1s' --runs 4",
     ] {

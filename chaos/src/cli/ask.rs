@@ -180,7 +180,9 @@ impl Ask {
     }
 
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
+        let partitions = self.set.iter().rev().find_map(|set| set.strip_prefix("partitions=")?.parse().ok());
         let question = Question {
+            targets: partitions.unwrap_or(3).clamp(1, 3),
             nodes: self.nodes,
             replicas: self.replicas.unwrap_or(self.nodes.min(3)),
             configuration: Configuration {
@@ -238,6 +240,9 @@ impl Ask {
             return Ok(exit_code(holds));
         }
         tell(&seen, &self.output)?;
+        if first.clients.iter().all(|client| client.acks == 0) {
+            println!("{:<15} with acks=0 a record counts as acknowledged once it is sent", "");
+        }
         println!("{:<15} {}", "settings", first.settings_in_words());
         println!("{:<15} {}", "the first run", replay(&example));
         first.events.iter().for_each(|event| println!("{:<15} {event}", ""));

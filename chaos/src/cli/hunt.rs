@@ -199,6 +199,11 @@ impl Hunt {
         bar.finish_and_clear();
 
         total.was_stopped = is_over.load(Ordering::Relaxed);
+        if total.runs == 0 {
+            refused.get_or_insert("no seed has run: give more --time".into());
+        } else if self.time.is_some() && total.runs == count {
+            eprintln!("chaos: all {count} seeds ran within --time: more --seeds would use the rest");
+        }
         self.tell(&total, began.elapsed().as_secs_f64());
         if let Some(Err(why)) = total.first.map(|seed| self.report(seed)) {
             eprintln!("chaos: there is no report: {why}");
@@ -207,7 +212,11 @@ impl Hunt {
     }
 
     fn file(&self, seed: u64, ending: &str) -> PathBuf {
-        self.failures.join(format!("{seed}.{ending}"))
+        // The plan that is varied may be a failure of an earlier sweep.
+        let plan = self.failures.join(format!("{seed}.ron")).canonicalize().ok();
+        let is_given =
+            self.plan.as_ref().is_some_and(|given| plan.is_some() && given.canonicalize().ok() == plan);
+        self.failures.join(format!("{seed}{}.{ending}", if is_given { ".varied" } else { "" }))
     }
 
     /// Writes the report of the first failure: whoever looks at it later may have no machine to run it again.
@@ -221,7 +230,12 @@ impl Hunt {
     fn read_state(&self) -> Result<Option<State>, String> {
         let Some(file) = self.state.as_ref().filter(|file| file.exists()) else { return Ok(None) };
         let text = std::fs::read_to_string(file).map_err(|e| format!("{}: {e}", file.display()))?;
-        serde_json::from_str(&text).map(Some).map_err(|e| format!("{}: {e}", file.display()))
+        if text.trim().is_empty() {
+            return Ok(None);
+        }
+        serde_json::from_str(&text)
+            .map(Some)
+            .map_err(|e| format!("{} is no state of a sweep ({e}): remove it to start anew", file.display()))
     }
 
     /// Adds the verdict of a seed.

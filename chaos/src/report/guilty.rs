@@ -1,5 +1,7 @@
 //! The steps of a record's life that are to blame for a violation.
 
+use std::collections::BTreeSet;
+
 use ottla_chaos_run::is_invariant;
 
 use super::{
@@ -37,13 +39,30 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
             _ => false,
         })
     } else {
-        last(Kind::Loss).or_else(|| last(Kind::Cut).filter(|_| violation.starts_with("CHANGED")))
+        // Once no node has the record, a later one may take its offset, and be lost too.
+        let sent = life.iter().position(|step| step.kind == Kind::Client);
+        sent.and_then(|sent| last_copy(life, sent))
+            .or(last(Kind::Loss))
+            .or_else(|| last(Kind::Cut).filter(|_| violation.starts_with("CHANGED")))
     };
     match found {
         Some(at) => with_causes(&life[at], &life[..at], named.as_deref()),
         None if violation.starts_with("CHANGED") || violation.starts_with("LOST") => unseen_loss(life),
         None => Vec::new(),
     }
+}
+
+/// The first loss after the step `sent` that leaves the offset to no node.
+fn last_copy(life: &[Step], sent: usize) -> Option<usize> {
+    let told = life.iter().rposition(|step| step.kind == Kind::Client)?;
+    let mut holders = BTreeSet::new();
+    (sent..life.len()).find(|at| {
+        let step = &life[*at];
+        if step.kind == Kind::Disk {
+            holders.insert(&step.node);
+        }
+        step.kind == Kind::Loss && holders.remove(&step.node) && holders.is_empty() && told < *at
+    })
 }
 
 /// A step, and the `earlier` ones that led to it. The violation may have `named` the node that lacks the record.
