@@ -136,7 +136,7 @@ fn repetition_is_counted_without_idempotence() {
 fn a_partition_without_a_leader_is_no_loss_and_softened_faults_are_told() {
     let dir = tempdir().unwrap();
     // With this seed the disks happen to keep all records, which no broker can know.
-    let faults = "--fault 'crash followers @2 10s' --fault '2 power replicas @6' --from 3";
+    let faults = "--fault 'crash followers @2 10s' --fault '2 power replicas @6' --from 9";
     let [told, _] = chaos(&dir, &format!("ask --min-in-sync 2 --flush page-cache {faults} --runs 1"), 1);
     assert!(
         line(&told, "loss").starts_with("not known") && line(&told, "unavailability").starts_with("in 1"),
@@ -217,4 +217,9 @@ fn a_trace_with_its_remarks_changes_no_hash() {
         ["", "--since 0"].map(|flag| chaos(&dir, &format!("run --seed 7 {flag}"), 0));
     assert!(traced.contains(" # quorum: ") && traced.contains(" # batch: "));
     assert_eq!(plain.lines().last(), traced.lines().last());
+}
+
+#[test]
+fn a_long_session_is_waited_for() {
+    chaos(&tempdir().unwrap(), "ask --nodes 3 --set session_ms=30000 --fault 'disk leader 1s' --runs 2", 0);
 }

@@ -131,7 +131,8 @@ impl Seen {
         // Faults that precede all records prove nothing about them.
         let last_fault = Duration::from_millis(plan.events.last().map_or(u64::MAX, |event| event.at_ms));
         let is_early = verdict.violation.is_none() && verdict.served_at.is_none_or(|at| last_fault < at);
-        if verdict.missed + verdict.softened != 0 || is_early {
+        let is_empty = verdict.acknowledged == 0 && !verdict.has_panicked;
+        if verdict.missed + verdict.softened != 0 || is_early || is_empty {
             self.missed += 1;
             return;
         }

@@ -76,7 +76,9 @@ impl Run<'_> {
     /// Once faults are over, every partition has a leader, the preferred one where they are let lead again, and all
     /// replicas in sync, and every client goes on.
     pub(super) async fn serves_again(&mut self) -> Result<(), String> {
-        let within = if self.plan.oracle == Oracle::Everything { HEAL_SOON } else { HEAL };
+        // No leader is replaced before its session has ended.
+        let soon = HEAL_SOON.max(Duration::from_millis(self.plan.session_ms + 5_000));
+        let within = if self.plan.oracle == Oracle::Everything { soon } else { HEAL };
         let until = self.world.elapsed() + within;
         let marks = sent(&self.histories);
         loop {
