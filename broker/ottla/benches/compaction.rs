@@ -26,9 +26,9 @@ fn main() {
     let only = std::env::args().skip(1).find(|argument| !argument.starts_with('-'));
     let is_wanted = |name: &str| only.as_deref().is_none_or(|only| only == name);
     if is_wanted("keys") {
-        compact(2_000_000, 1_000_000, 1_000, Pace::Even);
-        compact(2_000_000, 1_000_000, 1_000, Pace::Uneven);
-        compact(2_000_000, 1_000_000, 1_000, Pace::Restless);
+        for pace in [Pace::Slow, Pace::Even, Pace::Uneven, Pace::Restless] {
+            compact(2_000_000, 1_000_000, 1_000, pace);
+        }
         compact(10_000_000, 10_000_000, 10, Pace::Even);
     }
     if is_wanted("coordinator") {
@@ -80,6 +80,8 @@ fn peak_mb(server: &Server) -> f64 {
 /// The pauses of a producer. A compaction works in them, as far as it can foresee them.
 #[derive(Clone, Copy, Debug)]
 enum Pace {
+    /// Five milliseconds.
+    Slow,
     /// A millisecond.
     Even,
     /// Up to two milliseconds, by chance.
@@ -96,6 +98,7 @@ fn latency_ms(stream: &mut TcpStream, pace: Pace, is_over: impl Fn() -> bool) ->
         assert_accepted(&ask(stream, &request));
         times.push(began.elapsed());
         thread::sleep(Duration::from_micros(match pace {
+            Pace::Slow => 5_000,
             Pace::Even => 1_000,
             Pace::Uneven => RandomState::new().hash_one(()) % 2_000,
             Pace::Restless => 0,
@@ -128,7 +131,9 @@ fn compact(count: u64, keys: u64, value_bytes: usize, pace: Pace) {
     let began = Instant::now();
     let is_kept = || count <= checkpoint(&server, "recovery-point-offset-checkpoint");
     let [without, _] = latency_ms(&mut stream, pace, || 5 <= began.elapsed().as_secs() && is_kept());
-    let (cpu, memory, began) = (server.cpu(), peak_mb(&server), Instant::now());
+    // The other threads serve the producer.
+    let own_cpu = || server.cpu_of("ottla-compact") + server.cpu_of("ottla-remover");
+    let (own, cpu, memory, began) = (own_cpu(), server.cpu(), peak_mb(&server), Instant::now());
     let alter =
         ["topic", "-b", &server.address, "alter", "bench", "--yes", "--config", "cleanup.policy=compact"];
     assert!(
@@ -138,9 +143,11 @@ fn compact(count: u64, keys: u64, value_bytes: usize, pace: Pace) {
         latency_ms(&mut stream, pace, || count <= checkpoint(&server, "cleaner-offset-checkpoint"));
     let mb = bytes as f64 / 1e6;
     println!(
-        "{mb:.0} MB with {keys} keys: {:.0} MB/s, {:.0} MB a CPU second, {:.0} MB of memory; p99 of a produce {during:.2} ms, \
+        "{mb:.0} MB with {keys} keys: {:.0} MB/s, {:.0} MB a CPU second ({:.0} with the producer's requests), \
+         {:.0} MB of memory; p99 of a produce {during:.2} ms, \
          {:.2} × of that before, the longest {longest:.0} ms (pace: {pace:?})",
         mb / began.elapsed().as_secs_f64(),
+        mb / (own_cpu() - own),
         mb / (server.cpu() - cpu),
         peak_mb(&server) - memory,
         during / without

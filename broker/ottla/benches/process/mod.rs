@@ -112,10 +112,17 @@ impl Server {
     /// CPU seconds that the process has used, as the scheduler counts them for each thread: its figures in
     /// `stat` are ticks of 10 ms.
     pub(crate) fn cpu(&self) -> f64 {
+        self.cpu_of("")
+    }
+
+    /// The same for the threads whose names begin with `name`.
+    pub(crate) fn cpu_of(&self, name: &str) -> f64 {
         let tasks = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("the process lives");
-        let nanoseconds = tasks.map(|task| {
-            let path = task.expect("it is listed").path().join("schedstat");
-            let line = std::fs::read_to_string(path).unwrap_or_default();
+        let read = |task: &std::fs::DirEntry, file| {
+            std::fs::read_to_string(task.path().join(file)).unwrap_or_default()
+        };
+        let nanoseconds = tasks.flatten().filter(|task| read(task, "comm").starts_with(name)).map(|task| {
+            let line = read(&task, "schedstat");
             line.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).unwrap_or_default()
         });
         nanoseconds.sum::<f64>() / 1e9

@@ -29,14 +29,14 @@ use crate::{
     types::{Offset, ProducerId, Timestamp},
 };
 
-/// Bytes read at a time, but for a batch that is longer.
-const READ_BYTES: u64 = 256 * 1024;
+/// Bytes read at a time, but for a batch that is longer. A sync that meets a step may wait until its end.
+const READ_BYTES: u64 = 128 * 1024;
 
 /// Fewer bytes are read if they hold more records than this: a step gives way to producers only at its end.
 const READ_RECORDS: u64 = 512;
 
 /// The least bytes of a write, but for a segment's last one.
-const WRITE_BYTES: u64 = 64 * 1024;
+const WRITE_BYTES: u64 = 32 * 1024;
 
 /// The room that a compaction leaves to records.
 const ROOM_LEFT_BYTES: u64 = 16 * 1024 * 1024;
