@@ -153,9 +153,9 @@ impl FetchSessions {
 
     /// Opens a session with partitions that were just answered; returns its id, or 0 if there is no room. A follower takes
     /// the place of a consumer: it has more partitions, and would name all of them in each fetch.
-    pub(crate) fn open(
+    pub(crate) fn open<'a>(
         &mut self,
-        partitions: &[FetchPartition],
+        partitions: impl IntoIterator<Item = &'a FetchPartition>,
         uses_ids: bool,
         is_of_follower: bool,
         now: Mono,
@@ -177,8 +177,10 @@ impl FetchSessions {
                 break id;
             }
         };
-        let mut by_key = LinkedHashMap::with_capacity_and_hasher(partitions.len(), RandomState::new());
-        for partition in partitions.iter().map(owned) {
+        let partitions = partitions.into_iter().map(owned);
+        let mut by_key =
+            LinkedHashMap::with_capacity_and_hasher(partitions.size_hint().0, RandomState::new());
+        for partition in partitions {
             by_key.insert(partition.key.clone(), partition);
         }
         let session = FetchSession { epoch: 1, uses_ids, is_of_follower, last_used: now, partitions: by_key };

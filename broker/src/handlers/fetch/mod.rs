@@ -346,7 +346,9 @@ impl<E: Env> FetchApi<'_, E> {
                 let mut sessions = self.sessions.lock().expect(NO_PANIC);
                 let draw = || self.env.random_u64();
                 let uses_ids = 13 <= r.version;
-                sessions.open(&buffers.partitions, uses_ids, follower.is_some(), self.env.now(), draw)
+                // As in Kafka, the session has the order of the answer.
+                let answered = buffers.listed.iter().map(|at| &buffers.partitions[*at]);
+                sessions.open(answered, uses_ids, follower.is_some(), self.env.now(), draw)
             }
             Context::Incremental(session) => {
                 buffers.list(|p, a| 0 < a.len() || a.redirects() || p.told != a.told());
