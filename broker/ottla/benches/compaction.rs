@@ -90,8 +90,8 @@ enum Pace {
     Restless,
 }
 
-/// Writes records to `bench-1` until `is_over`; returns the 99th percentile and the longest of their times, in milliseconds.
-fn latency_ms(stream: &mut TcpStream, pace: Pace, is_over: impl Fn() -> bool) -> [f64; 2] {
+/// Writes records to `bench-1` until `is_over`, and returns their times.
+fn latencies(stream: &mut TcpStream, pace: Pace, is_over: impl Fn() -> bool) -> Vec<Duration> {
     let (request, mut times) = (records(1, 0..1, &[0; 100], now_ms()), Vec::new());
     while times.is_empty() || !is_over() {
         let began = Instant::now();
@@ -104,6 +104,11 @@ fn latency_ms(stream: &mut TcpStream, pace: Pace, is_over: impl Fn() -> bool) ->
             Pace::Restless => 0,
         }));
     }
+    times
+}
+
+/// The 99th percentile and the longest, in milliseconds.
+fn tail_ms(mut times: Vec<Duration>) -> [f64; 2] {
     times.sort_unstable();
     [times.len() * 99 / 100, times.len() - 1].map(|at| times[at].as_secs_f64() * 1e3)
 }
@@ -130,7 +135,7 @@ fn compact(count: u64, keys: u64, value_bytes: usize, pace: Pace) {
     assert_accepted(&ask(&mut stream, &records(0, 0..1, &value, began_ms + 1_000_000)));
     let began = Instant::now();
     let is_kept = || count <= checkpoint(&server, "recovery-point-offset-checkpoint");
-    let [without, _] = latency_ms(&mut stream, pace, || 5 <= began.elapsed().as_secs() && is_kept());
+    let before = latencies(&mut stream, pace, || is_kept() && 5 <= began.elapsed().as_secs());
     // The other threads serve the producer.
     let own_cpu = || server.cpu_of("ottla-compact") + server.cpu_of("ottla-remover");
     let (own, cpu, memory, began) = (own_cpu(), server.cpu(), peak_mb(&server), Instant::now());
@@ -140,15 +145,19 @@ fn compact(count: u64, keys: u64, value_bytes: usize, pace: Pace) {
         Command::new(env!("CARGO_BIN_EXE_ottla")).args(alter).output().expect("it runs").status.success()
     );
     let [during, longest] =
-        latency_ms(&mut stream, pace, || count <= checkpoint(&server, "cleaner-offset-checkpoint"));
-    let mb = bytes as f64 / 1e6;
+        tail_ms(latencies(&mut stream, pace, || count <= checkpoint(&server, "cleaner-offset-checkpoint")));
+    let took = began.elapsed();
+    let [wall, own, all] =
+        [took.as_secs_f64(), own_cpu() - own, server.cpu() - cpu].map(|s| bytes as f64 / 1e6 / s);
+    // The tail of a disk drifts within seconds, so the time without a compaction is as long as that with one.
+    let after = latencies(&mut stream, pace, || is_kept() && 2 * took <= began.elapsed());
+    let [without, before, after] =
+        [[&before[..], &after].concat(), before, after].map(|times| tail_ms(times)[0]);
     println!(
-        "{mb:.0} MB with {keys} keys: {:.0} MB/s, {:.0} MB a CPU second ({:.0} with the producer's requests), \
-         {:.0} MB of memory; p99 of a produce {during:.2} ms, \
-         {:.2} × of that before, the longest {longest:.0} ms (pace: {pace:?})",
-        mb / began.elapsed().as_secs_f64(),
-        mb / (own_cpu() - own),
-        mb / (server.cpu() - cpu),
+        "{} MB with {keys} keys, pace {pace:?}: {wall:.0} MB/s, {own:.0} MB a CPU second ({all:.0} with the producer's \
+         requests), {:.0} MB of memory; p99 of a produce {during:.2} ms, {:.2} × of that without ({before:.2} ms before, \
+         {after:.2} ms after), the longest {longest:.0} ms",
+        bytes / 1_000_000,
         peak_mb(&server) - memory,
         during / without
     );
