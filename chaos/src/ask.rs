@@ -42,8 +42,6 @@ pub struct Faults {
 
 /// When faults begin, unless they say otherwise.
 const AT_MS: u64 = 4_000;
-/// The default of a broker. A checkpoint syncs the logs, so frequent ones would hide losses of the page cache.
-const CHECKPOINT_MS: u64 = 60_000;
 /// The last second in which one may begin.
 const LAST_S: f64 = 60.0;
 
@@ -167,14 +165,7 @@ impl Question {
         }
         events.sort_by_key(|event| event.at_ms);
         let (nodes, replicas, seconds) = (self.nodes, self.replicas, end_ms.div_ceil(1_000) + 4);
-        let plan = Plan {
-            nodes,
-            replicas,
-            seconds,
-            events,
-            checkpoint_ms: CHECKPOINT_MS,
-            ..self.configuration.plan(seed)
-        };
+        let plan = Plan { nodes, replicas, seconds, events, ..self.configuration.plan(seed) };
         plan.validate().map(|()| plan)
     }
 }
@@ -182,4 +173,12 @@ impl Question {
 /// The chance below which a violation lies, at 95 % confidence, that `runs` runs have not shown.
 pub fn bound(runs: u64) -> f64 {
     if runs == 0 { 1.0 } else { 1.0 - 0.05_f64.powf(1.0 / runs as f64) }
+}
+
+/// The range of the chance of what `count` of `runs` runs have shown, at 95 % confidence (Wilson's interval).
+pub fn interval(count: u64, runs: u64) -> [f64; 2] {
+    const Z: f64 = 1.96;
+    let (count, runs) = (count as f64, runs as f64);
+    let spread = Z * (count * (runs - count) / runs + Z * Z / 4.0).sqrt();
+    [-spread, spread].map(|by| ((count + Z * Z / 2.0 + by) / (runs + Z * Z)).clamp(0.0, 1.0))
 }

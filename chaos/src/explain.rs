@@ -1,7 +1,7 @@
 //! A violation in a few sentences: what was promised, what broke, and which step did it.
 
 use crate::{
-    plan::Plan,
+    plan::{Oracle, Plan},
     promises::promise,
     report::{Kind, Page},
 };
@@ -11,9 +11,13 @@ pub fn explain(plan: &Plan, page: &Page) -> Vec<String> {
     let Some(violation) = &page.verdict.violation else { return vec!["holds".to_owned()] };
     let id = page.verdict.id().unwrap_or_default();
     let promised = promise(id).unwrap_or_else(|| "no assertion of the code fails.".to_owned());
+    let reach = match plan.oracle {
+        Oracle::Promise => "",
+        Oracle::Everything => " (oracle=Everything checks this even where the settings do not promise it.)",
+    };
     vec![
         format!("broken:   {violation}"),
-        format!("promised: {promised}"),
+        format!("promised: {promised}{reach}"),
         format!("by:       {}", cause(plan, page)),
         format!("settings: {}", plan.settings_in_words()),
     ]

@@ -56,7 +56,8 @@ impl Configuration {
             oracle: Oracle::Everything,
             message_bytes: 1 << 20,
             clients: vec![client; 3],
-            checkpoint_ms: 2_000,
+            // The default of a broker. A checkpoint syncs the logs, so frequent ones would hide losses of the page cache.
+            checkpoint_ms: 60_000,
             session_ms: 2_000,
             lag_ms: 500,
             ..Plan::calm()

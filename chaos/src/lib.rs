@@ -29,6 +29,7 @@
 pub mod ask;
 pub mod explain;
 pub mod guarantees;
+pub mod logs;
 pub mod mutants;
 pub mod report;
 pub mod shrink;

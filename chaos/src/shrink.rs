@@ -14,6 +14,9 @@ use crate::{
     run,
 };
 
+/// The schedules of the first step.
+const HASTY_SCHEDULES: u64 = 2;
+
 /// A plan that fails, as small as it was found so far.
 pub struct Shrinker {
     plan: Plan,
@@ -24,6 +27,8 @@ pub struct Shrinker {
     schedules: u64,
     jobs: usize,
     runs: u64,
+    /// The first step tries few schedules: most of a plan goes with any of them, and later runs are shorter for it.
+    is_hasty: bool,
     /// Plans that did not fail, by their texts.
     held: BTreeSet<String>,
     /// Whether nothing more is to be tried.
@@ -38,7 +43,18 @@ impl Shrinker {
         let (violation, end_ms) = (verdict.violation?, verdict.simulated.as_millis() as u64);
         let (schedules, jobs) = (schedules.max(1), jobs.max(1));
         let (held, is_over) = (BTreeSet::new(), Box::new(|| false));
-        Some(Shrinker { plan: plan.clone(), violation, id, end_ms, schedules, jobs, runs: 1, held, is_over })
+        Some(Shrinker {
+            plan: plan.clone(),
+            violation,
+            id,
+            end_ms,
+            schedules,
+            jobs,
+            runs: 1,
+            is_hasty: true,
+            held,
+            is_over,
+        })
     }
 
     /// Tries nothing more once `is_over` says so.
@@ -61,7 +77,7 @@ impl Shrinker {
         self.runs
     }
 
-    /// Tries everything once; `told` hears of what was left out. Says whether anything was.
+    /// Tries everything once; `told` hears of what was left out. Says whether another step may leave out more.
     pub fn step(&mut self, mut told: impl FnMut(&str)) -> bool {
         let before = self.plan.clone();
         for (what, end_ms) in [("no faults after the violation", self.end_ms + 1), ("no faults", 0)] {
@@ -70,6 +86,10 @@ impl Shrinker {
             if self.accepts(&candidate) {
                 told(what);
             }
+        }
+        let last = self.plan.events.last().copied().into_iter().collect();
+        if self.accepts(&Plan { events: last, ..self.plan.clone() }) {
+            told("only the last fault");
         }
         self.drop_events(&mut told);
         for (what, smaller) in simpler(&self.plan) {
@@ -90,7 +110,7 @@ impl Shrinker {
                 told("a milder fault");
             }
         }
-        self.plan != before
+        std::mem::take(&mut self.is_hasty) || self.plan != before
     }
 
     /// Leaves out events: halves of them, quarters, and so on.
@@ -113,16 +133,18 @@ impl Shrinker {
 
     /// Takes a plan if it fails in the same way, with the seed with which it does.
     fn accepts(&mut self, candidate: &Plan) -> bool {
-        let text = candidate.to_string();
-        if (self.is_over)() {
+        if *candidate == self.plan || candidate.validate().is_err() {
             return false;
         }
-        if *candidate == self.plan || candidate.validate().is_err() || self.held.contains(&text) {
-            return false;
-        }
-        let seeds: Vec<u64> = (0..self.schedules).map(|n| candidate.seed.wrapping_add(n << 32)).collect();
-        for some in seeds.chunks(self.jobs) {
-            let plans = some.iter().map(|seed| Plan { seed: *seed, ..candidate.clone() });
+        let schedules = if self.is_hasty { self.schedules.min(HASTY_SCHEDULES) } else { self.schedules };
+        let varied =
+            (0..schedules).map(|n| Plan { seed: candidate.seed.wrapping_add(n << 32), ..candidate.clone() });
+        let untried: Vec<Plan> = varied.filter(|plan| !self.held.contains(&plan.to_string())).collect();
+        for some in untried.chunks(self.jobs) {
+            if (self.is_over)() {
+                break;
+            }
+            let plans = some.iter().cloned();
             let verdicts: Vec<_> = thread::scope(|scope| {
                 let running: Vec<_> = plans.map(|plan| scope.spawn(move || (run(&plan, 0), plan))).collect();
                 running.into_iter().map(|thread| thread.join().expect("a panic is a verdict")).collect()
@@ -134,8 +156,8 @@ impl Shrinker {
                 (self.plan, self.end_ms) = (plan, verdict.simulated.as_millis() as u64);
                 return true;
             }
+            self.held.extend(some.iter().map(Plan::to_string));
         }
-        self.held.insert(text);
         false
     }
 }

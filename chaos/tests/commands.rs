@@ -77,11 +77,13 @@ fn a_failure_of_an_earlier_sweep_counts_until_its_seed_holds() {
     let hunt = "hunt --nodes one --state state --set oracle=Everything";
     chaos(&dir, &format!("{hunt} --set flush=PageCache --seeds 1"), 1);
     chaos(&dir, &format!("{hunt} --set flush=PageCache --seeds 0 --failures state/none"), 1);
+    // Other options mend nothing.
+    let [_, log] = chaos(&dir, "hunt --nodes one --state state --seeds 0", 1);
+    assert!(log.contains("explain target/chaos/1.ron"), "{log}");
+    // The state of an earlier release has no plans.
+    fs::write(dir.path().join("state"), r#"{"next":2,"runs":1,"failed":{"1":"LOST"}}"#).unwrap();
     let [_, log] = chaos(&dir, "hunt --nodes one --state state --seeds 0", 0);
-    assert!(
-        log.contains("seed 1 failed in an earlier sweep, and holds now, but with other options"),
-        "{log}"
-    );
+    assert!(log.contains("seed 1 failed in an earlier sweep, and holds now"), "{log}");
     let [_, why] = chaos(&dir, &format!("{hunt} --seeds 0"), 2);
     assert!(why.contains("no seed would run"), "{why}");
     chaos(&dir, "hunt --seeds 1 --state state/below-a-file", 2);
@@ -215,11 +217,57 @@ fn a_trace_with_its_remarks_changes_no_hash() {
     let dir = tempdir().unwrap();
     let [[plain, _], [traced, _]] =
         ["", "--since 0"].map(|flag| chaos(&dir, &format!("run --seed 7 {flag}"), 0));
-    assert!(traced.contains(" # quorum: ") && traced.contains(" # batch: "));
+    assert!(
+        ["quorum", "batch", "state", "retry", "log"].iter().all(|of| traced.contains(&format!(" # {of}: ")))
+    );
     assert_eq!(plain.lines().last(), traced.lines().last());
 }
 
 #[test]
 fn a_long_session_is_waited_for() {
     chaos(&tempdir().unwrap(), "ask --nodes 3 --set session_ms=30000 --fault 'disk leader 1s' --runs 2", 0);
+}
+
+/// Runs a command with `--json`, and returns its last line.
+fn summary(dir: &TempDir, words: &str, code: i32) -> Value {
+    let [json, _] = chaos(dir, &format!("{words} --json"), code);
+    serde_json::from_str(json.lines().last().unwrap()).unwrap()
+}
+
+#[test]
+fn a_sweep_ends_at_enough_failures_and_keeps_those_of_another() {
+    let dir = tempdir().unwrap();
+    let hunt = "hunt --nodes one --jobs 1 --max-failures 1 --set flush=PageCache --set oracle=Everything";
+    for set in ["", "--set latency_ms=7"] {
+        assert_eq!(summary(&dir, &format!("{hunt} {set}"), 1)["runs"], 1);
+    }
+    assert_eq!(summary(&dir, "replay target/chaos/1.1.ron", 1)["file"], "target/chaos/1.1.ron");
+}
+
+#[test]
+fn seeds_that_a_value_does_not_fit_are_counted() {
+    let (dir, hunt) = (tempdir().unwrap(), "hunt --seeds 8 --set 'events=[]' --set seconds=1 --set");
+    let unfit = (1..=8).filter(|seed| Plan::from_seed(*seed).clients.len() < 3).count();
+    let told = summary(&dir, &format!("{hunt} clients.2.every_ms=50"), 0);
+    assert!(0 < unfit && told["skipped"] == unfit && told["runs"] == 8 - unfit, "{told}");
+    chaos(&dir, &format!("{hunt} clients.999.every_ms=50"), 2);
+}
+
+#[test]
+fn jobs_share_the_events_of_a_plan() {
+    let dir = tempdir().unwrap();
+    let runs =
+        |share| summary(&dir, &format!("exhaustive --kinds pause {share}"), 0)["runs"].as_u64().unwrap();
+    assert_eq!(runs("--every 100") + runs("--every 100 --from 51"), runs("--every 50"));
+    chaos(&dir, "exhaustive --from 9999999", 2);
+}
+
+#[test]
+fn an_answer_counts_lost_records_and_no_pause_of_a_producer() {
+    let dir = tempdir().unwrap();
+    let told = summary(&dir, "ask --nodes 3 --fault 'all disk' --runs 1", 1);
+    assert_eq!(told["records_lost"]["1"], summary(&dir, "replay target/chaos/ask.ron", 1)["acknowledged"]);
+    assert_eq!(format!("{:.3}", told["loss"]["chance_within"][0].as_f64().unwrap()), "0.207");
+    let told = summary(&dir, "ask --set clients.every_ms=2000 --fault 'pause follower @8 10ms' --runs 1", 0);
+    assert!(told["silences_seconds"][0].as_f64().unwrap() < 0.5, "{told}");
 }

@@ -119,7 +119,9 @@ fn commits_of_members_that_stood_still_are_found() {
 
 #[test]
 fn the_guilty_step_is_named() {
+    ottla_chaos::logs::install();
     for (bug, step) in [
+        ("compaction/syncs-nothing", "logs ERROR"),
         ("fetcher/fetches-before-sync", "fetches again before it has synced"),
         ("controller/knows-no-eligible", "nobody leads"),
         ("flusher/syncs-no-directories", "whose name no sync of a directory covered"),

@@ -64,6 +64,11 @@ pub trait LogRecord: Sized {
     /// # Errors
     /// The record's bytes do not match its kind and version.
     fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Self>, String>;
+
+    /// Gives `tell` a remark for the trace of a simulation, if the record is worth one.
+    fn remark(&self, tell: impl FnOnce(std::fmt::Arguments<'_>)) {
+        let _ = tell;
+    }
 }
 
 /// The decision of a shard, with its own types of records and replies.

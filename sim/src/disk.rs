@@ -463,10 +463,8 @@ impl Disk for SimDisk {
         match begun {
             Ok((due_ns, fails)) => {
                 let end = if fails { "fail" } else { "end" };
-                self.env_world.remark(
-                    &self.life.node,
-                    format_args!("sync: is to {end} at {:.4} s", due_ns as f64 / 1e9),
-                );
+                self.env_world
+                    .amend(" sync inodes=", format_args!("; is to {end} at {:.4} s", due_ns as f64 / 1e9));
                 self.ticket(due_ns, What::Sync { fails })
             }
             Err(e) => self.ticket(0, What::Failed(Some(e))),

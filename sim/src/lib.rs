@@ -15,11 +15,13 @@ pub mod env;
 mod image;
 pub mod media;
 pub mod net;
+mod speaker;
 mod timers;
 pub mod trace;
 pub mod world;
 mod written;
 
 pub use env::SimEnv;
+pub use speaker::remark;
 pub use timers::SimSleep;
 pub use world::{Crash, World, run, run_traced};

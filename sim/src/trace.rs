@@ -60,6 +60,13 @@ impl Lines {
         (hash, events, Duration::from_nanos(ns))
     }
 
+    pub(crate) fn amend(&self, event: &str, words: fmt::Arguments<'_>) {
+        let mut kept = self.kept.lock().expect("nothing panics under the lock");
+        if let Some(line) = kept.iter_mut().rfind(|line| line.contains(event)) {
+            *line += &words.to_string();
+        }
+    }
+
     fn push(&self, line: String) {
         let mut kept = self.kept.lock().expect("nothing panics under the lock");
         if kept.len() == self.most {
@@ -74,8 +81,8 @@ impl Lines {
 pub struct Trace {
     hash: u64,
     events: u64,
-    /// The line at hand.
-    line: String,
+    /// The words of the event at hand.
+    event: String,
     /// The last lines, where they are kept.
     pub(crate) lines: Lines,
 }
@@ -93,8 +100,9 @@ impl Trace {
 
     /// The same with a detail for readers: it changes no hash.
     pub(crate) fn add_with(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>, detail: &str) {
-        self.write(time_ns, node, event);
-        self.hash = hash_on(self.hash, self.line.as_bytes());
+        self.event.clear();
+        self.event.write_fmt(event).expect("writing to memory does not fail");
+        self.hash = hash_on(hash_on(self.hash ^ time_ns, node.as_bytes()), self.event.as_bytes());
         self.events += 1;
         if std::thread::panicking() {
             return;
@@ -103,24 +111,19 @@ impl Trace {
             kept.store(value, Ordering::Relaxed);
         }
         if 0 < self.lines.most {
-            self.lines.push(if detail.is_empty() {
-                self.line.clone()
-            } else {
-                format!("{}  {detail}", self.line)
-            });
+            let gap = if detail.is_empty() { "" } else { "  " };
+            self.keep(time_ns, node, format_args!("{}{gap}{detail}", self.event));
         }
     }
 
     /// Adds a line that is no event.
     pub(crate) fn remark(&mut self, time_ns: u64, node: &str, remark: fmt::Arguments<'_>) {
-        self.write(time_ns, node, format_args!("# {remark}"));
-        self.lines.push(self.line.clone());
+        self.keep(time_ns, node, format_args!("# {remark}"));
     }
 
-    fn write(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>) {
+    fn keep(&self, time_ns: u64, node: &str, words: fmt::Arguments<'_>) {
         let (ms, ns) = (time_ns / 1_000_000, time_ns % 1_000_000);
-        self.line.clear();
-        write!(self.line, "{ms:>7}.{ns:06} {node:<4} {event}").expect("writing to memory does not fail");
+        self.lines.push(format!("{ms:>7}.{ns:06} {node:<4} {words}"));
     }
 
     /// The hash of all events so far.

@@ -24,12 +24,13 @@ use crate::{
     env::SimEnv,
     image::DiskState,
     net::{LinkFaults, NetState},
+    speaker::speaking,
     timers::{Timers, keep_time},
     trace::{Lines, Trace},
 };
 
 /// A boxed task: the executor is compiled once for all of them.
-type Task = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(crate) type Task = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// How a node goes down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -300,6 +301,13 @@ impl World {
         }
     }
 
+    /// Adds words for readers to the last line with this `event`.
+    pub(crate) fn amend(&self, event: &str, words: fmt::Arguments<'_>) {
+        if self.0.keeps_trace {
+            self.state().trace.lines.amend(event, words);
+        }
+    }
+
     /// Calls `trap` right after the event of this number or a later one, before the node of that event goes
     /// on. The trap gets the node's name, and is called at each further event until it returns `true`. A
     /// world has one trap at a time.
@@ -390,6 +398,7 @@ impl World {
             own.filter(|n| n.life.as_ref().is_some_and(|l| Arc::ptr_eq(l, life)))
                 .and_then(|n| n.handle.clone())
         };
+        let task = if self.0.keeps_trace { speaking(self.clone(), life.node.clone(), task) } else { task };
         match handle {
             Some(handle) => drop(handle.spawn(task)),
             None => drop(madsim::task::spawn(task)),

@@ -362,6 +362,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             }
         };
         for record in &decision.records {
+            record.remark(|words| self.env.remark(words));
             match decision.within {
                 None => active.shard.replay(record),
                 Some(within) => active.shard.replay_within(within.producer, record),

@@ -129,6 +129,21 @@ impl fmt::Display for Decision<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let words = match self.record {
             Record::PartitionChange(change) => self.of_partition(change),
+            Record::Cluster(cluster) => Some(format!("the cluster is {}", uuid(&cluster.id))),
+            Record::Topic(topic) => Some(format!("topic {} is {}", topic.name, uuid(&topic.id))),
+            Record::RemoveTopic(topic) => Some(format!("topic {} is deleted", uuid(&topic.id))),
+            Record::TopicConfig(config) => Some(format!(
+                "topic {} has {}={}",
+                uuid(&config.topic_id),
+                config.name,
+                config.value.as_deref().unwrap_or_default()
+            )),
+            Record::Partition(new) => self.after.topic_by_id(uuid(&new.topic_id)).map(|topic| {
+                format!(
+                    "{}-{}: it begins on {:?} with leader {}, in sync {:?}, eligible {:?}",
+                    topic.name, new.index, new.replicas, new.leader, new.in_sync, new.eligible
+                )
+            }),
             other => of_broker(other),
         };
         match words {

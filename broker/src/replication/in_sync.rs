@@ -121,9 +121,12 @@ impl<E: Env> InSync<E> {
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         waiting.retain(|&id| {
             // A proposal that was decided meanwhile needs no answer.
-            let Some(proposal) = self.find(id).and_then(|partition| partition.proposal()) else {
-                return false;
-            };
+            let Some(partition) = self.find(id) else { return false };
+            let Some(proposal) = partition.proposal() else { return false };
+            let nodes = std::fmt::from_fn(|f| {
+                f.debug_list().entries(proposal.in_sync.iter().map(|(node, _)| node)).finish()
+            });
+            self.env.remark(format_args!("{}-{}: proposes {nodes} as in sync", partition.topic, id.index));
             let mut in_sync = proposal.in_sync;
             in_sync.iter_mut().filter(|(node, _)| *node == self.channel.node.0).for_each(|(_, epoch)| {
                 *epoch = self.channel.epoch();

@@ -28,7 +28,9 @@ pub struct Misplaced {
     pub repeated: u64,
     /// Records whose first copy stands behind a later record.
     pub reordered: u64,
-    /// The first of all these, in words.
+    /// Acknowledged records that are missing, from the start of their partition on.
+    pub lost: u64,
+    /// The first record that is repeated or reordered, in words.
     pub first: Option<String>,
 }
 
@@ -49,6 +51,18 @@ impl Misplaced {
                 continue;
             }
             self.first.get_or_insert_with(|| misplaced(client.partition, stored, *offset, value));
+        }
+        if contents.contains_key(&client.partition) {
+            let start = stored.first().map_or(0, |(offset, _)| *offset);
+            // A record without an offset may have been removed on purpose.
+            let is_owed =
+                |sent: &Sent| matches!(sent.outcome, Outcome::Acknowledged(at) if start <= at.max(0));
+            let lost = client
+                .records
+                .iter()
+                .enumerate()
+                .filter(|(number, sent)| is_owed(sent) && !seen.contains(number));
+            self.lost += lost.count() as u64;
         }
     }
 }

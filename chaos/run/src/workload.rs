@@ -57,14 +57,20 @@ pub(crate) fn acknowledged(histories: &Histories) -> u64 {
     histories.iter().map(|h| h.lock().expect(NO_PANIC).acknowledged()).sum()
 }
 
-/// The longest time in which a client got no acknowledgement, between two of them.
+/// The longest time in which a client waited for an acknowledgement, between two of them.
 pub(crate) fn silence(histories: &Histories) -> Duration {
     let longest = |history: &ClientHistory| {
         let is_stored = |sent: &&Sent| matches!(sent.outcome, Outcome::Acknowledged(_));
         let mut told: Vec<Duration> =
             history.records.iter().filter(is_stored).filter_map(|s| s.told).collect();
         told.sort_unstable();
-        told.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
+        let mut records = history.records.iter().peekable();
+        let wait = |pair: &[Duration]| {
+            // A pause of the client is no wait.
+            while records.next_if(|sent| sent.told.is_none_or(|at| at <= pair[0])).is_some() {}
+            pair[1].saturating_sub(records.peek().map_or(pair[0], |oldest| oldest.sent.max(pair[0])))
+        };
+        told.windows(2).map(wait).max().unwrap_or_default()
     };
     histories.iter().map(|history| longest(&history.lock().expect(NO_PANIC))).max().unwrap_or_default()
 }

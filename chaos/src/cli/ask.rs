@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
     Plan, Verdict,
-    ask::{Faults, Question, bound},
+    ask::{Faults, Question, bound, interval},
     guarantees::Configuration,
     plan::{Flush, Oracle},
     run::run,
@@ -122,6 +122,8 @@ struct Seen {
     other: Option<(u64, String)>,
     /// The ids of the violations of each seed.
     outcomes: BTreeMap<u64, Vec<String>>,
+    /// The number of lost records of each seed with a loss.
+    lost: BTreeMap<u64, u64>,
     /// The longest silence of each run in which service returned.
     silences: Vec<Duration>,
 }
@@ -145,6 +147,9 @@ impl Seen {
             self.silences.push(verdict.silence);
         }
         self.unreadable += u64::from(ids.iter().any(|id| id == "UNREADABLE") || verdict.has_panicked);
+        if ids.iter().any(|id| ANSWERS[0].1.contains(&&**id)) {
+            self.lost.insert(plan.seed, verdict.misplaced.lost);
+        }
         self.outcomes.insert(plan.seed, ids.clone());
         for ((count, first), (_, known)) in self.violated.iter_mut().zip(ANSWERS) {
             if ids.iter().any(|id| known.contains(&&**id)) {
@@ -234,6 +239,8 @@ impl Ask {
                 seen.missed
             ));
         }
+        let first = plan_of(*seen.outcomes.keys().next().expect("a run counts"))?;
+        write(&example, &first.to_string())?;
         let holds = seen.violated.iter().all(|(count, _)| *count == 0) && seen.other.is_none();
         seen.silences.sort_unstable();
         if self.json {
@@ -267,10 +274,12 @@ fn json(seen: &Seen, first: &Plan) -> serde_json::Value {
         "silences_seconds": seen.silences.iter().map(Duration::as_secs_f64).collect::<Vec<_>>(),
         "also": seen.other,
         "seeds": seen.outcomes,
+        "records_lost": seen.lost,
     });
     for ((count, first), (name, _)) in seen.violated.iter().zip(ANSWERS) {
         told[name] = serde_json::json!({
             "runs": count,
+            "chance_within": (0 < *count).then(|| interval(*count, seen.runs)),
             "chance_below": (*count + seen.unreadable == 0).then(|| bound(seen.runs)),
             "plan": first.as_ref().map(Plan::to_string),
         });
@@ -310,14 +319,24 @@ fn tell(seen: &Seen, output: &Path) -> Result<(), String> {
             Some(plan) => {
                 let file = output.join(format!("ask-{name}.ron"));
                 write(&file, &plan.to_string())?;
+                let [low, high] = interval(*count, seen.runs).map(|chance| 100.0 * chance);
                 println!(
-                    "{name:<15} in {count} of {} runs, first with seed {}: {}",
+                    "{name:<15} in {count} of {} runs ({low:.1} to {high:.1} % at 95 % confidence), first with seed {}: {}",
                     seen.runs,
                     plan.seed,
                     replay(&file)
                 );
             }
         }
+    }
+    let mut lost: Vec<u64> = seen.lost.values().copied().collect();
+    lost.sort_unstable();
+    if let Some(most) = lost.last() {
+        println!(
+            "{:<15} {} in the median run with a loss, {most} at most",
+            "records lost",
+            lost[lost.len() / 2]
+        );
     }
     let is_stranded = |ids: &&Vec<String>| {
         ids.iter().any(|id| id == "UNREADABLE") && !ids.iter().any(|id| ANSWERS[0].1.contains(&&**id))

@@ -1,16 +1,19 @@
 //! Every single fault: a short plan is run once for each event of its trace and each kind of harm.
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
-    Plan,
+    Plan, Verdict,
     plan::{Event, Fault, Harm},
     run,
 };
 
-use super::{exit_code, in_parallel, mutants::replay, read, sentence, unlike_the_plan, write};
+use super::{
+    COMMIT, exit_code, in_parallel, is_over_after, json, keep_failure, mutants::replay, read, sentence,
+    unlike_the_plan, with_fields,
+};
 
 #[derive(Args)]
 pub(super) struct Exhaustive {
@@ -26,6 +29,18 @@ pub(super) struct Exhaustive {
     /// Only every so many events.
     #[arg(long, default_value_t = 1)]
     every: usize,
+    /// The first event. Jobs with `--every N` and each `--from` up to N cover all events.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    from: u64,
+    /// Begins no run after so long, as in `10m`.
+    #[arg(long, value_parser = humantime::parse_duration)]
+    time: Option<Duration>,
+    /// Sets a field of the plan, as in `--set oracle=Everything`.
+    #[arg(long = "set", value_name = "FIELD=VALUE")]
+    set: Vec<String>,
+    /// Prints a line of JSON for each failure and one for all runs, and nothing else.
+    #[arg(long)]
+    json: bool,
     /// How long a harm lasts, in milliseconds.
     #[arg(long, default_value_t = 300)]
     for_ms: u64,
@@ -56,19 +71,26 @@ impl Kind {
     }
 }
 
+/// The totals of all runs.
+#[derive(Default)]
+struct Total {
+    runs: u64,
+    failed: u64,
+    faults: u64,
+    missed: u64,
+    softened: u64,
+}
+
 impl Exhaustive {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
-        let base = match &self.plan {
-            Some(file) => read(file)?,
-            None => Plan::short(self.nodes),
-        };
-        base.validate()?;
+        let base = self.base()?;
         let alone = run(&base, 0);
         if alone.violation.is_some() {
-            println!("without any more fault: {}", sentence(&alone));
+            self.tell_failure(0, "without any more fault", &base, &alone)?;
             return Ok(exit_code(false));
         }
-        let events = || (1..=alone.events_under_load).step_by(self.every.max(1));
+        let last = alone.events_under_load;
+        let events = (self.from..=last).step_by(self.every.max(1));
         let with = |event: u64, harm: Harm| {
             let mut plan = base.clone();
             plan.events.push(Event { at_ms: 0, fault: Fault::AtEvent { event, harm, for_ms: self.for_ms } });
@@ -77,42 +99,78 @@ impl Exhaustive {
         if let Some(kind) = self.kinds.first() {
             with(1, kind.harm()).validate()?;
         }
-        let all = self.kinds.iter().flat_map(|kind| events().map(|event| with(event, kind.harm())));
-        let bar = ProgressBar::new((events().count() * self.kinds.len()) as u64);
+        let is_over = is_over_after(self.time);
+        let in_time = events.clone().take_while(|_| !is_over());
+        let all = in_time.flat_map(|event| self.kinds.iter().map(move |kind| with(event, kind.harm())));
+        let bar = ProgressBar::new((events.clone().count() * self.kinds.len()) as u64);
         let style = ProgressStyle::with_template("{bar:30} {pos}/{len} runs, {per_sec}, {msg}, {eta} left");
         bar.set_style(style.expect("a legal template"));
-        let (mut runs, mut failed, mut wrong) = (0u64, 0u64, Ok(()));
-        let (mut missed, mut softened) = (0, 0);
-        let work = |plan: Plan| {
-            let verdict = run(&plan, 0);
-            (plan, verdict)
-        };
-        in_parallel(self.jobs, all, work, |(plan, verdict)| {
-            (runs, missed, softened) = (runs + 1, missed + verdict.missed, softened + verdict.softened);
-            bar.inc(1);
-            if verdict.violation.is_some() {
-                failed += 1;
-                let file = self.failures.join(format!("exhaustive-{failed}.ron"));
-                let made = std::fs::create_dir_all(&self.failures).map_err(|e| e.to_string());
-                let kept = made.and_then(|()| write(&file, &plan.to_string()));
-                if kept.is_err() {
-                    wrong = kept;
+        let (mut total, mut wrong) = (Total::default(), None);
+        in_parallel(
+            self.jobs,
+            all,
+            |plan: Plan| (run(&plan, 0), plan),
+            |(verdict, plan)| {
+                total.runs += 1;
+                total.faults += plan.events.len() as u64;
+                total.missed += verdict.missed;
+                total.softened += verdict.softened;
+                bar.inc(1);
+                if verdict.violation.is_some() {
+                    total.failed += 1;
+                    let fault = plan.events.last().map(ToString::to_string).unwrap_or_default();
+                    wrong = bar
+                        .suspend(|| self.tell_failure(total.failed, &fault, &plan, &verdict))
+                        .err()
+                        .or(wrong.take());
                 }
-                let fault = plan.events.last().map(ToString::to_string).unwrap_or_default();
-                bar.suspend(|| {
-                    println!("{fault}: {}\n  {}", sentence(&verdict), replay(&file));
-                });
-            }
-            bar.set_message(format!("{failed} failed"));
-        });
+                bar.set_message(format!("{} failed", total.failed));
+            },
+        );
         bar.finish_and_clear();
-        wrong?;
-        unlike_the_plan(missed, softened).iter().for_each(|told| println!("{told}"));
+        if total.runs == 0 {
+            return Err(format!("nothing has run: give more --time, and a --from of 1 to {last}"));
+        }
+        self.tell(&total, last, events.clone().nth(total.runs as usize / self.kinds.len()));
+        wrong.map_or(Ok(exit_code(total.failed == 0)), Err)
+    }
+
+    fn base(&self) -> Result<Plan, String> {
+        if self.plan.is_some() && self.nodes != 1 {
+            eprintln!("chaos: --nodes has no effect on a plan from a file: use --set nodes=N");
+        }
+        let base = self.plan.as_deref().map_or_else(|| Ok(Plan::short(self.nodes)), read)?;
+        base.validate()?;
+        with_fields(&base, &self.set)
+    }
+
+    fn tell_failure(&self, number: u64, fault: &str, plan: &Plan, verdict: &Verdict) -> Result<(), String> {
+        let file = self.failures.join(format!("exhaustive-{number}.ron"));
+        if self.json {
+            let mut told = json(plan, verdict);
+            told["command"] = super::explain::command(&file).into();
+            println!("{told}");
+        } else {
+            println!("{fault}: {}\n  {}", sentence(verdict), replay(&file));
+        }
+        keep_failure(&file, plan, verdict.violation.as_deref().unwrap_or_default())
+    }
+
+    /// Prints the summary. The time has ended before the event `next`.
+    fn tell(&self, total: &Total, events: u64, next: Option<u64>) {
+        let Total { runs, failed, faults, missed, softened } = *total;
+        if self.json {
+            let told = serde_json::json!({
+                "commit": *COMMIT, "runs": runs, "runs_failed": failed, "events": events, "next": next,
+                "faults": faults, "faults_missed": missed, "faults_softened": softened,
+            });
+            return println!("{told}");
+        }
+        unlike_the_plan(faults, missed, softened).iter().for_each(|told| println!("{told}"));
+        next.iter().for_each(|next| println!("the time is up: --from {next} goes on"));
         println!(
-            "{runs} runs: {} events under load, {} kinds of harm, {failed} failed",
-            alone.events_under_load,
+            "{runs} runs: {events} events under load, {} kinds of harm, {failed} failed",
             self.kinds.len()
         );
-        Ok(exit_code(failed == 0))
     }
 }

@@ -15,11 +15,7 @@ use ottla_chaos::{
     shrink::Shrinker,
 };
 
-use super::{
-    Draw, FIRST_PANIC, exit_code, mutants, quoted,
-    telling::{replay_at_commit, with_origin},
-    write,
-};
+use super::{Draw, FIRST_PANIC, exit_code, keep_failure, mutants, quoted, telling::replay_at_commit, write};
 
 #[derive(Args)]
 pub(super) struct Explain {
@@ -94,7 +90,7 @@ pub(super) fn explain_plan(
     let (small, is_cut_short) = (shrinker.plan(), until <= Instant::now());
     let at = |ending: &str| output.join(format!("{name}.{ending}"));
     let (file, page_file) = (at("small.ron"), at("html"));
-    write(&file, &with_origin(small, shrinker.violation()))?;
+    bar.suspend(|| keep_failure(&file, small, shrinker.violation()))?;
     bar.set_message("writes the report");
     let page = report(small, &replay_at_commit(&file));
     write(&page_file, &page.html)?;

@@ -11,7 +11,7 @@ use ottla_chaos::{
     run,
 };
 
-use super::{exit_code, in_parallel, write};
+use super::{COMMIT, exit_code, in_parallel, write};
 
 #[derive(Args)]
 pub(super) struct Guarantees {
@@ -162,12 +162,12 @@ fn surprises(cell: &Cell, seen: &Seen) -> Vec<String> {
     }
     match (seen.violated[0], cell.may_lose()) {
         (Some((seed, _)), false) => all.push(format!("{name}: seed {seed} loses what was promised")),
-        (None, true) => all.push(format!("{name}: no seed shows the loss that may be")),
+        (None, true) => all.push(format!("{name}: no seed shows the loss that may be: give more --seeds")),
         _ => {}
     }
     for (at, violated) in seen.violated.iter().enumerate().skip(1) {
-        // Where a record may be lost nothing else is promised of it.
-        if let (Some((seed, _)), false) = (violated, cell.may_lose()) {
+        // Where a record may be lost, its partition may wait for it.
+        if let (Some((seed, _)), false) = (violated, cell.may_lose() && RECORDS[at].1 == ["STUCK"]) {
             all.push(format!("{name}: seed {seed}: not so: {}", RECORDS[at].0));
         }
     }
@@ -199,6 +199,7 @@ fn promised(cells: &[(Cell, Seen)], guarantee: usize) -> Vec<&[(Cell, Seen)]> {
 }
 
 fn page(rows: &[(Cell, Seen)], seeds: u64) -> String {
+    let commit = &*COMMIT;
     let mut page = format!(
         "# What holds
 
@@ -206,10 +207,10 @@ With `acks=all`, `min.insync.replicas=2` and no unclean elections no acknowledge
 happens. Only records that were acknowledged from the page cache are lost if all their replicas lose power at once.
 
 Below are all configurations of `acks` (0, 1, all), `min.insync.replicas` (1, 2), unclean elections and flush, under five
-classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync. Logs are synced every 2 s.
+classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync.
 
-`cargo chaos guarantees --write docs/guarantees.md` makes this page: {seeds} seeds for each cell in which all of its faults
-happen; five nodes, topics with three replicas, 100 records a second to each partition. Seeds and counts change with the code.
+`cargo chaos guarantees --seeds {seeds} --write docs/guarantees.md` makes this page. A seed counts if all of its faults
+happen; five nodes, topics with three replicas, 100 records a second to each partition. Seeds and counts are those of commit {commit}.
 A seed can be looked at:
 
 ```text
@@ -260,9 +261,10 @@ fn table(rows: &[&[(Cell, Seen)]], guarantee: usize) -> String {
         let flush = if cell.flush == Flush::Each { "each" } else { "page cache" };
         let unclean = if cell.unclean { "on" } else { "off" };
         let _ = write!(table, "| {} | {} | {unclean} | {flush} |", acks(cell.acks), cell.min_in_sync);
-        for (_, seen) in *row {
+        for (cell, seen) in *row {
             let told = match seen.violated[guarantee] {
                 Some((seed, count)) => format!("**violated**, seed {seed} ({count} of {})", seen.seeds),
+                None if guarantee == 0 && cell.may_lose() => format!("not shown in {} seeds", seen.seeds),
                 None => "holds".to_owned(),
             };
             let _ = write!(table, " {told} |");

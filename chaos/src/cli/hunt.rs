@@ -26,15 +26,12 @@ use ottla_core::{
 };
 use ottla_net::env::TokioEnv;
 use ottla_sim::world::Counts;
-use serde::{Deserialize, Serialize};
+
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    COMMIT, Draw, exit_code, explain, in_parallel, json,
-    mutants::replay,
-    read, sentence, tell_counts,
-    telling::{replay_at_commit, with_origin},
-    unlike_the_plan, write,
+    COMMIT, Draw, exit_code, explain, in_parallel, is_over_after, json, keep_failure, mutants::replay,
+    progress::Progress, read, sentence, tell_counts, telling::replay_at_commit, unlike_the_plan, write,
 };
 
 #[derive(Args)]
@@ -51,7 +48,10 @@ pub(super) struct Hunt {
     /// Begins no seed after so long, as in `10m`.
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
-    /// Keeps in this file how far it got, and goes on from there if there is one. Seeds that failed before run again first.
+    /// Begins no seed after so many failures.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    max_failures: Option<u64>,
+    /// Keeps in this file how far it got, and goes on from there if there is one. Plans that failed before run again first.
     #[arg(long)]
     state: Option<PathBuf>,
     /// Runs this plan with each seed, which changes its schedule and no fault.
@@ -73,6 +73,9 @@ pub(super) struct Hunt {
 /// How often a sweep without a terminal says how far it is.
 const PROGRESS_EVERY: Duration = Duration::from_secs(60);
 
+/// A `--set` is wrong if it fits none of so many plans.
+const FITS_WITHIN: u64 = 100;
+
 /// The totals of a sweep.
 #[derive(Default)]
 struct Total {
@@ -84,30 +87,37 @@ struct Total {
     softened: u64,
     simulated: f64,
     runs: u64,
-    /// The runs of the sweeps that this one continues.
-    earlier_runs: u64,
-    failed: BTreeMap<u64, String>,
-    commands: BTreeMap<u64, String>,
+    faults: u64,
+    failures: u64,
+    /// Seeds whose plans a `--set` does not fit.
+    skipped: u64,
+    progress: Progress,
     /// The first seed that failed in this sweep.
     first: Option<u64>,
     /// A signal has ended the sweep.
     was_stopped: bool,
     reached: Reached,
     spent: Spent,
-    /// Seeds that are done, beyond the first that is not.
-    done: std::collections::BTreeSet<u64>,
 }
 
-/// How far a sweep got: what its file holds.
-#[derive(Serialize, Deserialize)]
-struct State {
-    /// All seeds below are done.
-    next: u64,
-    runs: u64,
-    failed: BTreeMap<u64, String>,
-    /// The command that explains each failure.
-    #[serde(default)]
-    commands: BTreeMap<u64, String>,
+impl Total {
+    fn add(&mut self, plan: &Plan, verdict: &Verdict) {
+        self.runs += 1;
+        self.faults += plan.events.len() as u64;
+        self.counts += verdict.counts;
+        self.groups += verdict.groups;
+        self.seen.generations += verdict.seen.generations;
+        self.seen.commits += verdict.seen.commits;
+        self.acknowledged += verdict.acknowledged;
+        self.missed += verdict.missed;
+        self.softened += verdict.softened;
+        self.spent += verdict.spent;
+        self.simulated += verdict.simulated.as_secs_f64();
+        self.reached.resize(Situation::ALL.len(), Default::default());
+        for (total, reached) in self.reached.iter_mut().zip(&verdict.reached) {
+            total.iter_mut().zip(reached).for_each(|(total, count)| *total = total.saturating_add(*count));
+        }
+    }
 }
 
 /// Ends a sweep at Ctrl-C or SIGTERM, after the runs that are under way: then it prints its summary. The next one ends the
@@ -142,20 +152,19 @@ impl Hunt {
             Some(plan) => self.draw.change(Plan { seed, ..plan.clone() }),
             None => self.draw.plan(seed),
         };
-        // Draw the first plan now, so that a wrong `--set` is refused at once.
-        plan_of(self.from)?;
-        let mut total = Total::default();
-        let mut from = self.from;
-        if let Some(state) = self.read_state()? {
-            if 1 < from && from < state.next {
-                eprintln!("chaos: the state goes on at seed {}, not at --from", state.next);
-            }
-            from = state.next.max(from);
-            total.commands = state.commands;
-            (total.earlier_runs, total.failed) = (state.runs, state.failed);
+        let earlier = self.state.as_deref().map(Progress::read).transpose()?.unwrap_or_default();
+        if 1 < self.from && self.from < earlier.next {
+            eprintln!("chaos: the state goes on at seed {}, not at --from", earlier.next);
+        }
+        let from = earlier.next.max(self.from);
+        let mut total = Total { progress: earlier.clone(), ..Total::default() };
+        total.progress.next = from;
+        if (0..self.seeds.min(FITS_WITHIN)).all(|n| plan_of(from.saturating_add(n)).is_err()) {
+            plan_of(from)?;
         }
         let end = from.saturating_add(self.seeds);
-        let again: Vec<u64> = total.failed.range(..from).map(|(seed, _)| *seed).collect();
+        let again: Vec<u64> =
+            earlier.failed.keys().copied().filter(|seed| !(from..end).contains(seed)).collect();
         let count = (end - from).saturating_add(again.len() as u64);
         if count == 0 || self.time == Some(Duration::ZERO) {
             return Err(
@@ -163,27 +172,32 @@ impl Hunt {
             );
         }
         // A sweep that cannot keep its state would repeat the same seeds each night.
-        self.write_state(&total, from)?;
+        self.write_state(&total)?;
         let bar = if self.json { ProgressBar::hidden() } else { ProgressBar::new(count) };
         let style = ProgressStyle::with_template("{bar:30} {pos}/{len} seeds, {per_sec}, {msg}, {eta} left");
         bar.set_style(style.expect("a legal template"));
-        let (began, mut refused) = (Instant::now(), None);
+        let began = Instant::now();
         let mut told = began;
         let is_over = Arc::new(AtomicBool::new(false));
         stop_when_told(is_over.clone());
-        let is_time = || self.time.is_some_and(|time| time <= began.elapsed());
-        let seeds =
-            again.into_iter().chain(from..end).take_while(|_| !is_over.load(Ordering::Relaxed) && !is_time());
+        let (is_time, has_enough) = (is_over_after(self.time), AtomicBool::new(false));
+        let goes_on =
+            |_: &u64| !is_over.load(Ordering::Relaxed) && !has_enough.load(Ordering::Relaxed) && !is_time();
+        let seeds = again.into_iter().chain(from..end).take_while(goes_on);
         let work = |seed| {
-            let plan = plan_of(seed).map_err(|why| format!("seed {seed}: {why}"))?;
-            let verdict = run(&plan, 0);
-            Ok((plan, verdict))
+            let plan = earlier.plan(seed).map_or_else(|| plan_of(seed), Ok);
+            (seed, plan.map(|plan| (run(&plan, 0), plan)))
         };
-        in_parallel(self.jobs, seeds, work, |done: Result<(Plan, Verdict), String>| match done {
-            Ok((plan, verdict)) => {
-                self.take(&mut total, from, &plan, &verdict, &bar);
+        in_parallel(self.jobs, seeds, work, |(seed, done)| match done {
+            Ok((verdict, plan)) => {
+                total.add(&plan, &verdict);
+                let is_drawn =
+                    !earlier.failed.contains_key(&seed) || plan_of(seed).is_ok_and(|drawn| drawn == plan);
+                bar.suspend(|| self.take(&mut total, &plan, &verdict, is_drawn));
+                has_enough
+                    .store(self.max_failures.is_some_and(|most| most <= total.failures), Ordering::Relaxed);
                 let speed = total.simulated / began.elapsed().as_secs_f64();
-                bar.set_message(format!("{speed:.0} simulated s/s, {} failed", total.failed.len()));
+                bar.set_message(format!("{speed:.0} simulated s/s, {} failed", total.progress.failed.len()));
                 bar.inc(1);
                 if bar.is_hidden() && PROGRESS_EVERY <= told.elapsed() {
                     told = Instant::now();
@@ -192,23 +206,28 @@ impl Hunt {
             }
             // A setting that fits one plan may not fit another.
             Err(why) => {
-                refused = Some(why);
-                is_over.store(true, Ordering::Relaxed);
+                if total.skipped == 0 {
+                    bar.suspend(|| eprintln!("chaos: seed {seed} is skipped, as are others like it: {why}"));
+                }
+                total.skipped += 1;
+                total.progress.pass(seed);
+                bar.inc(1);
             }
         });
         bar.finish_and_clear();
 
+        let mut refused = self.write_state(&total).err();
         total.was_stopped = is_over.load(Ordering::Relaxed);
         if total.runs == 0 {
             refused.get_or_insert("no seed has run: give more --time".into());
-        } else if self.time.is_some() && total.runs == count {
+        } else if self.time.is_some() && total.runs + total.skipped == count {
             eprintln!("chaos: all {count} seeds ran within --time: more --seeds would use the rest");
         }
         self.tell(&total, began.elapsed().as_secs_f64());
         if let Some(Err(why)) = total.first.map(|seed| self.report(seed)) {
             eprintln!("chaos: there is no report: {why}");
         }
-        refused.map_or(Ok(exit_code(total.failed.is_empty())), Err)
+        refused.map_or(Ok(exit_code(total.progress.failed.is_empty())), Err)
     }
 
     fn file(&self, seed: u64, ending: &str) -> PathBuf {
@@ -227,38 +246,11 @@ impl Hunt {
         Ok(())
     }
 
-    fn read_state(&self) -> Result<Option<State>, String> {
-        let Some(file) = self.state.as_ref().filter(|file| file.exists()) else { return Ok(None) };
-        let text = std::fs::read_to_string(file).map_err(|e| format!("{}: {e}", file.display()))?;
-        if text.trim().is_empty() {
-            return Ok(None);
-        }
-        serde_json::from_str(&text)
-            .map(Some)
-            .map_err(|e| format!("{} is no state of a sweep ({e}): remove it to start anew", file.display()))
-    }
-
-    /// Adds the verdict of a seed.
-    fn take(&self, total: &mut Total, from: u64, plan: &Plan, verdict: &Verdict, bar: &ProgressBar) {
-        let seed = plan.seed;
-        total.runs += 1;
-        // A seed that runs again counts once.
-        total.earlier_runs = total.earlier_runs.saturating_sub((seed < from).into());
-        total.counts += verdict.counts;
-        total.groups += verdict.groups;
-        total.seen.generations += verdict.seen.generations;
-        total.seen.commits += verdict.seen.commits;
-        total.acknowledged += verdict.acknowledged;
-        total.missed += verdict.missed;
-        total.softened += verdict.softened;
-        total.spent += verdict.spent;
-        total.simulated += verdict.simulated.as_secs_f64();
-        total.reached.resize(Situation::ALL.len(), Default::default());
-        for (total, reached) in total.reached.iter_mut().zip(&verdict.reached) {
-            total.iter_mut().zip(reached).for_each(|(total, count)| *total = total.saturating_add(*count));
-        }
-        let file = self.file(seed, "ron");
+    /// Tells a verdict and keeps it. The plan of an earlier failure may not be the one that `is_drawn` from its seed now.
+    fn take(&self, total: &mut Total, plan: &Plan, verdict: &Verdict, is_drawn: bool) {
+        let (seed, file) = (plan.seed, self.file(plan.seed, "ron"));
         let again = match &self.plan {
+            _ if !is_drawn => explain::command(&file),
             Some(given) => format!("{}{} --set seed={seed}", explain::command(given), self.draw.sets()),
             None => self.draw.explain(seed),
         };
@@ -267,43 +259,34 @@ impl Hunt {
             told["command"] = again.clone().into();
             println!("{told}");
         }
+        // A seed that runs again counts once.
+        total.progress.runs += u64::from(!total.progress.failed.contains_key(&seed));
         if let Some(violation) = &verdict.violation {
-            total.failed.insert(seed, violation.clone());
-            total.commands.insert(seed, again.clone());
+            total.progress.fail(plan, violation, &again);
+            total.failures += 1;
             total.first = total.first.or(Some(seed));
-            if let Err(e) = write(&file, &with_origin(plan, violation)) {
-                eprintln!("chaos: {e}");
-            }
+            let kept = keep_failure(&file, plan, violation).inspect_err(|e| eprintln!("chaos: {e}"));
             if !self.json {
-                let told = format!("seed {seed}: {}\n  {}", sentence(verdict), replay(&file));
-                // Where there is no terminal, the bar prints nothing.
-                if bar.is_hidden() { println!("{told}") } else { bar.println(told) }
+                println!(
+                    "seed {seed}: {}\n  {}",
+                    sentence(verdict),
+                    kept.map_or(again.clone(), |()| replay(&file))
+                );
             }
             // A log of CI may be all that is left: a seed and a commit are enough for any machine.
-            bar.suspend(|| eprintln!("seed {seed} fails: {again}  # at commit {}", *COMMIT));
-        } else if total.failed.remove(&seed).is_some() {
-            let other = total.commands.remove(&seed).filter(|command| *command != again);
-            let other =
-                other.map_or(String::new(), |command| format!(", but with other options: try {command}"));
-            bar.suspend(|| eprintln!("seed {seed} failed in an earlier sweep, and holds now{other}"));
+            eprintln!("seed {seed} fails: {again}  # at commit {}", *COMMIT);
+        } else if total.progress.hold(seed) {
+            eprintln!("seed {seed} failed in an earlier sweep, and holds now");
         }
-        total.done.insert(seed);
-        if let Err(e) = self.write_state(total, from) {
+        total.progress.pass(seed);
+        if let Err(e) = self.write_state(total) {
             eprintln!("chaos: {e}");
         }
     }
 
-    fn write_state(&self, total: &Total, from: u64) -> Result<(), String> {
+    fn write_state(&self, total: &Total) -> Result<(), String> {
         let Some(file) = &self.state else { return Ok(()) };
-        let next = (from..).find(|seed| !total.done.contains(seed)).unwrap_or(u64::MAX);
-        let state = State {
-            next,
-            runs: total.earlier_runs + total.runs,
-            failed: total.failed.clone(),
-            commands: total.commands.clone(),
-        };
-        let text = serde_json::to_string(&state).expect("numbers and texts");
-        write(file, &text)
+        write(file, &serde_json::to_string(&total.progress).expect("numbers and texts"))
     }
 
     fn tell(&self, total: &Total, real: f64) {
@@ -313,9 +296,10 @@ impl Hunt {
             let sentences = Situation::ALL.iter().map(|(_, sentence)| sentence);
             let counts = total.reached.iter().map(|counts| counts[..FAULT_NAMES.len()].to_vec());
             let told = serde_json::json!({
-                "stopped": total.was_stopped,
+                "stopped": total.was_stopped, "runs": runs, "skipped": total.skipped, "faults": total.faults,
+                "coverage_columns": self.coverage.then_some(FAULT_NAMES),
                 "coverage": self.coverage.then(|| sentences.zip(counts).collect::<BTreeMap<_, _>>()),
-                "seeds": total.earlier_runs + runs, "failed": total.failed, "acknowledged": acknowledged,
+                "seeds": total.progress.runs, "failed": total.progress.failed, "acknowledged": acknowledged,
                 "simulated_seconds": simulated, "real_seconds": real, "commit": *COMMIT,
                 "faults_missed": total.missed, "faults_softened": total.softened,
                 "command": std::env::args().skip(1).collect::<Vec<_>>(),
@@ -326,31 +310,34 @@ impl Hunt {
         println!(
             "{runs} seeds in {real:.1} s: {acknowledged} acknowledged, {simulated:.0} simulated seconds, {speed:.0} a second"
         );
-        if 0 < total.earlier_runs {
-            println!("{} seeds with those of earlier sweeps", total.earlier_runs + runs);
+        if 0 < total.skipped {
+            println!("{} seeds were skipped: a --set does not fit their plans", total.skipped);
+        }
+        if *runs < total.progress.runs {
+            println!("{} seeds with those of earlier sweeps", total.progress.runs);
         }
         println!("{}", total.spent);
         tell_counts("world", &total.counts);
         tell_counts("coordinators", &total.groups);
         tell_counts("members", &total.seen);
-        unlike_the_plan(total.missed, total.softened).iter().for_each(|told| println!("{told}"));
+        unlike_the_plan(total.faults, total.missed, total.softened)
+            .iter()
+            .for_each(|told| println!("{told}"));
         self.tell_reached(&total.reached);
         let mut kinds = BTreeMap::new();
-        for (seed, violation) in &total.failed {
+        for (seed, violation) in &total.progress.failed {
             kinds
                 .entry(violation.split(':').next().unwrap_or_default())
-                .or_insert((0, total.commands.get(seed)))
+                .or_insert((0, total.progress.commands.get(seed)))
                 .0 += 1;
         }
         for (id, (count, command)) in kinds {
             println!("{count} × {id}: {}", command.map_or("in an earlier sweep", |command| command));
         }
-        let first = total
-            .failed
-            .keys()
-            .next()
-            .map_or(String::new(), |seed| format!("; the first: {}", replay(&self.file(*seed, "ron"))));
-        println!("{} failed{first}", total.failed.len());
+        let first =
+            total.progress.failed.keys().map(|seed| self.file(*seed, "ron")).find(|file| file.exists());
+        let first = first.map_or(String::new(), |file| format!("; the first: {}", replay(&file)));
+        println!("{} failed{first}", total.progress.failed.len());
     }
 
     fn tell_reached(&self, reached: &Reached) {

@@ -9,14 +9,15 @@ mod guarantees;
 mod hunt;
 mod live;
 mod mutants;
+mod progress;
 mod telling;
 
 use std::{
-    io::IsTerminal,
     path::{Path, PathBuf},
     process::ExitCode,
     sync::{Mutex, Once, OnceLock},
     thread,
+    time::{Duration, Instant},
 };
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -105,6 +106,9 @@ enum Command {
         /// How many of them at once.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
+        /// Begins no run after so long, as in `2m`.
+        #[arg(long, value_parser = humantime::parse_duration)]
+        time: Option<Duration>,
     },
 }
 
@@ -181,10 +185,7 @@ fn with_fields(plan: &Plan, set: &[String]) -> Result<Plan, String> {
 }
 
 fn main() -> ExitCode {
-    // A run that is meant to go wrong logs much; RUST_LOG shows it.
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "off".into());
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(std::io::stderr().is_terminal());
-    log.with_writer(std::io::stderr).init();
+    ottla_chaos::logs::install();
     let arguments = Arguments::parse();
     if cfg!(panic = "abort") {
         eprintln!("chaos: a failed assertion ends this build without a verdict: build it with --profile sim");
@@ -226,7 +227,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
             if !telling.json {
                 print!("{plan}");
             }
-            tell(&plan, &run(&plan, telling.keep()), &telling)
+            tell(&plan, None, &run(&plan, telling.keep()), &telling)
         }),
         Command::Explain(explain) => explain.carry_out(),
         Command::Ask(ask) => ask.carry_out(),
@@ -249,9 +250,9 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
             println!("{}\n{}", sentence(&page.verdict), output.display());
             Ok(exit_code(page.verdict.violation.is_none()))
         }),
-        Command::Shrink { file, output, schedules, jobs } => {
+        Command::Shrink { file, output, schedules, jobs, time } => {
             let output = output.unwrap_or_else(|| file.with_extension("small.ron"));
-            read(&file).and_then(|plan| shrink(&plan, &output, schedules, jobs))
+            read(&file).and_then(|plan| shrink(&plan, &output, schedules, jobs, time))
         }
     }
 }
@@ -263,7 +264,7 @@ fn replay(files: &[PathBuf], set: &[String], telling: &Telling) -> Result<ExitCo
         if 1 < files.len() && !telling.json {
             println!("{}:", file.display());
         }
-        if tell(&plan, &run(&plan, telling.keep()), telling) != ExitCode::SUCCESS {
+        if tell(&plan, Some(file), &run(&plan, telling.keep()), telling) != ExitCode::SUCCESS {
             failed.push(quoted(file));
         }
     }
@@ -323,6 +324,23 @@ fn in_parallel<I: Send, T: Send>(
     thread::scope(|scope| (0..jobs.max(1)).for_each(|_| drop(scope.spawn(one))));
 }
 
+/// Returns whether the `--time` of a command is over, which counts from now.
+fn is_over_after(time: Option<Duration>) -> impl Fn() -> bool {
+    let began = Instant::now();
+    move || time.is_some_and(|time| time <= began.elapsed())
+}
+
+/// Writes a plan that fails. Another plan of that name gets a number, and stays.
+fn keep_failure(file: &PathBuf, plan: &Plan, violation: &str) -> Result<(), String> {
+    if read_text(file).is_ok_and(|earlier| !earlier.ends_with(&plan.to_string())) {
+        let free = (1_u64..).map(|n| file.with_extension(format!("{n}.ron"))).find(|free| !free.exists());
+        let free = free.expect("some name is free");
+        std::fs::rename(file, &free).map_err(|e| format!("{}: {e}", file.display()))?;
+        eprintln!("chaos: the earlier {} is now {}", file.display(), free.display());
+    }
+    write(file, &telling::with_origin(plan, violation))
+}
+
 /// A path as a word of a shell.
 fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
@@ -334,10 +352,17 @@ fn exit_code(holds: bool) -> ExitCode {
     if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn shrink(plan: &Plan, output: &PathBuf, schedules: u64, jobs: usize) -> Result<ExitCode, String> {
+fn shrink(
+    plan: &Plan,
+    output: &PathBuf,
+    schedules: u64,
+    jobs: usize,
+    time: Option<Duration>,
+) -> Result<ExitCode, String> {
     let mut shrinker =
         Shrinker::new(plan, schedules, jobs).ok_or("the plan holds: there is nothing to shrink")?;
     println!("{}", shrinker.violation());
+    shrinker.stop_once(is_over_after(time));
     while shrinker.step(|what| println!("  {what}")) {}
     let (small, runs) = (shrinker.plan(), shrinker.runs());
     write(output, &telling::with_origin(small, shrinker.violation()))?;

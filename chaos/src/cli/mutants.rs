@@ -31,6 +31,9 @@ pub(super) struct Mutants {
     /// Only their names.
     #[arg(long)]
     list: bool,
+    /// Only their names, each with the real bug or its effect.
+    #[arg(long)]
+    sources: bool,
     /// Searches for the mutant of this number in this process, and tells of it as JSON.
     #[arg(long, hide = true)]
     search: Option<usize>,
@@ -56,6 +59,10 @@ impl Mutants {
             ALL.iter().enumerate().filter(|(_, mutant)| mutant.name.contains(&self.only)).collect();
         if chosen.is_empty() {
             return Err(format!("--only {}: no mutant has that in its name; --list has all", self.only));
+        }
+        if self.sources {
+            chosen.iter().for_each(|(_, mutant)| println!("{:<40} {}", mutant.name, mutant.source));
+            return Ok(ExitCode::SUCCESS);
         }
         if self.list {
             chosen

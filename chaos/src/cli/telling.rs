@@ -67,18 +67,20 @@ impl Telling {
     }
 }
 
-pub(super) fn tell(plan: &Plan, verdict: &Verdict, telling: &Telling) -> ExitCode {
+pub(super) fn tell(plan: &Plan, file: Option<&Path>, verdict: &Verdict, telling: &Telling) -> ExitCode {
     if telling.json {
-        println!("{}", json(plan, verdict));
+        let mut told = json(plan, verdict);
+        told["file"] = file.map(Path::to_string_lossy).into();
+        println!("{told}");
     } else {
         telling.tell_trace(verdict);
         tell_counts("world, with the restart at the end", &verdict.counts);
         tell_counts("coordinators", &verdict.groups);
         tell_counts("members", &verdict.seen);
-        if let Some(told) = unlike_the_plan(verdict.missed, verdict.softened) {
+        if let Some(told) = unlike_the_plan(plan.events.len() as u64, verdict.missed, verdict.softened) {
             println!("{told}");
         }
-        if let Misplaced { repeated, reordered, first: Some(first) } = &verdict.misplaced {
+        if let Misplaced { repeated, reordered, first: Some(first), .. } = &verdict.misplaced {
             println!(
                 "{repeated} records are stored again, and {reordered} out of their order, which is allowed without idempotence: {first}"
             );
@@ -106,7 +108,7 @@ pub(super) fn replay_at_commit(file: &Path) -> String {
 }
 
 /// Says which faults were others than the plan has.
-pub(super) fn unlike_the_plan(missed: u64, softened: u64) -> Option<String> {
+pub(super) fn unlike_the_plan(faults: u64, missed: u64, softened: u64) -> Option<String> {
     let told = [
         (missed, "found nobody to hit"),
         (
@@ -117,7 +119,7 @@ pub(super) fn unlike_the_plan(missed: u64, softened: u64) -> Option<String> {
     let told: Vec<String> = told
         .iter()
         .filter(|(count, _)| 0 < *count)
-        .map(|(count, what)| format!("{count} of the faults {what}"))
+        .map(|(count, what)| format!("{count} of the {faults} faults {what}"))
         .collect();
     (!told.is_empty()).then(|| told.join("; "))
 }
@@ -144,6 +146,7 @@ pub(super) fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {
         "events": v.events,
         "trace": format!("{:016x}", v.trace_hash),
         "violations": v.violations,
+        "faults": plan.events.len(),
         "faults_missed": v.missed,
         "faults_softened": v.softened,
     })

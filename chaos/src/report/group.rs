@@ -3,7 +3,7 @@
 use super::trace::{Event, Kind, Step, Story, crashes, numbers_after, remarks};
 
 /// How the violations of a group begin.
-const IDS: [&str; 7] = ["GROUP-", "TWO OWNERS", "COMMIT ", "SKIPPED", "GENERATION", "UNSTABLE", "REPLAY"];
+const IDS: [&str; 6] = ["GROUP-", "TWO OWNERS", "COMMIT ", "SKIPPED", "GENERATION", "UNSTABLE"];
 
 /// The story of a violation, if that is one of the group.
 pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
@@ -49,5 +49,12 @@ fn guilty<'a>(violation: &str, life: &'a [Step]) -> Vec<&'a Step> {
         ],
         _ => [None, None],
     };
-    found.into_iter().flatten().collect()
+    // A rebalance between two owners should have begun a generation.
+    let between = found[0].zip(found[1]).map(|(one, other)| one.at.min(other.at)..other.at.max(one.at));
+    let given_up = between.filter(|_| members.len() == 2).and_then(|between| {
+        life.iter().rfind(|s| {
+            between.contains(&s.at) && s.what.starts_with("gives up") && s.what.contains(partition)
+        })
+    });
+    found.into_iter().chain([given_up]).flatten().collect()
 }

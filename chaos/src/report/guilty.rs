@@ -46,6 +46,12 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
             .or_else(|| last(Kind::Cut).filter(|_| violation.starts_with("CHANGED")))
     };
     match found {
+        Some(at) if violation.starts_with("REPL-5") => {
+            // A leader counts a replica from its proposal on.
+            let last = life.iter().rfind(|step| matches!(step.kind, Kind::Proposal | Kind::Decision));
+            let proposal = last.filter(|step| step.kind == Kind::Proposal);
+            with_causes(&life[at], &life[..at], named.as_deref()).into_iter().chain(proposal).collect()
+        }
         Some(at) => with_causes(&life[at], &life[..at], named.as_deref()),
         None if violation.starts_with("CHANGED") || violation.starts_with("LOST") => unseen_loss(life),
         None => Vec::new(),
@@ -109,9 +115,9 @@ fn with_causes<'a>(step: &'a Step, earlier: &'a [Step], named: Option<&str>) -> 
     causes.into_iter().chain([commit.and(failed), commit]).flatten().chain([step]).collect()
 }
 
-/// The first file that a power loss has changed.
+/// The change by a power loss in the last file that begins before the record.
 fn damage<'a>(life: &'a [Step], fault: &Step) -> Option<&'a Step> {
-    life.iter().find(|s| s.kind == Kind::Damage && s.node == fault.node && s.at == fault.at)
+    life.iter().rfind(|s| s.kind == Kind::Damage && s.node == fault.node && s.at == fault.at)
 }
 
 /// The failure of syncs that a process met before it ended by `fault`.

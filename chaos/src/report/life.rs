@@ -6,7 +6,7 @@ use ottla_chaos_run::{LOOK, TOPIC, record_name};
 
 use super::{
     quorum::is_committed,
-    trace::{Event, Kind, Step, crashes, number_after, words},
+    trace::{Event, Kind, Step, crashes, is_named, logs, number_after, words},
 };
 use crate::{
     history::{Outcome, Sent},
@@ -103,13 +103,25 @@ pub(super) fn of(
                 && (number_after(what, "offsets")..=number_after(what, "to")).contains(&culprit.offset);
             match words(what).next() {
                 Some("compacts") => steps.extend(is_among.then(|| event.step(Kind::Compaction, what))),
-                Some("loses") => steps.extend(holds(event.node).then(|| event.step(Kind::Damage, what))),
+                Some("loses")
+                    if holds(event.node) && culprit.offset.is_none_or(|at| base_of(what) <= Some(at)) =>
+                {
+                    steps.push(event.step(Kind::Damage, what))
+                }
+                Some("loses") => {}
+                Some("proposes") => steps.push(event.step(Kind::Proposal, what)),
                 _ => steps.push(event.step(Kind::Trouble, what)),
             }
         }
     }
+    steps.extend(logs(events).into_iter().filter(|log| is_named(&log.what, &name)));
     date_back(&mut steps);
     steps
+}
+
+/// The first offset of the segment that a sentence names.
+fn base_of(sentence: &str) -> Option<i64> {
+    words(sentence).find_map(|word| word.strip_suffix(".log")?.rsplit('/').next()?.parse().ok())
 }
 
 /// Moves each step that a look at the replicas found late before the step that proves it.
@@ -123,7 +135,12 @@ fn date_back(steps: &mut [Step]) {
         };
         let since = seen.at.saturating_sub(LOOK.as_micros() as u64);
         if let Some(proof) = steps.iter().filter(proves).find(|proof| (since..seen.at).contains(&proof.at)) {
-            steps[at].at = proof.at;
+            let (proved, what) = (proof.at, format!("{} (seen at {:.3} s)", seen.what, seen.at as f64 / 1e6));
+            // A broker with a bug may acknowledge before it commits.
+            if seen.kind == Kind::Commit {
+                steps[at].what = what;
+            }
+            steps[at].at = proved;
         }
     }
 }
@@ -158,8 +175,7 @@ pub(super) fn of_files(partition: &str, offset: i64, events: &[Event<'_>]) -> Ve
             add(fetch, format!("fetches again before it has synced offset {offset}"));
         }
         if let Some(sync) = later.find(|event| event.what.starts_with("sync ") && event.what.contains(file)) {
-            let behind = &events[events.element_offset(sync).unwrap_or(at)..];
-            let end = behind.iter().find_map(|event| event.remark("sync")).unwrap_or_default();
+            let end = sync.what.rsplit("; ").next().unwrap_or_default();
             add(sync, format!("begins a sync of offset {offset} that {end}"));
         }
     }

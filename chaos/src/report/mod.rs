@@ -1,6 +1,7 @@
 //! A run that failed, as a page: its verdict, the life of the record that is to blame, the space-time diagram of nodes and
 //! messages, the plan, and how to replay it.
 
+mod files;
 mod group;
 mod guilty;
 mod life;
@@ -105,8 +106,10 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let moments: Vec<&Moment> = of_topic.filter(|m| m.partition == partition).collect();
     let lane_of_node = |node: usize| lane_of.get(&*format!("b{node}")).copied().unwrap_or(0);
     let name = format!("{}-{partition}", culprit.topic());
-    let story =
-        [quorum::story, group::story, transaction::story].iter().find_map(|story| story(violation, &events));
+    let story = quorum::story(violation, &events)
+        .or_else(|| files::story(violation, &events, &topics))
+        .or_else(|| group::story(violation, &events))
+        .or_else(|| transaction::story(violation, &events));
     let Story { subject, life, guilty } = story.unwrap_or_else(|| {
         let subject = if culprit.offset.is_some() { "the record" } else { &name };
         let mut life = life::of(&culprit, partition, &observed, &moments, &events);

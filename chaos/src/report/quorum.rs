@@ -10,7 +10,7 @@ pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
     // Nodes that disagree about committed metadata break other invariants too.
     let is_caused =
         (is_invariant(violation) || violation.starts_with("STUCK")) && lost_commit(&life).is_some();
-    if !violation.starts_with("RAFT") && !violation.starts_with("META") && !is_caused {
+    if !["RAFT", "META", "REPL-1: the quorum"].iter().any(|id| violation.starts_with(id)) && !is_caused {
         return None;
     }
     Some(Story::new("the quorum", life, |life| match number_after(violation, "epoch") {

@@ -44,6 +44,8 @@ pub enum Kind {
     Commit,
     /// The controller, a voter or a coordinator decides.
     Decision,
+    /// The leader asks for another in-sync set.
+    Proposal,
     /// A controller changes the partition, and sees no commit of that.
     Attempt,
     /// A node compacts the record away.
@@ -91,6 +93,16 @@ pub(super) const LOSES_DISK: &str = "loses its disk";
 /// The remarks about a subject, as steps.
 pub(super) fn remarks(events: &[Event<'_>], subject: &str, kind: Kind) -> Vec<Step> {
     events.iter().filter_map(|event| Some(event.step(kind, event.remark(subject)?))).collect()
+}
+
+/// The warnings and errors of brokers ([`crate::logs`]).
+pub(super) fn logs(events: &[Event<'_>]) -> Vec<Step> {
+    remarks(events, "log", Kind::Trouble)
+}
+
+/// Whether a sentence names a partition, or one of its files.
+pub(super) fn is_named(sentence: &str, partition: &str) -> bool {
+    words(sentence).flat_map(|word| word.split('/')).any(|word| word == partition)
 }
 
 /// The crashes of brokers, the losses of their disks, and their refusals to serve.

@@ -47,6 +47,11 @@ pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
         is_part(step) || !is_read(step) && during.contains(&step.at) && own.iter().any(is_alike)
     };
     let mut life: Vec<Step> = writes.iter().chain(&told).filter(is_beside).cloned().collect();
+    let is_of_them = |state: &Step| {
+        let is_late = *during.end() < state.at && !is_stuck;
+        *during.start() <= state.at && !is_late && own.iter().any(|own| producer(own) == producer(state))
+    };
+    life.extend(remarks(events, "state", Kind::Decision).into_iter().filter(is_of_them));
     life.extend(crashes(events).into_iter().filter(|crash| *during.start() <= crash.at));
     Some(Story::new("the transaction", life, |life| guilty(violation, &records, life)))
 }
@@ -95,6 +100,20 @@ fn marker_of<'a>(write: &Step, steps: &'a [Step]) -> Option<&'a Step> {
         .or(Some(first))
 }
 
+/// A decision of the coordinator that it did not complete, with the state that followed.
+fn unfinished(life: &[Step], is_stuck: bool) -> Vec<&Step> {
+    let states = || life.iter().filter(|step| step.kind == Kind::Decision);
+    if is_stuck {
+        return states().next_back().into_iter().collect();
+    }
+    let broken = states().enumerate().find_map(|(at, state)| {
+        let end = words(&state.what).find_map(|word| word.strip_prefix("Prepare"))?;
+        let next = states().skip(at + 1).find(|next| producer(next) == producer(state))?;
+        (!next.what.contains(end)).then(|| vec![state, next])
+    });
+    broken.unwrap_or_default()
+}
+
 fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a Step> {
     let id = violation.split(':').next().unwrap_or_default();
     let names = |step: &&Step| records.iter().any(|record| step.what.contains(record));
@@ -121,6 +140,7 @@ fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a St
             if id == "ABORTED" || id == "COPIED" {
                 steps.extend(told().filter(names).find(|step| is_read(step)));
             }
+            steps.extend(unfinished(life, id == "STUCK"));
             // A node that starts again rebuilds what it knows of transactions.
             let last = steps.iter().map(|step| step.at).max().filter(|_| id != "STUCK").unwrap_or(u64::MAX);
             let is_of_a_writer =

@@ -29,6 +29,15 @@ pub struct Record {
 }
 
 impl LogRecord for Record {
+    fn remark(&self, tell: impl FnOnce(std::fmt::Arguments<'_>)) {
+        if let Some(Transaction { producer, epoch, status, .. }) = &self.value {
+            tell(format_args!(
+                "state: coordinates {}: {status:?} for producer {} in epoch {epoch}",
+                self.id, producer.0
+            ));
+        }
+    }
+
     fn encode(&self) -> (Option<Vec<u8>>, Option<Vec<u8>>) {
         let mut key = Vec::new();
         put_i16(&mut key, KEY);

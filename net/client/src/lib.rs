@@ -463,6 +463,7 @@ impl<E: Env> Client<E> {
     pub(crate) fn note_retry(&self, why: &ClientError) {
         self.0.retries.fetch_add(1, Ordering::Relaxed);
         tracing::debug!("tried again: {why}");
+        self.0.env.remark(format_args!("retry: tries again after: {why}"));
     }
 
     /// The configuration.

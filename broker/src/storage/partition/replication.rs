@@ -155,7 +155,13 @@ impl<E: Env> Partition<E> {
     ) {
         let leads_on = {
             let mut inner = self.lock();
-            assert!(inner.epoch <= image.leader_epoch, "REPL-1");
+            let (had, epoch) = (inner.epoch, image.leader_epoch);
+            assert!(
+                had <= epoch,
+                "REPL-1: node {me} takes {}-{} from epoch {had} to {epoch}",
+                self.topic,
+                self.index
+            );
             if inner.has_role(image) {
                 if let Role::Leader(leader) = &mut inner.role {
                     leader.update(image, min_in_sync);
@@ -209,7 +215,7 @@ impl<E: Env> Partition<E> {
     /// Leads the quorum in a later epoch from the log's end on, or does not lead.
     pub(crate) fn lead_quorum(&self, epoch: LeaderEpoch, leads: bool) {
         let mut inner = self.lock();
-        assert!(inner.epoch <= epoch, "REPL-1");
+        assert!(inner.epoch <= epoch, "REPL-1: the quorum goes from epoch {} to {epoch}", inner.epoch);
         (inner.epoch, inner.leads_since) = (epoch, epoch);
         inner.role = Role::Quorum { leads };
         if let Ok(log) = &mut inner.log {
@@ -633,7 +639,10 @@ impl<E: Env> Partition<E> {
         if is_quorum && anew && to < log.log_end() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
-        assert!(!is_quorum || high_watermark <= to, "RAFT-5");
+        assert!(
+            !is_quorum || high_watermark <= to,
+            "RAFT-5: a cut to offset {to}, with {high_watermark} committed"
+        );
         let start = log.log_start();
         reached(if anew || to < start { Situation::BegunAnew } else { Situation::Cut });
         let cut = if anew || to < start { log.restart_at(to, now) } else { log.truncate(to, now) };

@@ -77,7 +77,7 @@ pub async fn member<E: Env>(
             Change::Lost(_) => Told::Lost,
         };
         if let Change::Revoked(partitions) | Change::Lost(partitions) = change {
-            listening.remark(format_args!("member: gives up {}", in_words(partitions)));
+            listening.remark(format_args!("member: gives up {} in a rebalance", in_words(partitions)));
         }
         changes.lock().expect(NO_PANIC).push((at, told));
     };

@@ -1,5 +1,6 @@
 //! Carries a plan out: nodes, clients, what goes wrong, and what must hold meanwhile and in the end.
 
+mod assertion;
 mod copies;
 mod harm;
 mod heal;
@@ -88,8 +89,11 @@ pub fn observe(plan: &Plan) -> (Verdict, Observed) {
 fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict {
     plan.validate().expect("a plan that fits together");
     let (seed, plan, lines) = (plan.seed, plan.clone(), Lines::last(keep));
+    let place = assertion::Place::default();
     let judged = catch_unwind(AssertUnwindSafe(|| {
+        let place = place.clone();
         ottla_sim::run_traced(seed, lines.clone(), move |world| async move {
+            place.watch();
             let began = spent::now();
             let mut run = Run { observer, ..Run::new(&world, &plan) };
             let end = run.carry_out().await;
@@ -123,10 +127,7 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
         })
     }));
     judged.unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-        let text = text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_default();
-        // The message of an assertion that checks an invariant begins with the invariant's id.
-        let violation = if is_invariant(&text) { text } else { format!("PANIC: {text}") };
+        let violation = place.violation(&*panic);
         let trace = lines.to_vec().into_iter().map(named).collect();
         let (trace_hash, events, simulated) = lines.reached();
         Verdict {
@@ -486,8 +487,9 @@ impl<'a> Run<'a> {
         let before = spent::now();
         let read = read_back(world, &Target::of(plan), !plan.members.is_empty()).await;
         if plan.oracle == Oracle::Everything {
-            self.violations
-                .extend(self.on_no_disk(read.as_ref().map_or(&Contents::new(), |read| &read.contents)));
+            let lost = self.on_no_disk(read.as_ref().map_or(&Contents::new(), |read| &read.contents));
+            self.misplaced.lost += lost.len() as u64;
+            self.violations.extend(lost.into_iter().next());
         }
         let mut read = read?;
         read.kept.generations.extend(self.invariants.generations());

@@ -15,15 +15,19 @@ use crate::{
 };
 
 impl Run<'_> {
-    /// Finds an acknowledged record that no disk has, in a partition which cannot be `read`.
-    pub(super) fn on_no_disk(&self, read: &Contents) -> Option<String> {
-        self.histories.iter().find_map(|history| {
+    /// Finds the acknowledged records that no disk has, in partitions which cannot be `read`.
+    pub(super) fn on_no_disk(&self, read: &Contents) -> Vec<String> {
+        let mut lost = Vec::new();
+        for history in self.histories.iter() {
             let history = history.lock().expect(NO_PANIC);
-            let index = Some(history.partition).filter(|index| !read.contains_key(index))?;
+            let index = history.partition;
+            if read.contains_key(&index) {
+                continue;
+            }
             let (names, start) = self.remains(index);
             let is_cut = 0 < self.plan.retained_bytes + self.plan.retained_ms
                 || self.trimmed.lock().expect(NO_PANIC).contains_key(&index);
-            history.records.iter().find_map(|sent| {
+            lost.extend(history.records.iter().filter_map(|sent| {
                 let (Outcome::Acknowledged(at), name) = (sent.outcome, workload::name(&sent.value)) else {
                     return None;
                 };
@@ -34,8 +38,9 @@ impl Run<'_> {
                     }
                     _ => format!("LOST: partition {index} lacks {name}, and no replica has it"),
                 })
-            })
-        })
+            }));
+        }
+        lost
     }
 
     /// The names of a partition's records on all disks, and the highest offset at which a node's log starts.
