@@ -387,7 +387,7 @@ impl World {
         F: Future<Output = ()> + Send + 'static,
     {
         let handle = self.state().nodes[name].handle.clone().expect("the node is up");
-        drop(handle.spawn(Box::pin(task) as Task));
+        drop(handle.spawn(self.of_node(name, Box::pin(task))));
     }
 
     /// Spawns a task of a process on its node, whoever has called it: it ends with the process.
@@ -398,11 +398,15 @@ impl World {
             own.filter(|n| n.life.as_ref().is_some_and(|l| Arc::ptr_eq(l, life)))
                 .and_then(|n| n.handle.clone())
         };
-        let task = if self.0.keeps_trace { speaking(self.clone(), life.node.clone(), task) } else { task };
+        let task = self.of_node(&life.node, task);
         match handle {
             Some(handle) => drop(handle.spawn(task)),
             None => drop(madsim::task::spawn(task)),
         }
+    }
+
+    fn of_node(&self, node: &str, task: Task) -> Task {
+        if self.0.keeps_trace { speaking(self.clone(), node.into(), task) } else { task }
     }
 
     /// Whether a node is up.

@@ -100,16 +100,19 @@ fn marker_of<'a>(write: &Step, steps: &'a [Step]) -> Option<&'a Step> {
         .or(Some(first))
 }
 
-/// A decision of the coordinator that it did not complete, with the state that followed.
+/// A state that the coordinator has forgotten or left unfinished, with the one that followed.
 fn unfinished(life: &[Step], is_stuck: bool) -> Vec<&Step> {
     let states = || life.iter().filter(|step| step.kind == Kind::Decision);
     if is_stuck {
         return states().next_back().into_iter().collect();
     }
     let broken = states().enumerate().find_map(|(at, state)| {
-        let end = words(&state.what).find_map(|word| word.strip_prefix("Prepare"))?;
         let next = states().skip(at + 1).find(|next| producer(next) == producer(state))?;
-        (!next.what.contains(end)).then(|| vec![state, next])
+        let follows = match words(&state.what).nth(2)? {
+            "Ongoing" => next.what.contains("Ongoing") || next.what.contains("Prepare"),
+            status => next.what.contains(status.strip_prefix("Prepare")?),
+        };
+        (!follows).then(|| vec![state, next])
     });
     broken.unwrap_or_default()
 }
