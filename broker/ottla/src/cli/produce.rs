@@ -38,7 +38,7 @@ pub(super) struct ProduceArguments {
     #[arg(long, short)]
     key_separator: Option<String>,
     /// A value of this text is none at all: on a compacted topic it deletes its key.
-    #[arg(long)]
+    #[arg(long, allow_hyphen_values = true)]
     null: Option<String>,
     /// none, gzip, snappy, lz4 or zstd.
     #[arg(long, default_value = "none")]

@@ -235,6 +235,12 @@ pub(super) fn note_settings(
         // The reader of standard error may be gone.
         let _ = writeln!(stderr(), "{what}");
     };
+    if deleted.iter().any(|name| name.ends_with("cleanup.policy")) {
+        note(
+            "the default policy counts again: with `delete`, retention removes also the last record of a key"
+                .to_owned(),
+        );
+    }
     for (name, value) in configs.iter().filter(|(name, _)| known(name).is_some()) {
         if !has_effect(name) {
             note(format!("{name} has no effect in this release"));
