@@ -1,6 +1,6 @@
 //! Questions about a configuration under faults: what a researcher would write down, as plans.
 
-use std::str::FromStr;
+use std::{collections::BTreeSet, str::FromStr};
 
 use ottla_chaos_run::aimed;
 use ottla_sim::draw::Draws;
@@ -51,8 +51,14 @@ impl FromStr for Faults {
     fn from_str(text: &str) -> Result<Faults, String> {
         let mut faults =
             Faults { count: Some(1), harm: Harm::Process, target: Target::Any, at_ms: AT_MS, for_ms: None };
-        let mut has_harm = false;
+        let (mut has_harm, mut given) = (false, Vec::new());
         for word in text.split_whitespace() {
+            if let Some(kind) = kind_of(word) {
+                if given.contains(&kind) {
+                    return Err(format!("'{text}' has two {kind}: {GRAMMAR}"));
+                }
+                given.push(kind);
+            }
             match word {
                 "all" => faults.count = None,
                 "leader" | "follower" | "followers" | "replicas" | "controller"
@@ -93,6 +99,15 @@ impl FromStr for Faults {
     }
 }
 
+/// The kind of a word that is no name, in the plural.
+fn kind_of(word: &str) -> Option<&'static str> {
+    match word {
+        _ if word == "all" || word.parse::<u64>().is_ok() => Some("numbers"),
+        _ if word.starts_with('@') => Some("times"),
+        _ => humantime::parse_duration(word).ok().map(|_| "durations"),
+    }
+}
+
 const GRAMMAR: &str = "give a number or 'all', then crash, power, disk, pause, isolate or cut, then leader, follower, replicas \
                        or controller, @ with a second from 1 to 60, and a duration such as 8s; only the harm is needed";
 
@@ -121,6 +136,20 @@ impl Question {
     /// # Errors
     /// There are fewer nodes than faults, or the plan does not fit together.
     pub fn plan(&self, seed: u64) -> Result<Plan, String> {
+        self.draw(seed).map(|(plan, _)| plan)
+    }
+
+    /// Whether one entry of `faults` has `hit` a node twice: roles may change between its moments.
+    pub fn has_hit_twice(&self, seed: u64, hit: &[usize]) -> bool {
+        let mut seen = BTreeSet::new();
+        self.draw(seed).is_ok_and(|(_, entries)| entries.into_iter().zip(hit).any(|hit| !seen.insert(hit)))
+    }
+
+    /// The plan, and the entry of `faults` for each of its aimed events.
+    fn draw(&self, seed: u64) -> Result<(Plan, Vec<usize>), String> {
+        if self.nodes == 1 && self.faults.iter().any(|faults| matches!(faults.harm, Harm::Cut | Harm::Disk)) {
+            return Err("`cut` and `disk` need other nodes: give --nodes 3 --replicas 1".into());
+        }
         if self.nodes < self.replicas {
             return Err(format!("replicas is {}: there are {} nodes", self.replicas, self.nodes));
         }
@@ -129,7 +158,8 @@ impl Question {
         let (mut events, mut end_ms) = (Vec::new(), 0_u64);
         let (mut turns, followers) =
             (Draws::new(seed).stream("ask", 1), self.replicas.saturating_sub(1).max(1));
-        for faults in &self.faults {
+        let mut entries = Vec::new();
+        for (entry, faults) in self.faults.iter().enumerate() {
             // Later faults hit the same followers as the first in some runs, and others in the rest.
             let turn = if events.is_empty() { 0 } else { turns.below(followers as u64) as usize };
             let at_ms = faults.at_ms + delay_ms;
@@ -160,13 +190,15 @@ impl Question {
                     Target::Follower => Who::Follower(partition, (turn + n) % followers),
                     Target::Controller => Who::Controller,
                 };
+                entries.push((at_ms, entry));
                 events.push(Event { at_ms, fault: Fault::At { who, harm: faults.harm, for_ms } });
             }
         }
         events.sort_by_key(|event| event.at_ms);
         let (nodes, replicas, seconds) = (self.nodes, self.replicas, end_ms.div_ceil(1_000) + 4);
         let plan = Plan { nodes, replicas, seconds, events, ..self.configuration.plan(seed) };
-        plan.validate().map(|()| plan)
+        entries.sort_unstable();
+        plan.validate().map(|()| (plan, entries.into_iter().map(|(_, entry)| entry).collect()))
     }
 }
 

@@ -37,7 +37,7 @@ fn cause(plan: &Plan, page: &Page) -> String {
         }
         (0, 1..=3) => faults.join("; "),
         (0, count) => format!("not known: some of the {count} faults below"),
-        (_, 1) if !has_fault => format!("{} (the only fault: {})", steps.join("; "), faults[0]),
+        (_, 1) if !has_fault => format!("{} (the only fault before: {})", steps.join("; "), faults[0]),
         _ => steps.join("; "),
     }
 }

@@ -150,7 +150,8 @@ impl Shrinker {
                 running.into_iter().map(|thread| thread.join().expect("a panic is a verdict")).collect()
             });
             self.runs += verdicts.len() as u64;
-            let fails = verdicts.into_iter().find(|(verdict, _)| verdict.id() == Some(&self.id));
+            let fails =
+                verdicts.into_iter().find(|(verdict, _)| verdict.id().map(kind) == Some(kind(&self.id)));
             if let Some((verdict, plan)) = fails {
                 self.violation = verdict.violation.unwrap_or_default();
                 (self.plan, self.end_ms) = (plan, verdict.simulated.as_millis() as u64);
@@ -160,6 +161,11 @@ impl Shrinker {
         }
         false
     }
+}
+
+/// A record is lost whether or not a later one takes its offset.
+fn kind(id: &str) -> &str {
+    if id == "CHANGED" { "LOST" } else { id }
 }
 
 /// A way to make a plan simpler, where it is not so simple yet.

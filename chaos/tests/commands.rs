@@ -271,3 +271,33 @@ fn an_answer_counts_lost_records_and_no_pause_of_a_producer() {
     let told = summary(&dir, "ask --set clients.every_ms=2000 --fault 'pause follower @8 10ms' --runs 1", 0);
     assert!(told["silences_seconds"][0].as_f64().unwrap() < 0.5, "{told}");
 }
+
+#[test]
+fn faults_hit_as_the_question_says() {
+    let dir = tempdir().unwrap();
+    let ask = |question, code| summary(&dir, &format!("ask --set clients.every_ms=200 {question}"), code);
+    for question in [
+        "--set partitions=5 --replicas 1 --fault disk --runs 8",
+        "--nodes 3 --set nodes=5 --set replicas=5 --fault 'all disk' --runs 1",
+    ] {
+        let told = ask(question, 1);
+        assert_eq!(told["loss"]["runs"], told["runs"], "{question}");
+    }
+    let told = ask("--nodes 3 --fault 'all pause @4 10s' --fault 'all pause @5 1s' --runs 1", 0);
+    assert!(9.0 < told["silences_seconds"][0].as_f64().unwrap(), "{told}");
+    let told = ask("--fault 'all crash replicas 100ms' --within 8s --runs 3", 0);
+    assert_ne!(told["runs_left_out"], 0, "some runs find a node twice");
+}
+
+#[test]
+fn no_part_of_the_input_is_ignored() {
+    let dir = tempdir().unwrap();
+    fs::write(dir.path().join("two"), Plan::short(1).to_string().repeat(2)).unwrap();
+    for (words, culprit) in [
+        ("replay two", "several plans"),
+        ("ask --fault 'crash @4 @6'", "two times"),
+        ("ask --fault crash --set seed=3", "--from"),
+    ] {
+        assert!(chaos(&dir, words, 2)[1].contains(culprit), "{words}");
+    }
+}

@@ -122,6 +122,7 @@ fn the_guilty_step_is_named() {
     ottla_chaos::logs::install();
     for (bug, step) in [
         ("compaction/syncs-nothing", "logs ERROR"),
+        ("transaction/forgets-what-is-prepared", "no marker ever follows"),
         ("fetcher/fetches-before-sync", "fetches again before it has synced"),
         ("controller/knows-no-eligible", "nobody leads"),
         ("flusher/syncs-no-directories", "whose name no sync of a directory covered"),

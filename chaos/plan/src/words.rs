@@ -23,7 +23,7 @@ impl fmt::Display for Harm {
         f.write_str(match self {
             Harm::Process => "crashes",
             Harm::Power => "loses power",
-            Harm::Disk => "loses its disk",
+            Harm::Disk => "loses its disk, and is down",
             Harm::Pause => "stands still",
             Harm::Isolate => "is cut off from nodes and clients",
             Harm::Cut => "is cut off from the other nodes",
@@ -62,15 +62,17 @@ impl fmt::Display for Fault {
             Fault::Reset { node } => write!(f, "all connections of b{node} are reset"),
             Fault::Jump { node, by_ms } => write!(f, "the clock of b{node} jumps by {by_ms} ms"),
             Fault::FailedSyncs { node, one_in } => {
-                write!(f, "one in {one_in} syncs of b{node} fails for a second")
+                write!(f, "one in {one_in} syncs of b{node} fails for a second, then the node is crashed")
             }
             Fault::FailedWrites { node, one_in } => {
-                write!(f, "one in {one_in} writes of b{node} fails for a second")
+                write!(f, "one in {one_in} writes of b{node} fails for a second, then the node is crashed")
             }
             Fault::FailedReads { node, one_in } => {
-                write!(f, "one in {one_in} reads of b{node} fails for a second")
+                write!(f, "one in {one_in} reads of b{node} fails for a second, then the node is crashed")
             }
-            Fault::FullDisk { node } => write!(f, "the disk of b{node} is full for a second"),
+            Fault::FullDisk { node } => {
+                write!(f, "the disk of b{node} is full for a second, then the node is crashed")
+            }
             Fault::Reassign { partition, .. } => {
                 write!(f, "an operator moves partition {partition} to other nodes")
             }

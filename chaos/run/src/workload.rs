@@ -29,7 +29,7 @@ use crate::{
         generations::{Generations, generation_of},
     },
     history::{ClientHistory, Contents, Outcome, Sent},
-    plan::{ClientPlan, Event, Fault, Plan, Setting, Timestamps},
+    plan::{ClientPlan, Event, Fault, Oracle, Plan, Setting, Timestamps},
 };
 
 /// The topic that is judged.
@@ -106,6 +106,8 @@ pub(crate) struct Target {
     pub(crate) bootstrap: String,
     pub(crate) partitions: i32,
     pub(crate) replicas: i16,
+    /// The brokers that the topic waits for. A count of losses needs it spread over all; a search gains from any placement.
+    pub(crate) brokers: usize,
     /// The topic's settings.
     pub(crate) settings: Vec<(String, String)>,
     /// The size of a value that the topic refuses at first.
@@ -145,6 +147,7 @@ impl Target {
             bootstrap: all.join(","),
             partitions: plan.partitions,
             replicas: plan.replicas() as i16,
+            brokers: if plan.oracle == Oracle::Everything { plan.nodes } else { 1 },
             settings,
             oversized_bytes,
             never_takes_oversized: plan.events.iter().all(is_too_little),
@@ -161,6 +164,17 @@ fn outcome(report: &Result<Delivery, ClientError>, is_never_taken: bool) -> Outc
         // that only a later, lower limit refuses may have been stored by an earlier try, as in Kafka.
         Err(ClientError::Broker(ErrorCode::MessageTooLarge, _)) if is_never_taken => Outcome::Refused,
         Err(_) => Outcome::Unknown,
+    }
+}
+
+/// Waits until so many brokers are active, for about a second from the first answer on: an early fault may keep one away.
+async fn wait_for_brokers<E: Env>(client: &Client<E>, count: usize) {
+    let (mut active, mut answers) = (1, 0);
+    while active < count && answers < 50 {
+        client.env().sleep(Duration::from_millis(20)).await;
+        if let Ok(cluster) = client.describe_topics(Some(&[])).await {
+            (active, answers) = (cluster.brokers.len(), answers + 1);
+        }
     }
 }
 
@@ -189,6 +203,7 @@ pub(crate) async fn produce<E: Env>(
     config.request_timeout = Duration::from_secs(2);
     let client = Client::new(env.clone(), config);
     if at == 0 {
+        wait_for_brokers(&client, to.brokers).await;
         // The others wait until it is there.
         while let Err(e) = client.create_topic(TOPIC, to.partitions, to.replicas, &to.settings).await {
             // Some brokers may not be up yet.

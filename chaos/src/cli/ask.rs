@@ -76,7 +76,7 @@ pub(super) struct Ask {
     /// Threads.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Where plans and reports go. The next question replaces them.
+    /// Where plans and reports go. The next question replaces the plans of its answers.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
     /// Looks for a smaller plan that loses a record for so long, at most.
@@ -98,8 +98,8 @@ fn acks(text: &str) -> Result<i16, String> {
 
 /// The answers, each with the violations that say no.
 const ANSWERS: [(&str, &[&str]); 4] = [
-    ("loss", &["LOST", "READ AND LOST", "CHANGED", "REMOVED", "MISSED"]),
-    ("disorder", &["GAP", "FABRICATED", "INCONSISTENT", "NONMONOTONIC", "END FELL", REORDERED]),
+    ("loss", &["LOST", "READ AND LOST", "CHANGED", "REMOVED", "MISSED", "INCONSISTENT", "END FELL"]),
+    ("disorder", &["GAP", "FABRICATED", "NONMONOTONIC", REORDERED]),
     ("repetition", &[REPEATED]),
     ("unavailability", UNAVAILABLE),
 ];
@@ -186,11 +186,17 @@ impl Ask {
     }
 
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
-        let partitions = self.set.iter().rev().find_map(|set| set.strip_prefix("partitions=")?.parse().ok());
+        let set = |field: &str| {
+            self.set.iter().rev().find_map(|set| set.strip_prefix(field)?.parse::<usize>().ok())
+        };
+        if set("seed=").is_some() {
+            return Err("--set seed: each run needs a seed of its own; use --from".into());
+        }
+        let nodes = set("nodes=").unwrap_or(self.nodes);
         let question = Question {
-            targets: partitions.unwrap_or(3).clamp(1, 3),
-            nodes: self.nodes,
-            replicas: self.replicas.unwrap_or(self.nodes.min(3)),
+            targets: set("partitions=").unwrap_or(3).clamp(1, 3) as u64,
+            nodes,
+            replicas: set("replicas=").or(self.replicas).unwrap_or(nodes.min(3)),
             configuration: Configuration {
                 acks: self.acks,
                 min_in_sync: self.min_in_sync,
@@ -210,8 +216,12 @@ impl Ask {
         if first.oracle == Oracle::Promise {
             eprintln!("chaos: with oracle=Promise only the loss of promised records counts");
         }
-        if 0 < first.retained_bytes {
+        if 0 < first.retained_bytes + first.retained_ms {
             eprintln!("chaos: the loss of a record is not seen once retention has removed its offset");
+        }
+        for (name, _) in ANSWERS {
+            // The plan of an earlier question would look like an answer to this one. Mostly there is none.
+            let _ = std::fs::remove_file(self.output.join(format!("ask-{name}.ron")));
         }
         let example = self.output.join("ask.ron");
         write(&example, &first.to_string())?;
@@ -227,7 +237,10 @@ impl Ask {
             let work = |seed| plan_of(seed).map(|plan| (run(&plan, 0), plan));
             in_parallel(self.jobs, seeds, work, |done| {
                 if let Ok((verdict, plan)) = done {
-                    seen.take(plan, &verdict);
+                    match question.has_hit_twice(plan.seed, &verdict.hit) {
+                        true => seen.missed += 1,
+                        false => seen.take(plan, &verdict),
+                    }
                     bar.set_position(seen.runs);
                 }
             });
@@ -294,16 +307,16 @@ fn tell(seen: &Seen, output: &Path) -> Result<(), String> {
         match seen.missed {
             0 => String::new(),
             missed => format!(
-                ", and {missed} in which some found nobody or no records yet, or were weakened (a later @ may help)"
+                ", and {missed} in which some found nobody new or no records yet, or were weakened (a later @ may help)"
             ),
         }
     );
     let read = seen.runs - seen.unreadable;
     let bound = format!("less than {:.1} % of such runs show any (95 % confidence)", 100.0 * bound(read));
     let why = if seen.other.is_some() {
-        "a partition stays without a leader, or an assertion fails"
+        "a partition or the quorum stays without a leader, or an assertion fails"
     } else {
-        "a partition stays without a leader"
+        "a partition or the quorum stays without a leader"
     };
     let none = match seen.unreadable {
         0 => format!("none; {bound}"),
@@ -335,7 +348,7 @@ fn tell(seen: &Seen, output: &Path) -> Result<(), String> {
         println!(
             "{:<15} {} in the median run with a loss, {most} at most",
             "records lost",
-            lost[lost.len() / 2]
+            lost[(lost.len() - 1) / 2].midpoint(lost[lost.len() / 2])
         );
     }
     let is_stranded = |ids: &&Vec<String>| {
@@ -350,20 +363,21 @@ fn tell(seen: &Seen, output: &Path) -> Result<(), String> {
     if let Some((seed, violation)) = &seen.other {
         println!("{:<15} {violation}, with seed {seed}", "also");
     }
-    println!("{:<15} {}", "silence", silence(&seen.silences, seen.runs));
+    println!("{:<15} {}", "silence", silence(&seen.silences, seen.violated[3].0));
     Ok(())
 }
 
 /// Tells for how long producers got no acknowledgement, by the sorted silences that ended.
-fn silence(ended: &[Duration], runs: u64) -> String {
-    let Some(longest) = ended.last() else { return "service does not return in any run".to_owned() };
-    let endless = match runs - ended.len() as u64 {
+fn silence(ended: &[Duration], unavailable: u64) -> String {
+    let none = if unavailable == 0 { "not known" } else { "service does not return in any run" };
+    let Some(longest) = ended.last() else { return none.to_owned() };
+    let endless = match unavailable {
         0 => String::new(),
         count => format!("service does not return in {count} runs; in the others "),
     };
     format!(
         "{endless}{:.1} s in the median run, {:.1} s at most: the longest time in which a producer got no acknowledgement",
-        ended[ended.len() / 2].as_secs_f64(),
+        (ended[(ended.len() - 1) / 2] + ended[ended.len() / 2]).as_secs_f64() / 2.0,
         longest.as_secs_f64()
     )
 }

@@ -12,7 +12,7 @@ use ottla_chaos::{
 
 use super::{
     COMMIT, exit_code, in_parallel, is_over_after, json, keep_failure, mutants::replay, read, sentence,
-    unlike_the_plan, with_fields,
+    signals::stop_when_told, unlike_the_plan, with_fields,
 };
 
 #[derive(Args)]
@@ -23,7 +23,7 @@ pub(super) struct Exhaustive {
     /// How many nodes the short one has.
     #[arg(long, default_value_t = 1)]
     nodes: usize,
-    /// The kinds of harm.
+    /// The kinds of harm, as in `power,pause`.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Kind::Process, Kind::Power, Kind::Pause, Kind::Isolate])]
     kinds: Vec<Kind>,
     /// Only every so many events.
@@ -87,6 +87,8 @@ impl Exhaustive {
         let alone = run(&base, 0);
         if alone.violation.is_some() {
             self.tell_failure(0, "without any more fault", &base, &alone)?;
+            let (faults, missed, softened) = (base.events.len() as u64, alone.missed, alone.softened);
+            self.tell(&Total { runs: 1, failed: 1, faults, missed, softened }, alone.events_under_load, None);
             return Ok(exit_code(false));
         }
         let last = alone.events_under_load;
@@ -99,8 +101,8 @@ impl Exhaustive {
         if let Some(kind) = self.kinds.first() {
             with(1, kind.harm()).validate()?;
         }
-        let is_over = is_over_after(self.time);
-        let in_time = events.clone().take_while(|_| !is_over());
+        let (is_over, is_told) = (is_over_after(self.time), stop_when_told());
+        let in_time = events.clone().take_while(|_| !is_over() && !is_told());
         let all = in_time.flat_map(|event| self.kinds.iter().map(move |kind| with(event, kind.harm())));
         let bar = ProgressBar::new((events.clone().count() * self.kinds.len()) as u64);
         let style = ProgressStyle::with_template("{bar:30} {pos}/{len} runs, {per_sec}, {msg}, {eta} left");
@@ -156,7 +158,7 @@ impl Exhaustive {
         keep_failure(&file, plan, verdict.violation.as_deref().unwrap_or_default())
     }
 
-    /// Prints the summary. The time has ended before the event `next`.
+    /// Prints the summary. The sweep has stopped before the event `next`.
     fn tell(&self, total: &Total, events: u64, next: Option<u64>) {
         let Total { runs, failed, faults, missed, softened } = *total;
         if self.json {
@@ -167,7 +169,7 @@ impl Exhaustive {
             return println!("{told}");
         }
         unlike_the_plan(faults, missed, softened).iter().for_each(|told| println!("{told}"));
-        next.iter().for_each(|next| println!("the time is up: --from {next} goes on"));
+        next.iter().for_each(|next| println!("stopped: --from {next} goes on"));
         println!(
             "{runs} runs: {events} events under load, {} kinds of harm, {failed} failed",
             self.kinds.len()

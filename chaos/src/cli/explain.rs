@@ -119,10 +119,13 @@ pub(super) fn explain_plan(
 
 /// Prints the faults of the plan, and what became of them.
 fn tell_faults(plan: &Plan, page: &Page) {
-    let planned = plan.events.iter().map(|event| (1_000 * event.at_ms, event.to_string()));
+    let late = |at_ms| if page.end < 1_000 * at_ms { " (the run has ended by then)" } else { "" };
+    let planned =
+        plan.events.iter().map(|event| (1_000 * event.at_ms, format!("{event}{}", late(event.at_ms))));
     let mut lines: Vec<_> =
         planned.chain(page.deviations.iter().map(|step| (step.at, format!("  {step}")))).collect();
     lines.sort_by_key(|(at, _)| *at);
+    lines.dedup_by(|a, b| a.1 == b.1 && a.1.starts_with(' '));
     lines.iter().for_each(|(_, line)| println!("          {line}"));
     if 0 < plan.lost_one_in {
         println!(
@@ -135,7 +138,9 @@ fn tell_faults(plan: &Plan, page: &Page) {
 /// Prints the steps around the guilty ones, or else around the record's first. Of like steps in a row one stands for all.
 fn tell_life(page: &Page) {
     let is_guilty = |step: &Step| page.guilty.contains(step);
-    let is_routine = |step: &Step| step.kind == Kind::Trouble || step.what.starts_with("has committed");
+    let is_routine = |step: &Step| {
+        matches!(step.kind, Kind::Trouble | Kind::Proposal) || step.what.starts_with("has committed")
+    };
     let mut life: Vec<&Step> = page.life.iter().collect();
     life.dedup_by(|next, first| !is_guilty(next) && is_routine(next) && is_routine(first));
     let Some(last) = life.len().checked_sub(1) else { return };

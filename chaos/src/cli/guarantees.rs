@@ -82,7 +82,7 @@ impl Guarantees {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
         let name = |cell: &Cell| format!("{} {}", configuration(cell), cell.class.name());
         let mut cells = Cell::all();
-        cells.retain(|cell| name(cell).contains(&self.only));
+        cells.retain(|cell| name(cell).contains(&self.only.replace(',', "")));
         // Transactions need acks=all, and promise nothing after an unclean election.
         cells.retain(|cell| !self.transactions || cell.acks == -1 && !cell.unclean);
         if cells.is_empty() {
@@ -112,6 +112,9 @@ impl Guarantees {
         print!("{page}");
         let surprises: Vec<String> = rows.iter().flat_map(|(cell, seen)| surprises(cell, seen)).collect();
         surprises.iter().for_each(|surprise| println!("{surprise}"));
+        if !surprises.is_empty() {
+            println!("`guarantees --only 'CELL' --plan SEED > FILE` writes a plan for `explain FILE`");
+        }
         if let Some(file) = &self.write {
             write(file, &page)?;
         }
@@ -204,17 +207,19 @@ fn page(rows: &[(Cell, Seen)], seeds: u64) -> String {
         "# What holds
 
 With `acks=all`, `min.insync.replicas=2` and no unclean elections no acknowledged record is lost, whichever of these faults
-happens. Only records that were acknowledged from the page cache are lost if all their replicas lose power at once.
+happens. Only records that were acknowledged from the page cache are lost if all replicas in sync, as few as two, lose
+power at once.
 
 Below are all configurations of `acks` (0, 1, all), `min.insync.replicas` (1, 2), unclean elections and flush, under five
-classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync.
+classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync. Order and
+density are judged only in partitions that can be read in the end.
 
 `cargo chaos guarantees --seeds {seeds} --write docs/guarantees.md` makes this page. A seed counts if all of its faults
 happen; five nodes, topics with three replicas, 100 records a second to each partition. Seeds and counts are those of commit {commit}.
 A seed can be looked at:
 
 ```text
-cargo chaos guarantees --only 'acks=1 min.insync=1 unclean=off flush=each process crash' --plan 0 > plan.ron
+cargo chaos guarantees --only 'acks=all min.insync=1 unclean=off flush=each disk loss' --plan 0 > plan.ron
 cargo chaos replay plan.ron
 ```
 "

@@ -4,10 +4,7 @@ use std::{
     collections::BTreeMap,
     path::PathBuf,
     process::ExitCode,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
@@ -20,18 +17,14 @@ use ottla_chaos::{
     report::report,
     run::{FAULT_NAMES, Spent, run},
 };
-use ottla_core::{
-    env::until,
-    situations::{FAULTS, Reached, Situation},
-};
-use ottla_net::env::TokioEnv;
-use ottla_sim::world::Counts;
+use ottla_core::situations::{FAULTS, Reached, Situation};
 
-use tokio::signal::unix::{SignalKind, signal};
+use ottla_sim::world::Counts;
 
 use super::{
     COMMIT, Draw, exit_code, explain, in_parallel, is_over_after, json, keep_failure, mutants::replay,
-    progress::Progress, read, sentence, tell_counts, telling::replay_at_commit, unlike_the_plan, write,
+    progress::Progress, read, sentence, signals::stop_when_told, tell_counts, telling::replay_at_commit,
+    unlike_the_plan, write,
 };
 
 #[derive(Args)]
@@ -120,28 +113,6 @@ impl Total {
     }
 }
 
-/// Ends a sweep at Ctrl-C or SIGTERM, after the runs that are under way: then it prints its summary. The next one ends the
-/// process.
-fn stop_when_told(is_over: Arc<AtomicBool>) {
-    let wait = move || {
-        let told = TokioEnv::run(1, async |_| {
-            let kinds = [SignalKind::interrupt(), SignalKind::terminate()];
-            let [mut interrupt, mut terminate] = kinds.map(signal);
-            let (Ok(interrupt), Ok(terminate)) = (&mut interrupt, &mut terminate) else { return false };
-            until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv()).await;
-            is_over.store(true, Ordering::Relaxed);
-            eprintln!("stops after the runs that are under way; once more ends it at once");
-            until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv()).await;
-            true
-        });
-        if told {
-            std::process::exit(1);
-        }
-    };
-    // Without the thread a signal ends the process.
-    let _ = std::thread::Builder::new().name("signals".into()).spawn(wait);
-}
-
 impl Hunt {
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
         if self.draw.set.iter().any(|set| set.starts_with("seed=")) {
@@ -178,11 +149,9 @@ impl Hunt {
         bar.set_style(style.expect("a legal template"));
         let began = Instant::now();
         let mut told = began;
-        let is_over = Arc::new(AtomicBool::new(false));
-        stop_when_told(is_over.clone());
+        let is_told = stop_when_told();
         let (is_time, has_enough) = (is_over_after(self.time), AtomicBool::new(false));
-        let goes_on =
-            |_: &u64| !is_over.load(Ordering::Relaxed) && !has_enough.load(Ordering::Relaxed) && !is_time();
+        let goes_on = |_: &u64| !is_told() && !has_enough.load(Ordering::Relaxed) && !is_time();
         let seeds = again.into_iter().chain(from..end).take_while(goes_on);
         let work = |seed| {
             let plan = earlier.plan(seed).map_or_else(|| plan_of(seed), Ok);
@@ -217,7 +186,7 @@ impl Hunt {
         bar.finish_and_clear();
 
         let mut refused = self.write_state(&total).err();
-        total.was_stopped = is_over.load(Ordering::Relaxed);
+        total.was_stopped = is_told();
         if total.runs == 0 {
             refused.get_or_insert("no seed has run: give more --time".into());
         } else if self.time.is_some() && total.runs + total.skipped == count {
@@ -285,8 +254,7 @@ impl Hunt {
     }
 
     fn write_state(&self, total: &Total) -> Result<(), String> {
-        let Some(file) = &self.state else { return Ok(()) };
-        write(file, &serde_json::to_string(&total.progress).expect("numbers and texts"))
+        self.state.as_deref().map_or(Ok(()), |file| total.progress.write(file))
     }
 
     fn tell(&self, total: &Total, real: f64) {

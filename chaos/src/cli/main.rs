@@ -10,6 +10,7 @@ mod hunt;
 mod live;
 mod mutants;
 mod progress;
+mod signals;
 mod telling;
 
 use std::{
@@ -297,6 +298,9 @@ fn read(file: &Path) -> Result<Plan, String> {
     }
     // `run` prints the verdict behind the plan.
     let plan = text.find("\n)\n").map_or(&*text, |end| &text[..end + 3]);
+    if text[plan.len()..].contains("\n)") {
+        return Err(format!("{} has several plans: give each a file of its own", file.display()));
+    }
     Plan::parse(plan).map_err(|e| format!("{}: {e}", file.display()))
 }
 
@@ -336,6 +340,9 @@ fn keep_failure(file: &PathBuf, plan: &Plan, violation: &str) -> Result<(), Stri
         let free = (1_u64..).map(|n| file.with_extension(format!("{n}.ron"))).find(|free| !free.exists());
         let free = free.expect("some name is free");
         std::fs::rename(file, &free).map_err(|e| format!("{}: {e}", file.display()))?;
+        // The report goes with its plan, if there is one.
+        let page = file.to_string_lossy().replace(".small.ron", ".ron");
+        let _ = std::fs::rename(Path::new(&page).with_extension("html"), free.with_extension("html"));
         eprintln!("chaos: the earlier {} is now {}", file.display(), free.display());
     }
     write(file, &telling::with_origin(plan, violation))

@@ -60,15 +60,16 @@ impl Mutants {
         if chosen.is_empty() {
             return Err(format!("--only {}: no mutant has that in its name; --list has all", self.only));
         }
-        if self.sources {
-            chosen.iter().for_each(|(_, mutant)| println!("{:<40} {}", mutant.name, mutant.source));
+        if self.list || self.sources {
+            for same in chosen.chunk_by(|(_, a), (_, b)| a.name == b.name) {
+                let sources: Vec<&str> =
+                    same.iter().filter(|_| self.sources).map(|(_, mutant)| mutant.source).collect();
+                println!("{}", format!("{:<40} {}", same[0].1.name, sources.join("; ")).trim_end());
+            }
             return Ok(ExitCode::SUCCESS);
         }
-        if self.list {
-            chosen
-                .chunk_by(|(_, a), (_, b)| a.name == b.name)
-                .for_each(|same| println!("{}", same[0].1.name));
-            return Ok(ExitCode::SUCCESS);
+        if self.ranges == 0 || self.seeds == 0 {
+            return Err("no seed would run: --ranges and --seeds must be above 0".into());
         }
         if !cfg!(feature = "mutants") {
             return build_and_go_on();

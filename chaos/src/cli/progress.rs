@@ -8,7 +8,7 @@ use std::{
 use ottla_chaos::Plan;
 use serde::{Deserialize, Serialize};
 
-use super::read_text;
+use super::{read_text, write};
 
 /// The seeds that are done, and the failures that stand.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -38,6 +38,19 @@ impl Progress {
         }
         serde_json::from_str(&text)
             .map_err(|e| format!("{} is no state of a sweep ({e}): remove it to start anew", file.display()))
+    }
+
+    /// Replaces the file in one step: CI may kill a sweep at any moment.
+    pub(super) fn write(&self, file: &Path) -> Result<(), String> {
+        let text = serde_json::to_string(self).expect("numbers and texts");
+        // A rename would replace a link or a device.
+        let file = file.canonicalize().unwrap_or_else(|_| file.to_owned());
+        if file.exists() && !file.is_file() {
+            return write(&file, &text);
+        }
+        let new = file.with_added_extension("new");
+        write(&new, &text)?;
+        std::fs::rename(new, &file).map_err(|e| format!("{}: {e}", file.display()))
     }
 
     /// The plan with which a seed has failed.

@@ -74,13 +74,15 @@ pub(super) fn tell(plan: &Plan, file: Option<&Path>, verdict: &Verdict, telling:
         println!("{told}");
     } else {
         telling.tell_trace(verdict);
-        tell_counts("world, with the restart at the end", &verdict.counts);
+        tell_counts("world, with any restart at the end", &verdict.counts);
         tell_counts("coordinators", &verdict.groups);
         tell_counts("members", &verdict.seen);
         if let Some(told) = unlike_the_plan(plan.events.len() as u64, verdict.missed, verdict.softened) {
             println!("{told}");
         }
-        if let Misplaced { repeated, reordered, first: Some(first), .. } = &verdict.misplaced {
+        if let Misplaced { repeated, reordered, first: Some(first), .. } = &verdict.misplaced
+            && !verdict.violations.iter().any(|violation| violation.starts_with("REPEATED"))
+        {
             println!(
                 "{repeated} records are stored again, and {reordered} out of their order, which is allowed without idempotence: {first}"
             );
@@ -113,7 +115,7 @@ pub(super) fn unlike_the_plan(faults: u64, missed: u64, softened: u64) -> Option
         (missed, "found nobody to hit"),
         (
             softened,
-            "did less harm than planned, since no promise covers it (--set oracle=Everything does all)",
+            "did less harm than planned, since no promise covers it (--set oracle=Everything does all, and checks no invariants)",
         ),
     ];
     let told: Vec<String> = told
@@ -126,11 +128,9 @@ pub(super) fn unlike_the_plan(faults: u64, missed: u64, softened: u64) -> Option
 
 pub(super) fn sentence(v: &Verdict) -> String {
     let what = v.violation.clone().map_or("holds".to_owned(), |violation| format!("VIOLATED {violation}"));
-    let (ack, time) = (v.acknowledged, v.simulated.as_secs_f64());
-    format!(
-        "{what}; {ack} acknowledged in {time:.1} simulated seconds; {} events, trace {:016x}",
-        v.events, v.trace_hash
-    )
+    let ack = if v.has_panicked { "ended".to_owned() } else { format!("{} acknowledged", v.acknowledged) };
+    let time = v.simulated.as_secs_f64();
+    format!("{what}; {ack} in {time:.1} simulated seconds; {} events, trace {:016x}", v.events, v.trace_hash)
 }
 
 pub(super) fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {

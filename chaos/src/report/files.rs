@@ -22,14 +22,13 @@ pub(super) fn story(violation: &str, events: &[Event<'_>], topics: &[&str]) -> O
         _ => return None,
     };
     let mut life = crashes(events);
-    life.extend(remarks(events, &partition, Kind::Trouble).into_iter().filter_map(|step| {
-        let kind = match words(&step.what).next()? {
-            "compacts" => Kind::Compaction,
-            "loses" => Kind::Damage,
-            _ => return None,
-        };
-        Some(Step { kind, ..step })
-    }));
+    life.extend(
+        remarks(events, &partition, Kind::Damage).into_iter().filter(|step| step.what.starts_with("loses")),
+    );
+    let compacted =
+        events.iter().filter(|event| event.what.starts_with("write ") && event.what.contains(".log.cleaned"));
+    let compacted = compacted.filter(|event| is_named(event.what, &partition));
+    life.extend(compacted.map(|event| event.step(Kind::Compaction, "writes a compacted segment")));
     life.extend(logs.into_iter().filter(|log| is_named(&log.what, &partition)));
     life.retain(|step| step.node == node);
     Some(Story::new(&format!("{partition} on {node}"), life, guilty))

@@ -5,10 +5,17 @@ use super::trace::{Event, Kind, Step, Story, crashes, numbers_after, remarks};
 /// How the violations of a group begin.
 const IDS: [&str; 6] = ["GROUP-", "TWO OWNERS", "COMMIT ", "SKIPPED", "GENERATION", "UNSTABLE"];
 
+const LAST_HEARTBEAT: &str = "sends the last heartbeat before the coordinator's assertion fails";
+
 /// The story of a violation, if that is one of the group.
 pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
     IDS.iter().any(|id| violation.starts_with(id)).then(|| {
+        let is_heartbeat = |event: &&Event<'_>| {
+            violation.starts_with("GROUP-") && event.what.contains(": ConsumerGroupHeartbeat")
+        };
+        let last = events.iter().rfind(is_heartbeat).map(|event| event.step(Kind::Client, LAST_HEARTBEAT));
         let life = [
+            Vec::from_iter(last),
             remarks(events, "coordinator", Kind::Decision),
             remarks(events, "member", Kind::Client),
             crashes(events),
@@ -56,5 +63,5 @@ fn guilty<'a>(violation: &str, life: &'a [Step]) -> Vec<&'a Step> {
             between.contains(&s.at) && s.what.starts_with("gives up") && s.what.contains(partition)
         })
     });
-    found.into_iter().chain([given_up]).flatten().collect()
+    found.into_iter().chain([given_up, life.iter().find(|s| s.what == LAST_HEARTBEAT)]).flatten().collect()
 }

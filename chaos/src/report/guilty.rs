@@ -24,7 +24,11 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
     let last = |kind| life.iter().rposition(|step| step.kind == kind);
     let found = if is_unserved {
         // The partition has stayed as the last decision left it.
-        let end = life.iter().position(|step| step.kind == Kind::End).unwrap_or(life.len());
+        // Records are read after the restart at the end.
+        let end = life
+            .iter()
+            .position(|step| step.kind == Kind::End && violation.starts_with("STUCK"))
+            .unwrap_or(life.len());
         life[..end].iter().rposition(|step| step.kind == Kind::Decision)
     } else if violation.starts_with("LOG-8") {
         life.iter().position(|step| step.kind == Kind::Compaction && Some(&step.node) == named.as_ref())
@@ -58,17 +62,31 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
     }
 }
 
-/// The first loss after the step `sent` that leaves the offset to no node.
+/// The loss after the step `sent` that leaves the record to no node.
 fn last_copy(life: &[Step], sent: usize) -> Option<usize> {
     let told = life.iter().rposition(|step| step.kind == Kind::Client)?;
-    let mut holders = BTreeSet::new();
-    (sent..life.len()).find(|at| {
-        let step = &life[*at];
-        if step.kind == Kind::Disk {
-            holders.insert(&step.node);
+    let (mut holders, mut losses, mut is_replaced) = (BTreeSet::new(), Vec::new(), false);
+    for (at, step) in life.iter().enumerate().skip(sent) {
+        match step.kind {
+            // A leader without the record gives its offset to another.
+            Kind::Replica if told < at && step.what.starts_with("leads") => {
+                is_replaced |= !holders.contains(&step.node)
+            }
+            Kind::Disk if !is_replaced => _ = holders.insert(&step.node),
+            Kind::Loss if holders.remove(&step.node) && told < at => losses.push(at),
+            _ => {}
         }
-        step.kind == Kind::Loss && holders.remove(&step.node) && holders.is_empty() && told < *at
-    })
+        if holders.is_empty() && !losses.is_empty() {
+            // A loss is seen when its node is back, which may be long after its cause.
+            let cause = |at: &usize| {
+                life[..*at].iter().rposition(|s| {
+                    s.node == life[*at].node && matches!(s.kind, Kind::Fault | Kind::End | Kind::Cut)
+                })
+            };
+            return losses.into_iter().max_by_key(cause);
+        }
+    }
+    None
 }
 
 /// A step, and the `earlier` ones that led to it. The violation may have `named` the node that lacks the record.
@@ -138,4 +156,29 @@ fn unseen_loss(life: &[Step]) -> Vec<&Step> {
         .chain([&life[at], fault])
         .chain(damage(life, fault))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The last copy of a life that begins with b1's write and the acknowledgement, as a number in `later`.
+    fn lost_at(later: &[(&str, Kind)]) -> Option<usize> {
+        let all = [("b1", Kind::Disk), ("c0", Kind::Client)].iter().chain(later).zip(0..);
+        let life: Vec<Step> = all
+            .map(|(&(node, kind), at)| Step { at, node: node.into(), kind, what: "leads".into() })
+            .collect();
+        last_copy(&life, 0).map(|at| at - 2)
+    }
+
+    #[test]
+    fn later_records_at_the_offset_and_late_restarts_are_not_blamed() {
+        use Kind::{Disk, Fault, Loss, Replica};
+        assert_eq!(lost_at(&[("b1", Loss), ("b1", Disk), ("b1", Loss)]), Some(0));
+        assert_eq!(lost_at(&[("b2", Replica), ("b2", Disk), ("b1", Loss), ("b2", Loss)]), Some(2));
+        assert_eq!(
+            lost_at(&[("b2", Disk), ("b2", Fault), ("b1", Fault), ("b1", Loss), ("b2", Loss)]),
+            Some(3)
+        );
+    }
 }

@@ -108,7 +108,13 @@ pub(super) fn of(
                 {
                     steps.push(event.step(Kind::Damage, what))
                 }
-                Some("loses") => {}
+                // The fetcher has told most cuts, with their reason.
+                Some("truncates")
+                    if steps.iter().rfind(|s| s.node == event.node).is_none_or(|s| s.kind != Kind::Cut) =>
+                {
+                    steps.push(event.step(Kind::Cut, what))
+                }
+                Some("loses" | "truncates") => {}
                 Some("proposes") => steps.push(event.step(Kind::Proposal, what)),
                 _ => steps.push(event.step(Kind::Trouble, what)),
             }

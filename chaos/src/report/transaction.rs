@@ -2,10 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::trace::{Event, Kind, Step, Story, crashes, number_after, remarks, words};
+use super::trace::{Event, Kind, Step, Story, crashes, logs, number_after, remarks, words};
 
 /// The markers among which the replacement of a lost one is looked for.
 const REPLACED_WITHIN: usize = 32;
+
+/// The writes of one record that are followed. A copier that is stuck repeats them without end.
+const STEPS_MAX: usize = 40;
+const UNENDED: &str = ", and no marker ever follows";
 
 /// The story of a violation, if that names a record of a transaction, or a transaction is stuck.
 pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
@@ -14,14 +18,14 @@ pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
     // The leader writes first. Followers and compaction write the same again.
     writes.retain(|write| seen.insert(write.what.clone()));
     let is_stuck = violation.starts_with("STUCK") && !violation.contains("after the last fault");
-    let open = || {
+    let open = |of: Option<i64>| {
         let mut ended = BTreeSet::new();
         let open = writes.iter().rev().filter(|write| {
             let place = (producer(write), partition(write));
             if is_marker(write) {
                 ended.insert(place);
             }
-            !ended.contains(&place)
+            !ended.contains(&place) && (of.is_none() || of == place.0)
         });
         open.min_by_key(|write| write.at)
     };
@@ -29,31 +33,62 @@ pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
         let writer = format!("writes t{}-", words(violation).find_map(|word| word.strip_prefix("writer-"))?);
         writes.iter().rfind(|write| write.what.starts_with(&writer) && !write.what.contains(" to copied-"))
     };
-    let records = records_in(if is_stuck { &last().or_else(open)?.what } else { violation });
+    let open = if is_stuck { open(last().and_then(producer)) } else { None };
+    let records = records_in(if is_stuck { &open.or_else(last)?.what } else { violation });
     let transactions: Vec<&str> =
         records.iter().filter_map(|record| Some(record.rsplit_once('-')?.0)).collect();
     let is_part = |step: &&Step| transactions.iter().any(|name| step.what.contains(name));
     let told = remarks(events, "transaction", Kind::Client);
-    let own: Vec<&Step> = writes.iter().chain(&told).filter(is_part).collect();
+    let own = [&writes, &told].into_iter().flat_map(|steps| steps.iter().filter(is_part).take(STEPS_MAX));
+    let own: Vec<&Step> = own.chain(open).collect();
+    let producers: BTreeSet<_> = own.iter().map(|own| producer(own)).collect();
     let markers = own.iter().filter_map(|write| marker_of(write, &writes));
     let times =
         || own.iter().copied().filter(|step| !is_read(step)).chain(markers.clone()).map(|step| step.at);
     let during = times().min()?..=times().max()?;
     let is_beside = |step: &&Step| {
-        let is_alike = |own: &&Step| match step.kind {
-            Kind::Disk => producer(own) == producer(step),
-            _ => own.node == step.node,
+        let is_alike = || match step.kind {
+            Kind::Disk => producers.contains(&producer(step)),
+            _ => own.iter().any(|own| own.node == step.node),
         };
-        is_part(step) || !is_read(step) && during.contains(&step.at) && own.iter().any(is_alike)
+        own.contains(step) || !is_read(step) && during.contains(&step.at) && is_alike()
     };
     let mut life: Vec<Step> = writes.iter().chain(&told).filter(is_beside).cloned().collect();
     let is_of_them = |state: &Step| {
         let is_late = *during.end() < state.at && !is_stuck;
-        *during.start() <= state.at && !is_late && own.iter().any(|own| producer(own) == producer(state))
+        *during.start() <= state.at && !is_late && producers.contains(&producer(state))
     };
     life.extend(remarks(events, "state", Kind::Decision).into_iter().filter(is_of_them));
     life.extend(crashes(events).into_iter().filter(|crash| *during.start() <= crash.at));
-    Some(Story::new("the transaction", life, |life| guilty(violation, &records, life)))
+    life.extend(troubles(violation, events).into_iter().filter(|step| during.contains(&step.at)));
+    let Some(open) = open else {
+        return Some(Story::new("the transaction", life, |life| guilty(violation, &records, life)));
+    };
+    life.iter_mut().filter(|step| *step == open).for_each(|step| step.what += UNENDED);
+    Some(Story::new("the transaction", life, |life| {
+        let state = life.iter().rfind(|step| step.kind == Kind::Decision && producer(step) == producer(open));
+        let is_later =
+            |step: &&Step| state.is_some_and(|state| state.node == step.node && state.at < step.at);
+        let crash = life.iter().filter(is_later).find(|step| matches!(step.kind, Kind::Fault | Kind::End));
+        life.iter().filter(|step| step.what.ends_with(UNENDED)).chain(state).chain(crash).collect()
+    }))
+}
+
+/// The errors of brokers. For a wrong copy also the changes to the logs that hold the copier's offsets.
+fn troubles(violation: &str, events: &[Event<'_>]) -> Vec<Step> {
+    let mut steps = logs(events);
+    steps.retain(|log| log.what.starts_with("logs ERROR"));
+    steps.extend(events.iter().filter(|_| violation.starts_with("COPIED")).filter_map(|event| {
+        let (index, what) = event.what.strip_prefix("# __consumer_offsets-")?.split_once(": ")?;
+        match words(what).next()? {
+            "loses" => Some(event.step(Kind::Damage, what)),
+            "compacts" | "truncates" => {
+                Some(event.step(Kind::Trouble, format!("{what} in __consumer_offsets-{index}")))
+            }
+            _ => None,
+        }
+    }));
+    steps
 }
 
 /// The values of records in a sentence, such as `t0-00013-2`: writer, transaction and record.
@@ -124,7 +159,15 @@ fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a St
     let writes = life.iter().filter(|step| step.kind == Kind::Disk).filter(names);
     let writes = writes.filter(|write| (id == "COPIED") == write.what.contains(" to copied-"));
     match id {
-        "READ OPEN" => writes.chain(told().filter(names).find(|step| is_read(step))).collect(),
+        "READ OPEN" => {
+            let read = told().filter(names).find(|step| is_read(step));
+            let markers = writes.clone().filter_map(|write| marker_of(write, life));
+            markers
+                .filter(|marker| read.is_some_and(|read| marker.at <= read.at))
+                .chain(writes)
+                .chain(read)
+                .collect()
+        }
         "ZOMBIE" => {
             let accepted = told().rfind(|step| step.what.starts_with("has succeeded"));
             let before = || told().filter(|step| accepted.is_some_and(|accepted| step.at <= accepted.at));
@@ -144,6 +187,7 @@ fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a St
                 steps.extend(told().filter(names).find(|step| is_read(step)));
             }
             steps.extend(unfinished(life, id == "STUCK"));
+            steps.extend(life.iter().find(|step| step.kind == Kind::Damage));
             // A node that starts again rebuilds what it knows of transactions.
             let last = steps.iter().map(|step| step.at).max().filter(|_| id != "STUCK").unwrap_or(u64::MAX);
             let is_of_a_writer =

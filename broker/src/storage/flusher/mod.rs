@@ -170,6 +170,10 @@ impl<E: Env> Flusher<E> {
     ) -> Result<(), ErrorCode> {
         let _turn = self.turn.lock().await;
         let must_write = partition.begin_cut(epoch, to, anew)?;
+        self.env.remark(format_args!(
+            "{}-{}: truncates its log to offset {to}",
+            partition.topic, partition.index
+        ));
         let result = self.cut_begun(partition, epoch, to, anew, must_write).await;
         partition.end_cut();
         result

@@ -118,6 +118,7 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
                 groups: run.groups,
                 seen: run.seen,
                 misplaced: run.misplaced.clone(),
+                hit: run.aimed.iter().map(|(node, ..)| *node).collect(),
                 missed: run.missed,
                 softened: run.softened,
                 reached: situations::take(),
@@ -178,8 +179,8 @@ struct Run<'a> {
     /// The actions that are still to be done, by time.
     timeline: VecDeque<(Duration, Action)>,
     split: Option<Split>,
-    /// Nodes that stand still.
-    held: BTreeSet<usize>,
+    /// Nodes that stand still, once for each pause.
+    held: Vec<usize>,
     /// Nodes of which a copy was started.
     copied: BTreeSet<usize>,
     /// Bytes that changed on disks and were not repaired.
@@ -412,7 +413,7 @@ impl<'a> Run<'a> {
             operator: world.boot(OPERATOR),
             timeline: timeline(plan),
             split: None,
-            held: BTreeSet::new(),
+            held: Vec::new(),
             copied: BTreeSet::new(),
             rotten: Vec::new(),
             misjudged: BTreeSet::new(),

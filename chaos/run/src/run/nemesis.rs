@@ -145,12 +145,19 @@ impl Run<'_> {
                 }
             }
             Action::Hold(node) => {
-                self.held.insert(node);
+                if !world.is_up(&name(node)) {
+                    self.miss();
+                }
+                self.held.push(node);
                 world.hold(&name(node));
             }
             Action::Release(node) => {
-                self.held.remove(&node);
-                world.release(&name(node));
+                if let Some(at) = self.held.iter().position(|held| *held == node) {
+                    self.held.remove(at);
+                }
+                if !self.held.contains(&node) {
+                    world.release(&name(node));
+                }
             }
             Action::Block(from, to) => self.block(&name(from), &name(to), true),
             Action::Unblock(from, to) => self.block(&name(from), &name(to), false),

@@ -42,6 +42,8 @@ pub struct Verdict {
     pub groups: GroupStats,
     /// Counts from the history of the group's members.
     pub seen: Seen,
+    /// The nodes that aimed faults found, by time.
+    pub hit: Vec<usize>,
     /// Aimed faults that found nobody.
     pub missed: u64,
     /// Faults that did less harm than the plan says, since no promise covers them (the oracle `Promise`).

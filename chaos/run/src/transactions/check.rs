@@ -77,6 +77,9 @@ pub fn check(transactions: &[Written], [written, copied]: &Found) -> Result<(), 
         if values != copies {
             let at = values.iter().zip(copies).take_while(|(value, copy)| value == copy).count();
             let [value, copy] = [values, copies].map(|all| all.get(at).map_or("nothing", |value| value));
+            if copies[..at].iter().any(|earlier| earlier == copy) {
+                return Err(format!("COPIED: {copy} of partition {partition} was copied twice"));
+            }
             return Err(format!(
                 "COPIED: at record {at} of partition {partition} is {value}, and in its copy {copy}"
             ));
