@@ -45,7 +45,7 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
     } else {
         // Once no node has the record, a later one may take its offset, and be lost too.
         let sent = life.iter().position(|step| step.kind == Kind::Client);
-        sent.and_then(|sent| last_copy(life, sent))
+        sent.and_then(|sent| last_copy(life, sent, culprit.offset))
             .or(last(Kind::Loss))
             .or_else(|| last(Kind::Cut).filter(|_| violation.starts_with("CHANGED")))
     };
@@ -63,7 +63,7 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
 }
 
 /// The loss after the step `sent` that leaves the record to no node.
-fn last_copy(life: &[Step], sent: usize) -> Option<usize> {
+fn last_copy(life: &[Step], sent: usize, offset: Option<i64>) -> Option<usize> {
     let told = life.iter().rposition(|step| step.kind == Kind::Client)?;
     let (mut holders, mut losses, mut is_replaced) = (BTreeSet::new(), Vec::new(), false);
     for (at, step) in life.iter().enumerate().skip(sent) {
@@ -73,13 +73,17 @@ fn last_copy(life: &[Step], sent: usize) -> Option<usize> {
                 is_replaced |= !holders.contains(&step.node)
             }
             Kind::Disk if !is_replaced => _ = holders.insert(&step.node),
+            // The log may have grown again before it is looked at.
+            Kind::Cut if is_replaced && cut_to(step) <= offset && holders.remove(&step.node) => {
+                losses.push(at)
+            }
             Kind::Loss if holders.remove(&step.node) && told < at => losses.push(at),
             _ => {}
         }
         if holders.is_empty() && !losses.is_empty() {
             // A loss is seen when its node is back, which may be long after its cause.
             let cause = |at: &usize| {
-                life[..*at].iter().rposition(|s| {
+                life[..=*at].iter().rposition(|s| {
                     s.node == life[*at].node && matches!(s.kind, Kind::Fault | Kind::End | Kind::Cut)
                 })
             };
@@ -87,6 +91,10 @@ fn last_copy(life: &[Step], sent: usize) -> Option<usize> {
         }
     }
     None
+}
+
+fn cut_to(cut: &Step) -> Option<i64> {
+    number_after(&cut.what, "to").or_else(|| number_after(&cut.what, "offset"))
 }
 
 /// A step, and the `earlier` ones that led to it. The violation may have `named` the node that lacks the record.
@@ -168,7 +176,7 @@ mod tests {
         let life: Vec<Step> = all
             .map(|(&(node, kind), at)| Step { at, node: node.into(), kind, what: "leads".into() })
             .collect();
-        last_copy(&life, 0).map(|at| at - 2)
+        last_copy(&life, 0, None).map(|at| at - 2)
     }
 
     #[test]
