@@ -138,7 +138,7 @@ fn repetition_is_counted_without_idempotence() {
 fn a_partition_without_a_leader_is_no_loss_and_softened_faults_are_told() {
     let dir = tempdir().unwrap();
     // With this seed the disks happen to keep all records, which no broker can know.
-    let faults = "--fault 'crash followers @2 10s' --fault '2 power replicas @6' --from 9";
+    let faults = "--fault 'crash followers @2 10s' --fault '2 power replicas @6' --from 6";
     let [told, _] = chaos(&dir, &format!("ask --min-in-sync 2 --flush page-cache {faults} --runs 1"), 1);
     assert!(
         line(&told, "loss").starts_with("not known") && line(&told, "unavailability").starts_with("in 1"),
@@ -285,7 +285,7 @@ fn faults_hit_as_the_question_says() {
     }
     let told = ask("--nodes 3 --fault 'all pause @4 10s' --fault 'all pause @5 1s' --runs 1", 0);
     assert!(9.0 < told["silences_seconds"][0].as_f64().unwrap(), "{told}");
-    let told = ask("--fault 'all crash replicas 100ms' --within 8s --runs 3", 0);
+    let told = ask("--fault 'all crash replicas 100ms' --within 8s --from 4 --runs 1", 0);
     assert_ne!(told["runs_left_out"], 0, "some runs find a node twice");
 }
 

@@ -76,7 +76,7 @@ pub(super) struct Ask {
     /// Threads.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Where plans and reports go. The next question replaces the plans of its answers.
+    /// Where plans and reports go. A later question replaces only the files that it names.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
     /// Looks for a smaller plan that loses a record for so long, at most.
@@ -218,10 +218,6 @@ impl Ask {
         }
         if 0 < first.retained_bytes + first.retained_ms {
             eprintln!("chaos: the loss of a record is not seen once retention has removed its offset");
-        }
-        for (name, _) in ANSWERS {
-            // The plan of an earlier question would look like an answer to this one. Mostly there is none.
-            let _ = std::fs::remove_file(self.output.join(format!("ask-{name}.ron")));
         }
         let example = self.output.join("ask.ron");
         write(&example, &first.to_string())?;
