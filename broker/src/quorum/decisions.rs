@@ -129,7 +129,9 @@ impl fmt::Display for Decision<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let words = match self.record {
             Record::PartitionChange(change) => self.of_partition(change),
-            Record::Cluster(cluster) => Some(format!("the cluster is {}", uuid(&cluster.id))),
+            Record::Cluster(cluster) => {
+                cluster.id[..].try_into().ok().map(|id| format!("the cluster is {}", Uuid(id)))
+            }
             Record::Topic(topic) => Some(format!("topic {} is {}", topic.name, uuid(&topic.id))),
             Record::RemoveTopic(topic) => Some(format!("topic {} is deleted", uuid(&topic.id))),
             Record::TopicConfig(config) => Some(format!(
