@@ -85,6 +85,9 @@ pub const DISK_RESERVED_BYTES: u64 = 8 * 1024 * 1024;
 pub const SCRUB_BYTES_PER_S: u64 = 4 * 1024 * 1024;
 /// Bytes of records in one batch of a shard's log; more are cut into several batches.
 pub const SHARD_BATCH_MAX_BYTES: usize = 512 * 1024;
+/// The largest segment of a coordinator's log, whatever `segment.bytes` allows. The active segment is never compacted, and a
+/// new coordinator replays it.
+pub const INTERNAL_SEGMENT_MAX_BYTES: u64 = 4 * 1024 * 1024;
 /// Bytes that the members of one group may keep at the coordinator: metadata and assignments.
 pub const GROUP_MAX_BYTES: usize = 16 * 1024 * 1024;
 /// Protocols that one member of a group may name.

@@ -269,7 +269,7 @@ impl fmt::Display for ClusterId {
 
 /// A topic's name that passed Kafka's rules: it cannot hold a path separator, so a directory may be named by it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct TopicName(String);
+pub struct TopicName(Arc<str>);
 
 impl TopicName {
     /// Checks a name.
@@ -288,7 +288,7 @@ impl TopicName {
             _ if !name.chars().all(legal) => wrong(&format!(
                 "'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
             )),
-            _ => Ok(TopicName(name.to_owned())),
+            _ => Ok(TopicName(name.into())),
         }
     }
 
@@ -310,8 +310,11 @@ impl fmt::Display for TopicName {
 }
 
 /// The names of topics that clients may read but not produce to.
+pub const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+
+/// Whether a topic is one of [`INTERNAL_TOPICS`].
 pub fn is_internal(topic: &str) -> bool {
-    matches!(topic, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
+    INTERNAL_TOPICS.contains(&topic)
 }
 
 #[cfg(test)]

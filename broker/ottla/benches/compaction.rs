@@ -163,15 +163,29 @@ fn compact(count: u64, keys: u64, value_bytes: usize, pace: Pace) {
     );
 }
 
-/// Commits offsets, and lets a new process load their coordinator.
+/// Commits offsets, and lets a new process load their coordinator. A load depends on the time since the last compaction, so
+/// further commits and loads follow.
 fn coordinator(commits: usize) {
-    let server = Server::broker(directory(), &[PAGE_CACHE, ONE_CORE], 1);
-    let mut stream = connect(&server);
-    find(&mut stream, "bench-group");
-    // A commit's answer has its code where that of a produce has.
-    repeat(&mut stream, &commit("bench-group"), commits, assert_accepted);
-    let server = Server::broker(server.terminate(), &[PAGE_CACHE, ONE_CORE], 0);
-    let (began, mut stream, mut beside) = (Instant::now(), connect(&server), connect(&server));
+    let mut server = Server::broker(directory(), &[PAGE_CACHE, ONE_CORE], 1);
+    let (mut served, mut silence) = (Vec::new(), Duration::ZERO);
+    for more in [commits, 70_000, 110_000, 190_000, 310_000] {
+        let mut stream = connect(&server);
+        find(&mut stream, "bench-group");
+        // A commit's answer has its code where that of a produce has.
+        repeat(&mut stream, &commit("bench-group"), more, assert_accepted);
+        server = Server::broker(server.terminate(), &[PAGE_CACHE, ONE_CORE], 0);
+        let (took, silent) = load(&server);
+        served.push(took);
+        silence = silence.max(silent);
+    }
+    println!(
+        "after {commits} commits and more, new coordinators serve in {served:.0?}; their core is silent for {silence:.1?} at most"
+    );
+}
+
+/// Returns the time until the group is served, and the longest silence meanwhile.
+fn load(server: &Server) -> (Duration, Duration) {
+    let (began, mut stream, mut beside) = (Instant::now(), connect(server), connect(server));
     let one = 1i32.to_be_bytes();
     let fetch = frame(9, 1, &[&string("bench-group"), &one, &string("bench"), &one, &[0; 4]]);
     let served = thread::spawn(move || {
@@ -187,10 +201,7 @@ fn coordinator(commits: usize) {
         silence = silence.max(asked.elapsed());
         thread::sleep(Duration::from_millis(1));
     }
-    let served = served.join().expect("the group is served");
-    println!(
-        "after {commits} commits a new coordinator serves in {served:.2?}; its core is silent for {silence:.1?} at most"
-    );
+    (served.join().expect("the group is served"), silence)
 }
 
 /// Returns the CPU seconds of a run of retention over 100 partitions with so many segments each.

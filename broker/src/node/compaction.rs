@@ -6,7 +6,8 @@ use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::{Disk, Env, disk::Trouble},
-    log::compaction::{Compaction, CompactionRules, Step},
+    limits::INTERNAL_SEGMENT_MAX_BYTES,
+    log::compaction::{Compaction, CompactionRules, Dirt, Step},
     types::{Mono, PartitionId},
 };
 
@@ -17,8 +18,11 @@ use crate::{
     storage::{partition::Partition, replicas::ReplicaManager},
 };
 
-/// How often a pause looks whether its setting has changed.
+/// How often a pause looks at its setting, and at the logs of coordinators.
 const LOOK: Duration = Duration::from_secs(1);
+
+/// So many new bytes in sealed segments make a coordinator's log urgent. A full segment has them.
+const URGENT_BYTES: u64 = INTERNAL_SEGMENT_MAX_BYTES / 2;
 
 /// The first and the longest time for which a log that could not be compacted is left alone. Each try reads it up to what is
 /// in the way.
@@ -54,6 +58,8 @@ struct Resting {
     rest: Duration,
 }
 
+type Rests = BTreeMap<PartitionId, Resting>;
+
 /// The task that compacts the logs of a directory.
 pub(super) struct Cleaner<E: Env> {
     pub(super) env: E,
@@ -71,7 +77,7 @@ impl<E: Env> Cleaner<E> {
         if !self.settings.latest().compaction.is_on {
             return;
         }
-        let mut resting: BTreeMap<PartitionId, Resting> = BTreeMap::new();
+        let mut resting = Rests::new();
         loop {
             let began = self.env.now();
             // A shorter pause counts at once.
@@ -80,66 +86,88 @@ impl<E: Env> Cleaner<E> {
                 && !left.is_zero()
             {
                 self.env.sleep(left.min(LOOK)).await;
+                self.compact_urgent(&mut resting).await;
             }
-            let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
-            resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
-            let ratio = |partition: Arc<Partition<E>>| {
-                resting
-                    .get(&partition.id())
-                    .is_none_or(|resting| resting.until <= self.env.now())
-                    .then_some(())?;
-                let dirt = partition.dirt(now, &expiry).filter(|dirt| dirt.is_due)?;
-                Some((dirt.ratio, partition))
-            };
-            let mut due: Vec<_> = self.replicas.all().into_iter().filter_map(ratio).collect();
-            self.metrics.compactions_due.set(due.len() as i64);
-            self.metrics.compactions_failing.set(resting.len() as i64);
-            if !due.is_empty() && !self.quorum.image().is_finalized() {
-                let why = "no log is compacted before the upgrade has ended: run `ottla cluster finalize` (docs/upgrade.md)";
-                self.metrics.warn_once(why, self.env.now());
-                continue;
-            }
-            due.sort_by(|(a, _), (b, _)| b.total_cmp(a));
-            for (_, partition) in &due {
-                if self.replicas.room().is_full() || !self.quorum.is_recent() {
-                    break;
-                }
-                let place = partition.id();
-                // A slow move could copy a record and miss its tombstone.
-                if self
-                    .quorum
-                    .image()
-                    .partition(place.topic, place.index)
-                    .is_some_and(|p| !p.adding.is_empty())
-                {
-                    continue;
-                }
-                let compacted = self.compact(partition).await;
+            self.compact_due(&mut resting).await;
+        }
+    }
+
+    async fn compact_due(&self, resting: &mut Rests) {
+        let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
+        resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
+        let ratio = |partition: Arc<Partition<E>>| {
+            let dirt = partition.dirt(now, &expiry).filter(|dirt| dirt.is_due)?;
+            Some((dirt.ratio, partition))
+        };
+        let rested = self.replicas.all().into_iter().filter(|partition| self.is_rested(partition, resting));
+        let mut due: Vec<_> = rested.filter_map(ratio).collect();
+        self.metrics.compactions_due.set(due.len() as i64);
+        self.metrics.compactions_failing.set(resting.len() as i64);
+        if due.is_empty() {
+            return;
+        }
+        if !self.quorum.image().is_finalized() {
+            let why = "no log is compacted before the upgrade has ended: run `ottla cluster finalize` (docs/upgrade.md)";
+            return self.metrics.warn_once(why, self.env.now());
+        }
+        due.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        for (_, partition) in &due {
+            if self.may_compact(partition) {
+                self.compact_or_rest(partition, resting).await;
                 self.metrics.compactions_due.dec();
-                match compacted {
-                    Ok(()) => drop(resting.remove(&place)),
-                    // Retention has removed a segment meanwhile.
-                    Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-                    Err(e) => {
-                        // Damage stays. Room and descriptors may come back at any time.
-                        let trouble = Trouble::of(&e);
-                        let stays = matches!(trouble, Trouble::Damaged | Trouble::Failing);
-                        let before = resting.get(&place).filter(|_| stays);
-                        let rest = before.map_or(REST[0], |before| REST[1].min(2 * before.rest));
-                        resting.insert(place, Resting { until: self.env.now() + rest, rest });
-                        let (topic, index) = (&partition.topic, partition.index);
-                        self.metrics
-                            .warn_once(&format!("{topic}-{index} cannot be compacted: {e}"), self.env.now());
-                        partition.cannot_compact(partition.compacted_to(), &e);
-                        if trouble == Trouble::Failing {
-                            // Readers will meet the bad place, too: find it.
-                            scrub(&self.env, partition).await;
-                        }
-                    }
-                }
+                self.compact_urgent(resting).await;
             }
-            if !due.is_empty() {
+        }
+        self.replicas.flusher.checkpoint_compacted().await;
+    }
+
+    /// Compacts the logs of coordinators that have grown fast. Such a log waits for neither the pause nor the next checkpoint:
+    /// a new coordinator replays all of it before it serves.
+    async fn compact_urgent(&self, resting: &mut Rests) {
+        let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
+        let is_urgent = |dirt: Dirt| dirt.is_due && URGENT_BYTES <= dirt.bytes;
+        for partition in
+            self.replicas.internal(|p| p.dirt_after_checkpoint(now, &expiry).is_some_and(is_urgent))
+        {
+            if self.is_rested(&partition, resting) && self.may_compact(&partition) {
+                self.replicas.flusher.checkpoint_some(std::slice::from_ref(&partition)).await;
+                self.compact_or_rest(&partition, resting).await;
                 self.replicas.flusher.checkpoint_compacted().await;
+            }
+        }
+    }
+
+    fn is_rested(&self, partition: &Partition<E>, resting: &Rests) -> bool {
+        resting.get(&partition.id()).is_none_or(|resting| resting.until <= self.env.now())
+    }
+
+    fn may_compact(&self, partition: &Partition<E>) -> bool {
+        let (image, place) = (self.quorum.image(), partition.id());
+        // A slow move could copy a record and miss its tombstone.
+        let is_moving = image.partition(place.topic, place.index).is_some_and(|p| !p.adding.is_empty());
+        image.is_finalized() && !is_moving && !self.replicas.room().is_full() && self.quorum.is_recent()
+    }
+
+    async fn compact_or_rest(&self, partition: &Partition<E>, resting: &mut Rests) {
+        let place = partition.id();
+        match self.compact(partition).await {
+            Ok(()) => drop(resting.remove(&place)),
+            // Retention has removed a segment meanwhile.
+            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
+            Err(e) => {
+                // Damage stays. Room and descriptors may come back at any time.
+                let trouble = Trouble::of(&e);
+                let stays = matches!(trouble, Trouble::Damaged | Trouble::Failing);
+                let before = resting.get(&place).filter(|_| stays);
+                let rest = before.map_or(REST[0], |before| REST[1].min(2 * before.rest));
+                resting.insert(place, Resting { until: self.env.now() + rest, rest });
+                let (topic, index) = (&partition.topic, partition.index);
+                self.metrics.warn_once(&format!("{topic}-{index} cannot be compacted: {e}"), self.env.now());
+                partition.cannot_compact(partition.compacted_to(), &e);
+                if trouble == Trouble::Failing {
+                    // Readers will meet the bad place, too: find it.
+                    scrub(&self.env, partition).await;
+                }
             }
         }
     }

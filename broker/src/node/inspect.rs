@@ -114,7 +114,7 @@ pub struct QuorumView {
 impl<E: Env> Running<E> {
     /// Returns the states of the replicas that are not offline.
     pub fn replicas(&self) -> Vec<ReplicaState> {
-        self.broker.replicas.all().iter().filter_map(|partition| partition.state()).collect()
+        self.broker.replicas.filter_map(|partition| partition.state())
     }
 
     /// Whether the cluster has no other node.

@@ -76,17 +76,17 @@ impl<E: Env> Flusher<E> {
             // One checkpoint is enough for all that begin at about the same time.
             self.env.sleep(YOUNG_PAUSE).await;
             let (young, began) = (self.shared.queues.young.take(), self.env.now());
-            self.name(&young).await;
+            self.checkpoint_some(&young).await;
             young.iter().for_each(|partition| partition.tried_to_name());
             // The disk is there for others, too.
             self.env.sleep(DISK_SHARE * self.env.now().since(began)).await;
         }
     }
 
-    /// Syncs young partitions, and names them in the checkpoint.
-    async fn name(&self, young: &[Arc<Partition<E>>]) {
+    /// Syncs some partitions, and writes their recovery points down.
+    pub(crate) async fn checkpoint_some(&self, partitions: &[Arc<Partition<E>>]) {
         let _turn = self.turn.lock().await;
-        if !self.cover(young).await {
+        if !self.cover(partitions).await {
             return;
         }
         // After a failure the partitions are noted again.

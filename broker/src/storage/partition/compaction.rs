@@ -34,6 +34,13 @@ impl<E: Env> Partition<E> {
         log.dirt(inner.compactable_to(log), now, expiry)
     }
 
+    /// How much could be compacted after a checkpoint.
+    pub(crate) fn dirt_after_checkpoint(&self, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
+        let inner = self.lock();
+        let log = inner.log.as_ref().ok()?;
+        log.dirt_after_checkpoint(log.last_stable(inner.high_watermark), now, expiry)
+    }
+
     /// Begins to compact the log, unless its settings have changed since it was found due.
     pub(crate) fn compact(&self, rules: &CompactionRules) -> Option<Compaction<E::Disk>> {
         let inner = self.lock();

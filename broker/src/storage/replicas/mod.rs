@@ -16,10 +16,12 @@ use ottla_core::{
     env::{Disk, Env, disk::Trouble},
     errors::ErrorCode,
     gather::Gather,
+    limits::INTERNAL_SEGMENT_MAX_BYTES,
+    log::LogConfig,
     log::{Log, recovery::Known},
     planted,
     replica::Proposal,
-    types::{NodeId, Offset, PartitionId, PartitionIndex, Uuid},
+    types::{INTERNAL_TOPICS, NodeId, Offset, PartitionId, PartitionIndex, Uuid, is_internal},
 };
 
 pub(crate) use self::{
@@ -184,7 +186,32 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Every partition, in the order of names and numbers.
     pub(crate) fn all(&self) -> Vec<Arc<Partition<E>>> {
-        self.table.read().expect(NO_PANIC).by_name.values().flat_map(BTreeMap::values).cloned().collect()
+        self.filter_map(|partition| Some(partition.clone()))
+    }
+
+    /// Returns what `view` makes of each partition, in the same order.
+    pub(crate) fn filter_map<T>(&self, view: impl Fn(&Arc<Partition<E>>) -> Option<T>) -> Vec<T> {
+        let table = self.table.read().expect(NO_PANIC);
+        let mut views = Vec::with_capacity(table.by_name.values().map(BTreeMap::len).sum());
+        table.by_name.values().for_each(|partitions| views.extend(partitions.values().filter_map(&view)));
+        views
+    }
+
+    /// The partitions of internal topics that `is_wanted` takes.
+    pub(crate) fn internal(&self, is_wanted: impl Fn(&Partition<E>) -> bool) -> Vec<Arc<Partition<E>>> {
+        let table = self.table.read().expect(NO_PANIC);
+        let all =
+            INTERNAL_TOPICS.iter().filter_map(|topic| table.by_name.get(*topic)).flat_map(BTreeMap::values);
+        all.filter(|partition| is_wanted(partition)).cloned().collect()
+    }
+
+    /// The settings of a topic's logs.
+    fn log_config(&self, topic: &TopicImage) -> Arc<LogConfig> {
+        let mut config = self.settings.latest().config.log_config(&topic.configs);
+        if config.compact && is_internal(topic.name.as_str()) {
+            Arc::make_mut(&mut config).segment_bytes = config.segment_bytes.min(INTERNAL_SEGMENT_MAX_BYTES);
+        }
+        config
     }
 
     /// Looks whether the files of some partitions are in their places, from the one of that number on; says whether there are
@@ -341,7 +368,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     fn configure(&self, topic: &TopicImage) {
-        let config = self.settings.latest().config.log_config(&topic.configs);
+        let config = self.log_config(topic);
         let table = self.table.read().expect(NO_PANIC);
         for partition in table.by_name.get(topic.name.as_str()).into_iter().flat_map(BTreeMap::values) {
             partition.set_config(config.clone());

@@ -288,7 +288,7 @@ impl<E: Env> ReplicaManager<E> {
                 Err(e) => return Err(failed(format!("{dir}/{PARTITION_FILE} cannot be read: {e}"), &e)),
             }
             let open = if may_lack_end { Log::open_copy } else { Log::open };
-            let config = self.settings.latest().config.log_config(&topic.configs);
+            let config = self.log_config(topic);
             let opened = open(self.disk.clone(), &dir, config, known, self.env.wall());
             let opened = opened.and_then(|(mut log, report)| {
                 if self.is_copy && !may_lack_end {
@@ -374,7 +374,7 @@ impl<E: Env> ReplicaManager<E> {
             self.is_own(topic, &dir)?;
             self.move_aside(topic.name.as_str(), index)?;
         }
-        let config = self.settings.latest().config.log_config(&topic.configs);
+        let config = self.log_config(topic);
         let made =
             Log::create(self.disk.clone(), &dir, config, start, self.env.wall()).and_then(|mut log| {
                 log.write_beside(PARTITION_FILE, metadata_file(topic.id).into())?;

@@ -52,6 +52,8 @@ pub struct CompactionRules {
 pub struct Dirt {
     /// The part of the bytes that was written since the last run.
     pub ratio: f64,
+    /// Those bytes.
+    pub bytes: u64,
     /// Whether a run is due.
     pub is_due: bool,
 }
@@ -68,8 +70,8 @@ pub struct Replacement<D: Disk> {
 }
 
 impl<D: Disk> Log<D> {
-    /// How many segments could be compacted: sealed ones up to `limit` that a crash leaves as they are, and that are old
-    /// enough by the time that retention believes.
+    /// How many segments could be compacted: sealed ones up to `limit` that are old enough by the time that retention
+    /// believes.
     fn compactable(&self, limit: Offset, expiry: &Expiry) -> usize {
         if !self.config.compact {
             return 0;
@@ -79,7 +81,6 @@ impl<D: Disk> Log<D> {
             lag_ms == 0 || s.newest_ms(&self.disk).is_ok_and(|newest| lag_ms < expiry.age_ms(newest))
         };
         let sealed = &self.segments[..self.segments.len() - 1];
-        let limit = limit.min(self.recovery_point);
         sealed.iter().take_while(|s| s.end <= limit && is_old(s)).count()
     }
 
@@ -96,20 +97,25 @@ impl<D: Disk> Log<D> {
     /// Returns how much was written since the log was last compacted; `None` if nothing can be. Up to `limit` all is committed,
     /// its transactions have ended, and the directory's checkpoint has it below the recovery point.
     pub fn dirt(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
+        self.dirt_after_checkpoint(limit.min(self.recovery_point), now, expiry)
+    }
+
+    /// Returns what [`Log::dirt`] will, once a checkpoint covers the log.
+    pub fn dirt_after_checkpoint(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
         let found = &self.segments[..self.compactable(limit, expiry)];
         found.last().filter(|last| self.compacted_to < last.end)?;
         let first = found.partition_point(|s| s.end <= self.compacted_to);
-        let bytes = |segments: &[Segment<D>]| segments.iter().map(|s| s.size).sum::<u64>() as f64;
-        let ratio = bytes(&found[first..]) / bytes(found).max(1.0);
+        let [bytes, all] = [&found[first..], found].map(|some| some.iter().map(|s| s.size).sum::<u64>());
+        let ratio = bytes as f64 / all.max(1) as f64;
         let waits = |timestamp: i64| self.config.max_compaction_lag_ms < now.0.saturating_sub(timestamp);
         let is_late = found[first].first_timestamp.is_some_and(|t| 0 <= t && waits(t));
-        Some(Dirt { ratio, is_due: is_late || self.config.min_cleanable_ratio < ratio })
+        Some(Dirt { ratio, bytes, is_due: is_late || self.config.min_cleanable_ratio < ratio })
     }
 
     /// Begins to compact the log, up to the same limit.
     pub fn compact(&self, limit: Offset, rules: &CompactionRules) -> Compaction<D> {
         let cleaned = self.compacted_to;
-        let found = &self.segments[..self.compactable(limit, &rules.expiry)];
+        let found = &self.segments[..self.compactable(limit.min(self.recovery_point), &rules.expiry)];
         let source = |s: &Segment<D>| Source {
             base: s.base,
             end: s.end,
