@@ -166,6 +166,10 @@ impl ReceiveBuffer {
         let frame = if len == 0 { expected } else { (len + expected + RECEIVE_MIN_BYTES).min(2 * len) };
         let target = if self.is_busy { RECEIVE_BUFFER_BYTES.max(frame) } else { RECEIVE_BUFFER_IDLE_BYTES };
         let enough = RECEIVE_MIN_BYTES.max(expected).min(target.saturating_sub(len));
+        if len == 0 {
+            // The front of the buffer is still in the processor's cache.
+            let _ = self.bytes.try_reclaim(target);
+        }
         if self.bytes.capacity() - len < enough {
             // Taken from the front of the same buffer where nothing of it is in use any more: so the whole
             // never asks for more than it has.

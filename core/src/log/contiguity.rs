@@ -18,6 +18,8 @@ use crate::{
 /// Bytes read at a time while batches are short. With batches of 16 KiB a check takes a quarter of the time that sending
 /// them over the loopback does, with batches of 1 KiB half of it.
 const WINDOW_BYTES: usize = 16 * 1024;
+/// A reader at the end of a log mostly finds less. Clearing a whole window for it would empty the processor's cache.
+const SHORT_BYTES: usize = 1024;
 /// From this length on only the headers of batches are read.
 const LONG_BATCH_BYTES: usize = WINDOW_BYTES / 4;
 /// From this length on the disk is told what will be read: headers are then not fetched from the medium one by one.
@@ -35,7 +37,7 @@ struct Found {
 /// Reads headers one after the other.
 struct Headers<'a, F> {
     file: &'a F,
-    window: &'a mut [u8; WINDOW_BYTES],
+    window: &'a mut [u8],
     window_at: u64,
     window_len: usize,
     wanted: usize,
@@ -92,7 +94,8 @@ impl<D: Disk> Slice<D> {
     /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], the first batch is damaged.
     pub fn check(&mut self, from: Offset) -> io::Result<()> {
         let is_long = PREFETCH_MIN_BYTES <= self.len;
-        let window = &mut [0; WINDOW_BYTES];
+        let is_short = self.until - self.at <= SHORT_BYTES as u64;
+        let window: &mut [u8] = if is_short { &mut [0; SHORT_BYTES] } else { &mut [0; WINDOW_BYTES] };
         let (window_at, until, epoch) = (self.at, self.until, self.epoch);
         let mut headers = Headers {
             file: &self.file,

@@ -5,9 +5,12 @@
 
 use std::{
     borrow::Cow,
+    cell::Cell,
     fmt,
     io::{self, Read, Write},
 };
+
+use flate2::{Compress, Compression, FlushCompress, Status};
 
 use super::{Codec, zstandard};
 
@@ -37,6 +40,7 @@ const XERIAL_BLOCK_BYTES: usize = 32 * 1024;
 /// Bytes that are made room for at first: at least, and at most.
 const FIRST_BYTES: usize = 256;
 const STEP_BYTES: usize = 64 * 1024;
+const GZIP_WINDOW_BITS: u8 = 15;
 const LZ4_MAGIC: [u8; 4] = 0x184D_2204u32.to_le_bytes();
 /// The bit of the frame's first byte of flags that says that each block can be read by itself.
 const LZ4_INDEPENDENT: u8 = 1 << 5;
@@ -65,12 +69,7 @@ pub fn compress_at(codec: Codec, levels: Levels, plain: &[u8]) -> Option<Vec<u8>
     let memory = "writing to memory does not fail";
     match codec {
         Codec::None => None,
-        Codec::Gzip => {
-            let level = levels.gzip.try_into().map(flate2::Compression::new).unwrap_or_default();
-            let mut encoder = flate2::write::GzEncoder::new(Vec::new(), level);
-            encoder.write_all(plain).expect(memory);
-            Some(encoder.finish().expect(memory))
-        }
+        Codec::Gzip => Some(gzip(plain, levels.gzip.try_into().map(Compression::new).unwrap_or_default())),
         Codec::Snappy => {
             let mut out = XERIAL_MAGIC.to_vec();
             out.extend([0, 0, 0, 1, 0, 0, 0, 1]);
@@ -89,6 +88,27 @@ pub fn compress_at(codec: Codec, levels: Levels, plain: &[u8]) -> Option<Vec<u8>
         }
         Codec::Zstd => Some(zstandard::compress(plain, levels.zstd)),
     }
+}
+
+fn gzip(plain: &[u8], level: Compression) -> Vec<u8> {
+    thread_local! {
+        /// Making a compressor takes longer than compressing a small batch.
+        static LAST: Cell<Option<(Compression, Compress)>> = const { Cell::new(None) };
+    }
+    let mut gzip = match LAST.take() {
+        Some((last, gzip)) if last == level => gzip,
+        _ => Compress::new_gzip(level, GZIP_WINDOW_BITS),
+    };
+    let (mut packed, mut status) = (Vec::new(), Status::Ok);
+    while status != Status::StreamEnd {
+        packed.reserve(FIRST_BYTES + plain.len() / 4);
+        let rest = &plain[gzip.total_in() as usize..];
+        status =
+            gzip.compress_vec(rest, &mut packed, FlushCompress::Finish).expect("any bytes can be compressed");
+    }
+    gzip.reset();
+    LAST.set(Some((level, gzip)));
+    packed
 }
 
 /// Decompresses records of at most `bound` bytes.
@@ -132,7 +152,7 @@ pub struct Decompressor<'a> {
 
 enum Source<'a> {
     Plain(&'a [u8]),
-    Gzip(Box<flate2::read::MultiGzDecoder<&'a [u8]>>),
+    Gzip(Box<flate2::bufread::MultiGzDecoder<&'a [u8]>>),
     Snappy(SnappyBlocks<'a>),
     Lz4(Box<lz4_flex::frame::FrameDecoder<&'a [u8]>>),
     Zstd(zstandard::Decoder<'a>),
@@ -146,7 +166,7 @@ impl<'a> Decompressor<'a> {
     pub fn new(codec: Codec, payload: &'a [u8], bound: usize) -> Result<Decompressor<'a>, DecompressError> {
         let source = match codec {
             Codec::None => Source::Plain(payload),
-            Codec::Gzip => Source::Gzip(Box::new(flate2::read::MultiGzDecoder::new(payload))),
+            Codec::Gzip => Source::Gzip(Box::new(flate2::bufread::MultiGzDecoder::new(payload))),
             Codec::Snappy => Source::Snappy(SnappyBlocks::new(payload)?),
             // The library reads the format before frames too, which Kafka's clients cannot.
             Codec::Lz4 if !payload.starts_with(&LZ4_MAGIC) => return Err(corrupt("they are no LZ4 frame")),
@@ -241,6 +261,20 @@ mod tests {
             let bomb = compress(codec, &zeros).unwrap();
             assert!(matches!(decompress(codec, &bomb, 1 << 19), Err(DecompressError::TooLarge)), "{codec:?}");
             assert_eq!(decompress(codec, &bomb, 1 << 20).unwrap(), zeros, "{codec:?}");
+        }
+    }
+
+    #[test]
+    fn gzip_packs_a_batch_alike_whatever_came_before() {
+        let noise =
+            (0..30_000u64).flat_map(|n| twox_hash::XxHash3_64::oneshot(&n.to_be_bytes()).to_be_bytes());
+        let batches = [b"abc".repeat(100), noise.collect(), Vec::new(), b"abc".repeat(50_000)];
+        for gzip in [-1, 1, 9] {
+            let pack = |plain: &Vec<u8>| compress_at(Codec::Gzip, Levels { gzip, zstd: 0 }, plain).unwrap();
+            for (plain, packed) in batches.iter().zip(batches.each_ref().map(pack)) {
+                assert_eq!(decompress(Codec::Gzip, &packed, usize::MAX).unwrap(), &plain[..]);
+                assert_eq!(pack(plain), packed);
+            }
         }
     }
 

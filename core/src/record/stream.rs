@@ -53,7 +53,9 @@ impl<'a> RecordHeads<'a> {
     /// The payload is not what the codec writes.
     pub fn new(codec: Codec, payload: &'a [u8], bound: usize) -> Result<RecordHeads<'a>, DecompressError> {
         let source = Decompressor::new(codec, payload, bound)?;
-        Ok(RecordHeads { source, window: vec![0; WINDOW_BYTES].into(), at: 0, end: 0 })
+        // A small batch needs no whole window, and clearing one takes longer than reading the batch.
+        let window = vec![0; (16 * payload.len()).clamp(1, WINDOW_BYTES)].into();
+        Ok(RecordHeads { source, window, at: 0, end: 0 })
     }
 
     /// How many bytes may still come of those that were allowed.

@@ -7,12 +7,13 @@ mod racks;
 mod read;
 
 use std::{
+    pin::pin,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use ottla_core::{
-    env::{Env, until},
+    env::{Env, ready, until},
     errors::ErrorCode,
     types::{NodeId, Offset, PartitionIndex, Uuid},
 };
@@ -169,9 +170,11 @@ impl<E: Env> FetchApi<'_, E> {
         let is_hurried = || is_follower && origin.has_more.load(std::sync::atomic::Ordering::Relaxed);
         let is_over = || deadline <= self.env.now() || self.stopping.is_cancelled() || is_hurried();
         while (0 < present || is_follower) && !enough(&round) && !is_over() {
+            // The partitions of an earlier wait may have told the signal since. The next look sees that too.
+            ready(&mut pin!(signal.notified()));
             // Told once any of them grows; then all are looked at again.
             let waits_for_commits = !is_follower || self.settings.latest().reads_by_rack;
-            for partition in buffers.partitions.iter().filter_map(|p| self.partition_of(&p.key)) {
+            for partition in buffers.answers.iter().flat_map(|answer| &answer.partition) {
                 if is_follower {
                     partition.wait_for_written(signal);
                 }
@@ -191,11 +194,9 @@ impl<E: Env> FetchApi<'_, E> {
 
     /// A follower has told where it stands: it may be in sync from now on.
     fn heard_of_follower(&self, buffers: &FetchBuffers<E>, replica: Replica) {
-        for p in &buffers.partitions {
-            if let Some(partition) = self.partition_of(&p.key)
-                && partition.is_out_of_sync(NodeId(replica.node))
-            {
-                self.in_sync.propose(&partition);
+        for partition in buffers.answers.iter().flat_map(|answer| &answer.partition) {
+            if partition.is_out_of_sync(NodeId(replica.node)) {
+                self.in_sync.propose(partition);
             }
         }
     }
