@@ -16,10 +16,12 @@ pub fn install() {
     let bare = layer().with_ansi(false).without_time().with_target(false);
     let traced =
         bare.with_writer(|| Remarks).with_filter(Targets::new().with_target("ottla", LevelFilter::WARN));
-    let _ = tracing_subscriber::registry()
-        .with(traced)
-        .with(asked.map(|asked| printed.with_filter(asked)))
-        .try_init();
+    let logger = tracing_subscriber::registry().with(traced);
+    // A layer of `None` would take all spans, and madsim enters one at each poll: that is a third of a run's time.
+    let _ = match asked {
+        Some(asked) => logger.with(printed.with_filter(asked)).try_init(),
+        None => logger.try_init(),
+    };
 }
 
 /// Makes a remark of each line. The logger writes a line at once.
