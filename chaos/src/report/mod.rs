@@ -107,7 +107,6 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let lane_of_node = |node: usize| lane_of.get(&*format!("b{node}")).copied().unwrap_or(0);
     let name = format!("{}-{partition}", culprit.topic());
     let story = quorum::story(violation, &events)
-        .map(|story| with_copies(story, &events))
         .or_else(|| files::story(violation, &events, &topics))
         .or_else(|| group::story(violation, &events))
         .or_else(|| transaction::story(violation, &events));
@@ -174,20 +173,6 @@ fn messages<'a>(events: &[Event<'a>], lane_of: &BTreeMap<&str, usize>) -> Vec<Me
         Some((event.at, *lane_of.get(event.node)?, to, takes, bytes, request.unwrap_or_default()))
     };
     events.iter().filter_map(message).collect()
-}
-
-/// Adds to each guilty commit of the quorum who had written it: that tells a wrong commit from a wrong vote.
-fn with_copies(mut story: Story, events: &[Event<'_>]) -> Story {
-    for commit in story.guilty.iter_mut().filter(|step| step.what.starts_with("commits")) {
-        let last = numbers_after(&commit.what, "offset").next().unwrap_or_default() - 1;
-        let writes = life::of_files("__cluster_metadata-0", last, events);
-        let nodes: BTreeSet<&str> =
-            writes.iter().filter(|write| write.at <= commit.at).map(|write| &*write.node).collect();
-        let what = format!("{}, which {} had written", commit.what, Vec::from_iter(nodes).join(", "));
-        story.life.iter_mut().filter(|step| *step == commit).for_each(|step| step.what.clone_from(&what));
-        commit.what = what;
-    }
-    story
 }
 
 /// When nodes led: until they knew otherwise, or were down.

@@ -1,8 +1,13 @@
 //! The story of the quorum: votes, leaders and commits.
 
+use std::collections::BTreeSet;
+
 use ottla_chaos_run::is_invariant;
 
-use super::trace::{Event, Kind, Step, Story, crashes, number_after, remarks};
+use super::{
+    life,
+    trace::{Event, Kind, Step, Story, crashes, number_after, numbers_after, remarks},
+};
 
 /// The story of a violation, if that is one of the quorum.
 pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
@@ -13,12 +18,27 @@ pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
     if !["RAFT", "META", "REPL-1: the quorum"].iter().any(|id| violation.starts_with(id)) && !is_caused {
         return None;
     }
-    Some(Story::new("the quorum", life, |life| match number_after(violation, "epoch") {
+    let story = Story::new("the quorum", life, |life| match number_after(violation, "epoch") {
         Some(epoch) if violation.starts_with("RAFT-2") => two_leaders(life, epoch),
         _ => lost_commit(life).unwrap_or_else(|| {
             life.iter().rfind(|step| step.what.starts_with("leads")).into_iter().collect()
         }),
-    }))
+    });
+    Some(with_copies(story, events))
+}
+
+/// Adds to each guilty commit of the quorum who had written it: that tells a wrong commit from a wrong vote.
+fn with_copies(mut story: Story, events: &[Event<'_>]) -> Story {
+    for commit in story.guilty.iter_mut().filter(|step| step.what.starts_with("commits")) {
+        let last = numbers_after(&commit.what, "offset").next().unwrap_or_default() - 1;
+        let writes = life::of_files("__cluster_metadata-0", last, events);
+        let nodes: BTreeSet<&str> =
+            writes.iter().filter(|write| write.at <= commit.at).map(|write| &*write.node).collect();
+        let what = format!("{}, which {} had written", commit.what, Vec::from_iter(nodes).join(", "));
+        story.life.iter_mut().filter(|step| *step == commit).for_each(|step| step.what.clone_from(&what));
+        commit.what = what;
+    }
+    story
 }
 
 /// The votes and leaders of an epoch, and a crash between two votes of one node.
