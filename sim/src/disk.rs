@@ -29,8 +29,8 @@ pub use crate::image::DiskFaults;
 use crate::{
     env::SimEnv,
     image::{DiskState, Entry, Inode, NameChange, PendingWrite, SECTOR},
-    timers::SimSleep,
-    trace::hash,
+    timers::Awaited,
+    trace::{hash, mix},
     world::{Counts, Life, State, World},
     written,
 };
@@ -50,7 +50,7 @@ pub struct SimDisk {
 #[derive(Clone)]
 pub struct SimFile {
     disk: SimDisk,
-    inode: u64,
+    inode: usize,
 }
 
 /// A range of a simulated file.
@@ -64,7 +64,8 @@ pub struct SimRegion {
 /// A write or sync that takes simulated time.
 pub struct SimTicket {
     disk: SimDisk,
-    sleep: SimSleep,
+    due_ns: u64,
+    awaited: Awaited,
     what: What,
 }
 
@@ -98,12 +99,12 @@ impl SimDisk {
         work(disk, counts, now)
     }
 
-    fn ticket(&self, at_ns: u64, what: What) -> SimTicket {
-        SimTicket { disk: self.clone(), sleep: SimSleep::until(&self.env_world, at_ns), what }
+    fn ticket(&self, due_ns: u64, what: What) -> SimTicket {
+        SimTicket { disk: self.clone(), due_ns, awaited: Awaited::default(), what }
     }
 
     /// The names of files, for readers of the trace.
-    fn names(&self, inodes: &[u64]) -> String {
+    fn names(&self, inodes: &[usize]) -> String {
         let state = self.env_world.state();
         let names = state.disks[&*self.key].names.iter();
         let of = names.filter(|(_, entry)| matches!(entry, Entry::File(id) if inodes.contains(id)));
@@ -155,7 +156,8 @@ impl Future for SimTicket {
         if let What::Failed(e) = &mut this.what {
             return Poll::Ready(Err(e.take().unwrap_or_else(|| failing("polled again"))));
         }
-        if Pin::new(&mut this.sleep).poll(cx).is_pending() {
+        if this.disk.env_world.now_ns() < this.due_ns {
+            this.awaited.wait(&this.disk.env_world, cx.waker(), this.due_ns);
             return Poll::Pending;
         }
         let result = match this.what {
@@ -191,16 +193,14 @@ impl File for SimFile {
     type Region = SimRegion;
 
     fn len(&self) -> io::Result<u64> {
-        self.disk.with(|disk, _, _| Ok(disk.inodes.get(&self.inode).map_or(0, |i| i.cached.len() as u64)))
+        self.disk.with(|disk, _, _| Ok(disk.inodes[self.inode].cached.len() as u64))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.disk.with(|disk, _, _| {
             count(disk, false)?;
             disk.settle(0, disk.next_number);
-            if let Some(inode) = disk.inodes.get_mut(&self.inode) {
-                inode.set_len(len as usize);
-            }
+            disk.inodes[self.inode].set_len(len as usize);
             Ok(())
         })
     }
@@ -212,7 +212,7 @@ impl File for SimFile {
                 counts.failed_operations += 1;
                 return Err(failing("reading"));
             }
-            let Some(inode) = disk.inodes.get(&self.inode) else { return Ok(0) };
+            let inode = &disk.inodes[self.inode];
             let sectors = at as usize / SECTOR..(at as usize + buf.len()).div_ceil(SECTOR);
             if !buf.is_empty() && inode.unreadable.range(sectors).next().is_some() {
                 return Err(failing("reading a bad sector"));
@@ -237,7 +237,7 @@ impl File for SimFile {
                 kept.extend(of_file.map(|(_, sector, _)| *sector));
                 has_length |= sync.lengths.iter().any(|(id, _)| *id == self.inode);
             }
-            let Some(inode) = disk.inodes.get_mut(&self.inode) else { return Ok(()) };
+            let inode = &mut disk.inodes[self.inode];
             kept.extend(&inode.dirty);
             let mut fresh = inode.durable.clone();
             let is_longer = inode.len_dirty || has_length;
@@ -270,9 +270,7 @@ impl Disk for SimDisk {
             disk.locked_by = Some(self.life.incarnation);
             if !disk.names.contains_key(path) {
                 // No draw decides whether a power loss leaves the name: nothing depends on that.
-                let id = disk.next_inode;
-                disk.next_inode += 1;
-                disk.inodes.insert(id, Inode::default());
+                let id = disk.new_inode();
                 disk.names.insert(path.to_owned(), Entry::File(id));
                 disk.durable_names.insert(path.to_owned(), Entry::File(id));
             }
@@ -297,16 +295,14 @@ impl Disk for SimDisk {
                 (Some(id), OpenMode::Existing | OpenMode::Create) => return Ok(id),
                 (Some(id), OpenMode::Truncate) => {
                     disk.settle(0, disk.next_number);
-                    disk.inodes.get_mut(&id).expect("it is named").set_len(0);
+                    disk.inodes[id].set_len(0);
                     return Ok(id);
                 }
                 (None, OpenMode::Existing) => return Err(not_found(path)),
                 (None, OpenMode::Create | OpenMode::Truncate) => {}
             }
             check_place(disk, path)?;
-            let id = disk.next_inode;
-            disk.next_inode += 1;
-            disk.inodes.insert(id, Inode::default());
+            let id = disk.new_inode();
             disk.change(NameChange::Set(path.to_owned(), Some(Entry::File(id))));
             Ok(id)
         })?;
@@ -333,8 +329,10 @@ impl Disk for SimDisk {
                 Some(Entry::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
                 None => return Err(not_found(path)),
             }
-            let inside = disk.names.keys().filter(|p| parent(p) == path);
-            Ok(inside.map(|p| p.rsplit('/').next().unwrap_or(p).to_owned()).collect())
+            let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
+            let below =
+                disk.names.range::<String, _>(&prefix..).map_while(|(name, _)| name.strip_prefix(&prefix));
+            Ok(below.filter(|name| !name.contains('/')).map(str::to_owned).collect())
         })
     }
 
@@ -374,17 +372,17 @@ impl Disk for SimDisk {
     fn submit(&self, file: &SimFile, at: u64, slices: &mut Vec<Bytes>) -> SimTicket {
         let mut bytes = Vec::with_capacity(slices.iter().map(Bytes::len).sum());
         slices.drain(..).for_each(|slice| bytes.extend_from_slice(&slice));
-        self.env_world.trace_with(
-            &self.life.node,
-            format_args!("write inode={} at={at} len={} hash={:016x}", file.inode, bytes.len(), hash(&bytes)),
-            || {
-                let path = self.names(&[file.inode]);
-                for remark in written::remarks(&path, &bytes) {
-                    self.env_world.remark(&self.life.node, format_args!("{remark}"));
-                }
+        let (inode, len, hash) = (file.inode, bytes.len(), hash(&bytes));
+        self.env_world.trace_numbers(&self.life.node, &[inode as u64, at, hash], || {
+            let path = self.names(&[inode]);
+            for remark in written::remarks(&path, &bytes) {
+                self.env_world.remark(&self.life.node, format_args!("{remark}"));
+            }
+            format!(
+                "write inode={inode} at={at} len={len} hash={hash:016x}  {}",
                 written::with_offsets(path, &bytes)
-            },
-        );
+            )
+        });
         let submitted = self.with(|disk, counts, now| {
             count(disk, false)?;
             if disk.draws.chance(disk.faults.write_fails) {
@@ -437,12 +435,11 @@ impl Disk for SimDisk {
     }
 
     fn sync(&self, files: &[SimFile], dirs: &[&str]) -> SimTicket {
-        let inodes: Vec<u64> = files.iter().map(|f| f.inode).collect();
-        self.env_world.trace_with(
-            &self.life.node,
-            format_args!("sync inodes={inodes:?} dirs={dirs:?}"),
-            || self.names(&inodes),
-        );
+        let inodes: Vec<usize> = files.iter().map(|f| f.inode).collect();
+        let synced = inodes.iter().map(|id| *id as u64).chain(dirs.iter().map(|dir| hash(dir.as_bytes())));
+        self.env_world.trace_numbers(&self.life.node, &[synced.fold(0, mix)], || {
+            format!("sync inodes={inodes:?} dirs={dirs:?}  {}", self.names(&inodes))
+        });
         let begun = self.with(|disk, _, now| {
             if disk.draws.chance(disk.faults.sync_fails) {
                 disk.failed_for = Some(self.life.incarnation);

@@ -15,6 +15,8 @@ use crate::{
     world::{Life, World},
 };
 
+const MILLION: i64 = 1_000_000;
+
 /// One incarnation of a node. Once the node went down, nothing that it does has an effect.
 #[derive(Clone)]
 pub struct SimEnv {
@@ -42,25 +44,26 @@ impl Env for SimEnv {
     type Sleep = SimSleep;
 
     fn now(&self) -> Mono {
-        let since_boot = i128::from(self.world.now_ns() - self.life.boot_ns);
-        Mono((since_boot + since_boot * i128::from(self.life.drift_ppm) / 1_000_000) as u64)
+        let since_boot = (self.world.now_ns() - self.life.boot_ns) as i64;
+        let drift_ppm = self.life.machine.drift_ppm;
+        // In two parts, so that 64 bits are enough.
+        let drift = since_boot / MILLION * drift_ppm + since_boot % MILLION * drift_ppm / MILLION;
+        Mono((since_boot + drift) as u64)
     }
 
     fn wall(&self) -> Timestamp {
-        let state = self.world.state();
-        Timestamp(self.world.wall_ms(&state.nodes[&*self.life.node]))
+        Timestamp(self.world.wall_ms(&self.life.machine))
     }
 
     fn sleep_until(&self, at: Mono) -> SimSleep {
-        let Life { boot_ns, drift_ppm, .. } = *self.life;
         // The inverse of the node's clock, rounded up.
-        let since_boot = (i128::from(at.0) * 1_000_000).div_euclid(1_000_000 + i128::from(drift_ppm)) + 1;
-        let at_ns = u64::try_from(i128::from(boot_ns) + since_boot).unwrap_or(u64::MAX);
-        SimSleep::until(&self.world, at_ns)
+        let (million, rate) = (MILLION as u64, (MILLION + self.life.machine.drift_ppm) as u64);
+        let rest_ns = self.life.boot_ns + at.0 % rate * million / rate + 1;
+        SimSleep::until(&self.world, (at.0 / rate).saturating_mul(million).saturating_add(rest_ns))
     }
 
     fn random_u64(&self) -> u64 {
-        self.world.state().nodes.get_mut(&*self.life.node).expect("it was booted").random.bits()
+        self.life.machine.random.lock().expect("a draw does not panic").bits()
     }
 
     fn boot_id(&self) -> Uuid {
@@ -97,7 +100,7 @@ impl Env for SimEnv {
             let mut state = self.world.state();
             let draws = state.draws;
             let race =
-                state.races.entry(point).or_insert_with(|| draws.stream("race", fnv(point.as_bytes())));
+                state.races.entry(point).or_insert_with(|| draws.long_stream("race", fnv(point.as_bytes())));
             // Mostly nobody comes between; sometimes a sync, an answer or an election does.
             match race.below(32) {
                 0 => race.below(20_000),

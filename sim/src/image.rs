@@ -72,7 +72,7 @@ pub(crate) struct Inode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Entry {
     Dir,
-    File(u64),
+    File(usize),
 }
 
 /// A change of names that no sync has covered.
@@ -85,7 +85,7 @@ pub(crate) enum NameChange {
 #[derive(Clone)]
 pub(crate) struct PendingWrite {
     pub(crate) number: u64,
-    pub(crate) inode: u64,
+    pub(crate) inode: usize,
     pub(crate) at: usize,
     pub(crate) bytes: Vec<u8>,
     pub(crate) due_ns: u64,
@@ -97,8 +97,8 @@ pub(crate) struct PendingSync {
     due_ns: u64,
     fails: bool,
     /// Sectors and lengths as they were when it was called.
-    pub(crate) sectors: Vec<(u64, usize, Vec<u8>)>,
-    pub(crate) lengths: Vec<(u64, usize)>,
+    pub(crate) sectors: Vec<(usize, usize, Vec<u8>)>,
+    pub(crate) lengths: Vec<(usize, usize)>,
     pub(crate) dirs: Vec<String>,
     pub(crate) names: Vec<NameChange>,
 }
@@ -107,13 +107,13 @@ pub(crate) struct PendingSync {
 #[derive(Clone)]
 pub(crate) struct DiskState {
     pub(crate) faults: DiskFaults,
-    pub(crate) inodes: BTreeMap<u64, Inode>,
-    pub(crate) next_inode: u64,
+    /// By number. One that has lost its name with the power is empty.
+    pub(crate) inodes: Vec<Inode>,
     pub(crate) names: BTreeMap<String, Entry>,
     pub(crate) durable_names: BTreeMap<String, Entry>,
     pub(crate) changes: Vec<NameChange>,
     pub(crate) writes: VecDeque<PendingWrite>,
-    pub(crate) syncs: Vec<PendingSync>,
+    pub(crate) syncs: VecDeque<PendingSync>,
     pub(crate) next_number: u64,
     pub(crate) last_due_ns: u64,
     pub(crate) locked_by: Option<u64>,
@@ -224,26 +224,31 @@ impl DiskState {
     pub(crate) fn new(draws: Draws, entity: u64) -> DiskState {
         DiskState {
             faults: DiskFaults::default(),
-            inodes: BTreeMap::new(),
-            next_inode: 1,
+            inodes: vec![Inode::default()],
             names: BTreeMap::new(),
             durable_names: BTreeMap::new(),
             changes: Vec::new(),
             writes: VecDeque::new(),
-            syncs: Vec::new(),
+            syncs: VecDeque::new(),
             next_number: 1,
             last_due_ns: 0,
             locked_by: None,
             last_sync_ns: 0,
             failed_for: None,
-            draws: draws.stream("disk", entity),
+            draws: draws.long_stream("disk", entity),
             crash_draws: draws.stream("disk crash", entity),
         }
     }
 
+    /// Makes an empty file without a name, and returns its number.
+    pub(crate) fn new_inode(&mut self) -> usize {
+        self.inodes.push(Inode::default());
+        self.inodes.len() - 1
+    }
+
     /// The files and their sizes, as the cache shows them.
     pub(crate) fn files(&self) -> Vec<(String, u64)> {
-        let size = |id: &u64| self.inodes[id].cached.len() as u64;
+        let size = |id: &usize| self.inodes[*id].cached.len() as u64;
         self.names
             .iter()
             .filter_map(|(p, e)| if let Entry::File(id) = e { Some((p.clone(), size(id))) } else { None })
@@ -254,7 +259,7 @@ impl DiskState {
     pub(crate) fn digest(&self) -> String {
         let mut all = String::new();
         for (path, entry) in &self.names {
-            let contents = if let Entry::File(id) = entry { hash(&self.inodes[id].cached) } else { 0 };
+            let contents = if let Entry::File(id) = entry { hash(&self.inodes[*id].cached) } else { 0 };
             all.push_str(&format!("{path}={contents:x};"));
         }
         format!("files={} hash={:016x}", self.names.len(), hash(all.as_bytes()))
@@ -262,7 +267,7 @@ impl DiskState {
 
     pub(crate) fn corrupt(&mut self, path: &str, at: u64) -> bool {
         let Some(Entry::File(id)) = self.names.get(path) else { return false };
-        let inode = self.inodes.get_mut(id).expect("it is named");
+        let inode = &mut self.inodes[*id];
         let mut found = false;
         for image in [&mut inode.cached, &mut inode.durable] {
             if let Some(byte) = image.get_mut(at as usize) {
@@ -275,7 +280,7 @@ impl DiskState {
 
     fn sector_of(&mut self, path: &str, at: u64) -> Option<(&mut BTreeSet<usize>, usize)> {
         let Some(Entry::File(id)) = self.names.get(path) else { return None };
-        let inode = self.inodes.get_mut(id).filter(|inode| at < inode.cached.len() as u64)?;
+        let inode = self.inodes.get_mut(*id).filter(|inode| at < inode.cached.len() as u64)?;
         Some((&mut inode.unreadable, at as usize / SECTOR))
     }
 
@@ -289,17 +294,17 @@ impl DiskState {
 
     pub(crate) fn read(&self, path: &str) -> Option<Vec<u8>> {
         let Some(Entry::File(id)) = self.names.get(path) else { return None };
-        self.inodes.get(id).map(|inode| inode.cached.clone())
+        Some(self.inodes[*id].cached.clone())
     }
 
     pub(crate) fn byte(&self, path: &str, at: u64) -> Option<u8> {
         let Some(Entry::File(id)) = self.names.get(path) else { return None };
-        self.inodes.get(id)?.cached.get(at as usize).copied()
+        self.inodes[*id].cached.get(at as usize).copied()
     }
 
     pub(crate) fn empty(&mut self, path: &str) -> bool {
         let Some(Entry::File(id)) = self.names.get(path) else { return false };
-        let inode = self.inodes.get_mut(id).expect("it is named");
+        let inode = &mut self.inodes[*id];
         (inode.cached, inode.durable) = (Vec::new(), Vec::new());
         inode.dirty.clear();
         inode.len_dirty = false;
@@ -322,8 +327,7 @@ impl DiskState {
 
     /// Ends the syncs that are due, in the order in which they were begun, whether or not anybody waits.
     pub(crate) fn settle_syncs(&mut self, now_ns: u64) {
-        let done = self.syncs.iter().take_while(|sync| sync.due_ns <= now_ns).count();
-        for sync in self.syncs.drain(..done).collect::<Vec<_>>() {
+        while let Some(sync) = self.syncs.pop_front_if(|sync| sync.due_ns <= now_ns) {
             self.end_sync(sync);
         }
     }
@@ -332,9 +336,7 @@ impl DiskState {
     pub(crate) fn settle(&mut self, now_ns: u64, through: u64) {
         while self.writes.front().is_some_and(|w| w.due_ns <= now_ns || w.number <= through) {
             let write = self.writes.pop_front().expect("it is there");
-            if let Some(inode) = self.inodes.get_mut(&write.inode) {
-                inode.write(write.at, &write.bytes);
-            }
+            self.inodes[write.inode].write(write.at, &write.bytes);
         }
     }
 
@@ -356,15 +358,11 @@ impl DiskState {
     pub(crate) fn abandon_syncs(&mut self) {
         for sync in std::mem::take(&mut self.syncs).into_iter().rev() {
             for (id, sector, _) in sync.sectors {
-                if let Some(inode) = self.inodes.get_mut(&id) {
-                    inode.dirty.insert(sector);
-                    inode.len_dirty = true;
-                }
+                self.inodes[id].dirty.insert(sector);
+                self.inodes[id].len_dirty = true;
             }
             for (id, _) in sync.lengths {
-                if let Some(inode) = self.inodes.get_mut(&id) {
-                    inode.len_dirty = true;
-                }
+                self.inodes[id].len_dirty = true;
             }
             let later = std::mem::take(&mut self.changes);
             self.changes = sync.names;
@@ -377,7 +375,7 @@ impl DiskState {
         self.abandon_syncs();
         // Some losses take everything that was not synced, some little, most a part.
         let keep_percent = [0, 0, 50, 50, 50, 90, 100][self.crash_draws.below(7) as usize];
-        for inode in self.inodes.values_mut() {
+        for inode in &mut self.inodes {
             let (mut kept, mut lost) = (0u64, 0u64);
             for sector in std::mem::take(&mut inode.dirty) {
                 if self.crash_draws.below(100) < keep_percent {
@@ -408,16 +406,18 @@ impl DiskState {
             self.durable_names.iter().filter(|(_, e)| **e == Entry::Dir).map(|(p, _)| p.clone()).gather();
         self.durable_names.retain(|p, _| parent(p).is_empty() || dirs.contains(parent(p)));
         self.names = self.durable_names.clone();
-        let used: BTreeSet<u64> = self
+        let used: BTreeSet<usize> = self
             .names
             .values()
             .filter_map(|e| if let Entry::File(id) = e { Some(*id) } else { None })
             .gather();
-        self.inodes.retain(|id, _| used.contains(id));
+        for id in (0..self.inodes.len()).filter(|id| !used.contains(id)) {
+            self.inodes[id] = Inode::default();
+        }
     }
 
     /// Begins a sync that is done, or fails, at `due_ns`.
-    pub(crate) fn begin_sync(&mut self, inodes: &[u64], dirs: &[&str], due_ns: u64, fails: bool) {
+    pub(crate) fn begin_sync(&mut self, inodes: &[usize], dirs: &[&str], due_ns: u64, fails: bool) {
         self.settle(0, self.next_number);
         let mut sync = PendingSync {
             due_ns,
@@ -428,14 +428,15 @@ impl DiskState {
             names: Vec::new(),
         };
         for id in inodes {
-            let Some(inode) = self.inodes.get_mut(id) else { continue };
+            let inode = &mut self.inodes[*id];
             for sector in std::mem::take(&mut inode.dirty) {
                 sync.sectors.push((*id, sector, Inode::sector(&inode.cached, sector)));
             }
             inode.len_dirty = false;
             sync.lengths.push((*id, inode.cached.len()));
         }
-        for change in std::mem::take(&mut self.changes) {
+        let changes = if dirs.is_empty() { Vec::new() } else { std::mem::take(&mut self.changes) };
+        for change in changes {
             if sync.dirs.iter().any(|dir| dir == change_dir(&change)) {
                 self.changes = follow(std::mem::take(&mut self.changes), &change);
                 sync.names.push(change);
@@ -443,7 +444,7 @@ impl DiskState {
                 self.changes.push(change);
             }
         }
-        self.syncs.push(sync);
+        self.syncs.push_back(sync);
     }
 
     fn end_sync(&mut self, sync: PendingSync) {
@@ -455,14 +456,10 @@ impl DiskState {
             return;
         }
         for (id, sector, bytes) in sync.sectors {
-            if let Some(inode) = self.inodes.get_mut(&id) {
-                inode.put_durable(sector, &bytes);
-            }
+            self.inodes[id].put_durable(sector, &bytes);
         }
         for (id, len) in sync.lengths {
-            if let Some(inode) = self.inodes.get_mut(&id) {
-                inode.durable.resize(len, 0);
-            }
+            self.inodes[id].durable.resize(len, 0);
         }
         for change in &sync.names {
             apply_change(&mut self.durable_names, change);
@@ -470,11 +467,11 @@ impl DiskState {
     }
 
     pub(crate) fn used_bytes(&self) -> u64 {
-        self.inodes.values().map(|i| i.cached.len() as u64).sum()
+        self.inodes.iter().map(|i| i.cached.len() as u64).sum()
     }
 
     /// Whether a file is a segment of a log, or a checkpoint of the directory. Other small files find room all the same.
-    pub(crate) fn needs_room(&self, inode: u64) -> bool {
+    pub(crate) fn needs_room(&self, inode: usize) -> bool {
         let is_large = |path: &str| path.ends_with(".log") || path.ends_with("-offset-checkpoint.tmp");
         self.names.iter().any(|(path, entry)| *entry == Entry::File(inode) && is_large(path))
     }

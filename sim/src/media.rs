@@ -49,7 +49,7 @@ impl World {
                 disk.crash_draws = draws.stream("crash image", entity);
                 // Images are looked at on disks without faults.
                 (disk.faults, disk.failed_for) = (DiskFaults::default(), None);
-                disk.inodes.values_mut().for_each(|inode| inode.unreadable.clear());
+                disk.inodes.iter_mut().for_each(|inode| inode.unreadable.clear());
                 disk.crash(Crash::Power, now, &mut Counts::default());
             }
             Disks { disks }

@@ -7,22 +7,24 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    future::poll_fn,
     io,
     sync::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicUsize, Ordering},
     },
+    task::Poll,
     time::Duration,
 };
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use ottla_core::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream};
 use tokio::sync::Notify;
 
 use crate::{
     disk::SimRegion,
     draw::{self, Draws},
-    timers::SimSleep,
+    timers::{Awaited, SimSleep},
     trace::{fnv, hash},
     world::{Crash, Life, World},
 };
@@ -54,8 +56,9 @@ impl Default for LinkFaults {
 struct Pipe {
     from: Arc<str>,
     to: Arc<str>,
+    /// The number of its link.
+    link: usize,
     inner: Mutex<PipeState>,
-    changed: Notify,
     room: Notify,
 }
 
@@ -72,6 +75,9 @@ struct PipeState {
     reset_ns: Option<u64>,
     /// The peer lost its power: what is sent goes nowhere, until its kernel is back and resets.
     silent: bool,
+    reader: Awaited,
+    /// The bytes that the reader waits for.
+    awaited_bytes: usize,
 }
 
 impl PipeState {
@@ -97,7 +103,8 @@ impl PipeState {
             && let Some((_, front)) = self.segments.front_mut().filter(|(at, _)| *at <= now_ns)
         {
             let count = front.len().min(room - taken);
-            buf.extend_from_slice(&front.split_to(count));
+            buf.extend_from_slice(&front[..count]);
+            front.advance(count);
             if front.is_empty() {
                 self.segments.pop_front();
             }
@@ -115,7 +122,7 @@ impl Pipe {
 
     fn reset(&self, at_ns: u64) {
         self.lock().reset_ns.get_or_insert(at_ns);
-        self.changed.notify_one();
+        self.lock().reader.wake();
         self.room.notify_one();
     }
 }
@@ -137,8 +144,9 @@ struct Link {
 /// All links and ports.
 pub(crate) struct NetState {
     pub(crate) faults: LinkFaults,
-    /// By who sends, then by who receives.
-    links: BTreeMap<String, BTreeMap<String, Link>>,
+    links: Vec<Link>,
+    /// The numbers of links, by `sender>receiver`.
+    numbers: BTreeMap<String, usize>,
     ports: BTreeMap<(String, u16), Port>,
     pipes: Vec<Arc<Pipe>>,
     source: Draws,
@@ -149,7 +157,8 @@ impl NetState {
     pub(crate) fn new(source: Draws) -> NetState {
         NetState {
             faults: LinkFaults::default(),
-            links: BTreeMap::new(),
+            links: Vec::new(),
+            numbers: BTreeMap::new(),
             ports: BTreeMap::new(),
             pipes: Vec::new(),
             source,
@@ -157,36 +166,34 @@ impl NetState {
         }
     }
 
-    fn link(&mut self, from: &str, to: &str) -> &mut Link {
-        if self.links.get(from).is_none_or(|links| !links.contains_key(to)) {
-            let draws = self.source.stream("link", fnv(format!("{from}>{to}").as_bytes()));
-            let links = self.links.entry(from.to_owned()).or_default();
-            links.insert(to.to_owned(), Link { blocked: false, draws });
-        }
-        self.links.get_mut(from).and_then(|links| links.get_mut(to)).expect("it was made")
+    /// The number of a link.
+    fn link(&mut self, from: &str, to: &str) -> usize {
+        *self.numbers.entry(format!("{from}>{to}")).or_insert_with_key(|name| {
+            self.links
+                .push(Link { blocked: false, draws: self.source.long_stream("link", fnv(name.as_bytes())) });
+            self.links.len() - 1
+        })
     }
 
-    fn latency_ns(&mut self, from: &str, to: &str) -> u64 {
-        let faults = self.faults;
-        let draws = &mut self.link(from, to).draws;
+    fn latency_ns(&mut self, link: usize) -> u64 {
+        let (faults, draws) = (self.faults, &mut self.links[link].draws);
         let lost_ns = if draws.chance(faults.loss) { draws.range(200_000_000, 1_000_000_000) } else { 0 };
         draws.range(faults.latency_min_us, faults.latency_max_us) * 1_000 + lost_ns
     }
 
-    fn is_blocked(&self, from: &str, to: &str) -> bool {
-        self.links.get(from).and_then(|links| links.get(to)).is_some_and(|link| link.blocked)
+    fn is_blocked(&self, link: usize) -> bool {
+        self.links[link].blocked
     }
 
     pub(crate) fn block(&mut self, from: &str, to: &str, blocked: bool, now_ns: u64) {
-        self.link(from, to).blocked = blocked;
+        let link = self.link(from, to);
+        self.links[link].blocked = blocked;
         if blocked {
             return;
         }
-        let pipes: Vec<Arc<Pipe>> =
-            self.pipes.iter().filter(|p| *p.from == *from && *p.to == *to).cloned().collect();
-        for pipe in pipes {
+        for pipe in self.pipes.iter().filter(|pipe| pipe.link == link) {
             // Held segments are sent again some time after the link healed.
-            let resent_ns = now_ns + self.link(from, to).draws.range(1_000_000, 400_000_000);
+            let resent_ns = now_ns + self.links[link].draws.range(1_000_000, 400_000_000);
             let mut inner = pipe.lock();
             if std::mem::take(&mut inner.held) {
                 for segment in &mut inner.segments {
@@ -196,8 +203,7 @@ impl NetState {
                 }
                 inner.last_arrival_ns = inner.last_arrival_ns.max(resent_ns);
             }
-            drop(inner);
-            pipe.changed.notify_one();
+            inner.reader.wake();
         }
     }
 
@@ -208,13 +214,13 @@ impl NetState {
         for pipe in pipes {
             match how {
                 // A reset travels as data does, and is lost across a block.
-                Crash::Process if *pipe.from == *node && !self.is_blocked(&pipe.from, &pipe.to) => {
-                    let latency = self.latency_ns(&pipe.from, &pipe.to);
+                Crash::Process if *pipe.from == *node && !self.is_blocked(pipe.link) => {
+                    let latency = self.latency_ns(pipe.link);
                     pipe.reset(now_ns + latency);
                 }
                 Crash::Process | Crash::Power => pipe.lock().silent = true,
             }
-            pipe.changed.notify_one();
+            pipe.lock().reader.wake();
             pipe.room.notify_one();
         }
         self.pipes.retain(|p| *p.from != *node && *p.to != *node);
@@ -344,11 +350,12 @@ impl SimNetwork {
         let now = self.world.now_ns();
         let mut state = self.world.state();
         let own = &self.life.node;
-        if state.net.is_blocked(own, to) || state.net.is_blocked(to, own) {
+        let (out, inn) = (state.net.link(own, to), state.net.link(to, own));
+        if state.net.is_blocked(out) || state.net.is_blocked(inn) {
             return None;
         }
-        let there_ns = now + state.net.latency_ns(own, to);
-        let back_ns = there_ns + state.net.latency_ns(to, own);
+        let there_ns = now + state.net.latency_ns(out);
+        let back_ns = there_ns + state.net.latency_ns(inn);
         let life = state.nodes.get(&**to).filter(|n| n.has_power)?.life.clone();
         let key = (to.to_string(), port);
         let listens =
@@ -356,11 +363,11 @@ impl SimNetwork {
         let Some(up) = life.filter(listens) else {
             return Some((back_ns, Err(io::ErrorKind::ConnectionRefused.into())));
         };
-        let pipe = |from: &Arc<str>, to: &Arc<str>| {
-            let (inner, changed, room) = (Mutex::default(), Notify::new(), Notify::new());
-            Arc::new(Pipe { from: from.clone(), to: to.clone(), inner, changed, room })
+        let pipe = |from: &Arc<str>, to: &Arc<str>, link| {
+            let (inner, room) = (Mutex::default(), Notify::new());
+            Arc::new(Pipe { from: from.clone(), to: to.clone(), link, inner, room })
         };
-        let (there, back) = (pipe(own, to), pipe(to, own));
+        let (there, back) = (pipe(own, to, out), pipe(to, own, inn));
         let theirs = SimStream {
             network: SimNetwork { world: self.world.clone(), life: up },
             out: back.clone(),
@@ -447,9 +454,8 @@ impl SimStream {
         let now = self.network.world.now_ns();
         let (from, to) = (&self.out.from, &self.out.to);
         let mut state = self.network.world.state();
-        let blocked = state.net.is_blocked(from, to);
-        let peer_up = state.nodes.get(&**to).is_some_and(|n| n.life.is_some());
-        let latency = state.net.latency_ns(from, to);
+        let blocked = state.net.is_blocked(self.out.link);
+        let latency = state.net.latency_ns(self.out.link);
         let is_lost = 1_000 * state.net.faults.latency_max_us < latency;
         drop(state);
         let mut inner = self.out.lock();
@@ -461,17 +467,11 @@ impl SimStream {
         // Bytes that never arrive take no time.
         let takes_us =
             arrival_ns.checked_sub(now).filter(|_| arrival_ns != u64::MAX).map_or(0, |ns| ns / 1_000);
-        self.network.world.trace_with(
-            from,
-            format_args!("send {to} len={} hash={:016x} takes={takes_us}", bytes.len(), hash(&bytes)),
-            || {
-                if self.asks {
-                    request(&bytes).unwrap_or_default()
-                } else {
-                    answer(&bytes).unwrap_or_default()
-                }
-            },
-        );
+        let hash = hash(&bytes);
+        self.network.world.trace_numbers(from, &[self.out.link as u64, hash, takes_us], || {
+            let frame = if self.asks { request(&bytes) } else { answer(&bytes) }.unwrap_or_default();
+            format!("send {to} len={} hash={hash:016x} takes={takes_us}  {frame}", bytes.len())
+        });
         if is_lost && arrival_ns != u64::MAX {
             self.network.world.remark(
                 from,
@@ -479,7 +479,7 @@ impl SimStream {
             );
         }
         if inner.silent {
-            if peer_up && !blocked {
+            if !blocked && self.network.world.is_up(to) {
                 // The kernel that came back knows nothing of the connection.
                 drop(inner);
                 self.inn.reset(now + latency);
@@ -493,8 +493,8 @@ impl SimStream {
             inner.last_arrival_ns = arrival_ns;
         }
         inner.segments.push_back((arrival_ns, bytes));
-        drop(inner);
-        self.out.changed.notify_one();
+        let readable_ns = inner.readable_ns(inner.awaited_bytes);
+        inner.reader.wake_by(&self.network.world, readable_ns);
         Ok(())
     }
 }
@@ -519,10 +519,9 @@ impl Drop for SimStream {
             return;
         }
         let now = self.network.world.now_ns();
-        let (from, to) = (&self.out.from, &self.out.to);
         let (latency, blocked) = {
             let mut state = self.network.world.state();
-            (state.net.latency_ns(from, to), state.net.is_blocked(from, to))
+            (state.net.latency_ns(self.out.link), state.net.is_blocked(self.out.link))
         };
         let is_unread = 0 < self.inn.lock().bytes;
         let mut inner = self.out.lock();
@@ -533,8 +532,8 @@ impl Drop for SimStream {
         } else {
             inner.finished_ns.get_or_insert(at + 1_000);
         }
+        inner.reader.wake();
         drop(inner);
-        self.out.changed.notify_one();
         // Bytes that the peer still sends find nobody.
         self.inn.lock().silent = true;
         self.inn.room.notify_one();
@@ -550,29 +549,26 @@ impl Stream for SimStream {
 
     async fn recv(&self, buf: &mut BytesMut, max_bytes: usize) -> io::Result<usize> {
         let low_water = self.low_water.load(Ordering::Relaxed);
-        loop {
+        poll_fn(|cx| {
             self.network.alive()?;
-            let now = self.network.world.now_ns();
-            let wait_ns = {
-                let mut inner = self.inn.lock();
-                if inner.reset_ns.is_some_and(|at| at <= now) {
-                    return Err(io::ErrorKind::ConnectionReset.into());
-                }
-                let readable_ns = inner.readable_ns(low_water);
-                if readable_ns <= now {
-                    let room = (buf.capacity() - buf.len()).min(max_bytes);
-                    let count = inner.take(now, low_water, room, buf);
-                    drop(inner);
-                    if 0 < count {
-                        self.inn.room.notify_one();
-                    }
-                    return Ok(count);
-                }
-                readable_ns.min(inner.reset_ns.unwrap_or(u64::MAX))
-            };
-            let timer = self.network.sleep_until(wait_ns);
-            ottla_core::env::until(timer, self.inn.changed.notified()).await;
-        }
+            let (now, mut inner) = (self.network.world.now_ns(), self.inn.lock());
+            let (readable_ns, reset_ns) = (inner.readable_ns(low_water), inner.reset_ns.unwrap_or(u64::MAX));
+            if reset_ns <= now {
+                return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
+            }
+            if now < readable_ns {
+                inner.awaited_bytes = low_water;
+                inner.reader.wait(&self.network.world, cx.waker(), readable_ns.min(reset_ns));
+                return Poll::Pending;
+            }
+            if WINDOW_BYTES <= inner.bytes {
+                self.inn.room.notify_one();
+            }
+            inner.reader = Awaited::default();
+            let room = (buf.capacity() - buf.len()).min(max_bytes);
+            Poll::Ready(Ok(inner.take(now, low_water, room, buf)))
+        })
+        .await
     }
 
     async fn send(&self, queue: &mut OutQueue<SimRegion>) -> io::Result<()> {

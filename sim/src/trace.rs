@@ -20,18 +20,15 @@ pub fn fnv(bytes: &[u8]) -> u64 {
 /// A hash of many bytes: eight at a time, each multiplied and rotated in. It tells runs apart; it keeps
 /// nobody out.
 pub fn hash(bytes: &[u8]) -> u64 {
-    hash_on(0xcbf2_9ce4_8422_2325, bytes)
+    let (words, rest) = bytes.as_chunks();
+    let state = words.iter().fold(0xcbf2_9ce4_8422_2325, |state, word| mix(state, u64::from_le_bytes(*word)));
+    let last = rest.iter().rfold(0, |last, byte| last << 8 | u64::from(*byte));
+    mix(mix(state, last), bytes.len() as u64)
 }
 
-fn hash_on(mut state: u64, bytes: &[u8]) -> u64 {
-    let mut mix = |word: u64| state = (state ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
-    let (words, rest) = bytes.as_chunks();
-    words.iter().for_each(|word| mix(u64::from_le_bytes(*word)));
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
-    mix(u64::from_le_bytes(last));
-    mix(bytes.len() as u64);
-    state
+/// Takes one more word into a hash.
+pub fn mix(hash: u64, word: u64) -> u64 {
+    (hash ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
 }
 
 /// The last lines of a trace. They outlive a run that ends in a panic.
@@ -95,14 +92,16 @@ impl Trace {
 
     /// Adds an event.
     pub fn add(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>) {
-        self.add_with(time_ns, node, event, "");
+        let mut words = std::mem::take(&mut self.event);
+        words.clear();
+        words.write_fmt(event).expect("writing to memory does not fail");
+        self.add_numbers(time_ns, node, &[hash(words.as_bytes())], &words);
+        self.event = words;
     }
 
-    /// The same with a detail for readers: it changes no hash.
-    pub(crate) fn add_with(&mut self, time_ns: u64, node: &str, event: fmt::Arguments<'_>, detail: &str) {
-        self.event.clear();
-        self.event.write_fmt(event).expect("writing to memory does not fail");
-        self.hash = hash_on(hash_on(self.hash ^ time_ns, node.as_bytes()), self.event.as_bytes());
+    /// Adds an event that `numbers` tell from others. Its `words` are for readers, and change no hash.
+    pub(crate) fn add_numbers(&mut self, time_ns: u64, node: &str, numbers: &[u64], words: &str) {
+        self.hash = numbers.iter().copied().fold(mix(mix(self.hash, time_ns), hash(node.as_bytes())), mix);
         self.events += 1;
         if std::thread::panicking() {
             return;
@@ -111,8 +110,7 @@ impl Trace {
             kept.store(value, Ordering::Relaxed);
         }
         if 0 < self.lines.most {
-            let gap = if detail.is_empty() { "" } else { "  " };
-            self.keep(time_ns, node, format_args!("{}{gap}{detail}", self.event));
+            self.keep(time_ns, node, format_args!("{}", words.trim_end()));
         }
     }
 

@@ -7,7 +7,7 @@ use std::{
     io,
     sync::{
         Arc, Mutex, MutexGuard,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicI64, Ordering},
     },
     thread,
     time::Duration,
@@ -89,9 +89,17 @@ pub(crate) struct Life {
     /// How often its machine had lost power.
     pub(crate) kernel: u64,
     pub(crate) boot_ns: u64,
+    pub(crate) machine: Arc<Machine>,
+    ended: AtomicBool,
+}
+
+/// The clock and the chance of a node, which all its incarnations share.
+#[derive(Debug)]
+pub(crate) struct Machine {
     /// Parts per million that its clock is fast.
     pub(crate) drift_ppm: i64,
-    ended: AtomicBool,
+    wall_offset_ms: AtomicI64,
+    pub(crate) random: Mutex<Stream>,
 }
 
 impl Life {
@@ -109,9 +117,7 @@ pub(crate) struct NodeState {
     /// The current incarnation, while the node is up.
     pub(crate) life: Option<Arc<Life>>,
     handle: Option<NodeHandle>,
-    drift_ppm: i64,
-    pub(crate) wall_offset_ms: i64,
-    pub(crate) random: Stream,
+    machine: Arc<Machine>,
 }
 
 pub(crate) struct State {
@@ -224,7 +230,8 @@ impl World {
             images: 0,
             trap: None,
         };
-        let (state, timers, time) = (Mutex::new(state), Timers::default(), TimeHandle::current());
+        let time = TimeHandle::current();
+        let (state, timers) = (Mutex::new(state), Timers::new(&time));
         let world = World(Arc::new(Inner { state, timers, handle, time, keeps_trace }));
         let keeper = world.0.handle.create_node().name(TIMEKEEPER).build();
         drop(keeper.spawn(keep_time(world.clone())));
@@ -238,10 +245,6 @@ impl World {
     /// Whether nobody up this thread's stack holds the state.
     pub(crate) fn is_free(&self) -> bool {
         self.0.state.try_lock().is_ok()
-    }
-
-    pub(crate) fn time(&self) -> &TimeHandle {
-        &self.0.time
     }
 
     pub(crate) fn timers(&self) -> &Timers {
@@ -258,9 +261,12 @@ impl World {
     }
 
     /// The wall clock of a node: drifts, and jumps when it is told to.
-    pub(crate) fn wall_ms(&self, node: &NodeState) -> i64 {
+    pub(crate) fn wall_ms(&self, machine: &Machine) -> i64 {
         let elapsed_ms = (self.now_ns() / 1_000_000) as i64;
-        EPOCH_MS + elapsed_ms + elapsed_ms * node.drift_ppm / 1_000_000 + node.wall_offset_ms
+        EPOCH_MS
+            + elapsed_ms
+            + elapsed_ms * machine.drift_ppm / 1_000_000
+            + machine.wall_offset_ms.load(Ordering::Relaxed)
     }
 
     /// Waits for simulated time.
@@ -275,15 +281,20 @@ impl World {
 
     /// Adds an event to the trace.
     pub fn trace(&self, node: &str, event: fmt::Arguments<'_>) {
-        self.trace_with(node, event, String::new);
+        let (now, mut state) = (self.now_ns(), self.state());
+        state.trace.add(now, node, event);
+        self.spring_trap(state, node);
     }
 
-    /// The same with what helps a reader; that is made only where the trace is kept.
-    pub(crate) fn trace_with(&self, node: &str, event: fmt::Arguments<'_>, detail: impl FnOnce() -> String) {
-        let detail = if self.0.keeps_trace { detail() } else { String::new() };
-        let now = self.now_ns();
-        let mut state = self.state();
-        state.trace.add_with(now, node, event, &detail);
+    /// Adds a frequent event. Its `numbers` tell it from others, and its `words` are made only where the trace is kept.
+    pub(crate) fn trace_numbers(&self, node: &str, numbers: &[u64], words: impl FnOnce() -> String) {
+        let words = if self.0.keeps_trace { words() } else { String::new() };
+        let (now, mut state) = (self.now_ns(), self.state());
+        state.trace.add_numbers(now, node, numbers, &words);
+        self.spring_trap(state, node);
+    }
+
+    fn spring_trap(&self, mut state: MutexGuard<'_, State>, node: &str) {
         let events = state.trace.events();
         if let Some((number, mut trap)) = state.trap.take_if(|(number, _)| *number <= events) {
             drop(state);
@@ -356,9 +367,11 @@ impl World {
             has_power: true,
             life: None,
             handle: None,
-            drift_ppm: (draws.bits("drift", entity, 0) % 401) as i64 - 200,
-            wall_offset_ms: (draws.bits("offset", entity, 0) % 2001) as i64 - 1000,
-            random: draws.stream("node", entity),
+            machine: Arc::new(Machine {
+                drift_ppm: (draws.bits("drift", entity, 0) % 401) as i64 - 200,
+                wall_offset_ms: AtomicI64::new((draws.bits("offset", entity, 0) % 2001) as i64 - 1000),
+                random: Mutex::new(draws.long_stream("node", entity)),
+            }),
         });
         assert!(node.life.is_none(), "{name} is up");
         node.incarnation += 1;
@@ -369,7 +382,7 @@ impl World {
             incarnation,
             kernel: node.kernel,
             boot_ns: now,
-            drift_ppm: node.drift_ppm,
+            machine: node.machine.clone(),
             ended: AtomicBool::new(false),
         });
         node.life = Some(life.clone());
@@ -502,7 +515,8 @@ impl World {
         {
             let mut state = self.state();
             state.counts.clock_jumps += 1;
-            state.nodes.get_mut(name).expect("the node was booted").wall_offset_ms += by_ms;
+            let node = state.nodes.get(name).expect("the node was booted");
+            node.machine.wall_offset_ms.fetch_add(by_ms, Ordering::Relaxed);
         }
         self.trace(name, format_args!("clock jumps by {by_ms} ms"));
     }
@@ -550,7 +564,7 @@ impl World {
     pub fn clock_error_ms(&self, name: &str) -> i64 {
         let state = self.state();
         let elapsed_ms = (self.now_ns() / 1_000_000) as i64;
-        state.nodes.get(name).map_or(0, |node| self.wall_ms(node) - EPOCH_MS - elapsed_ms)
+        state.nodes.get(name).map_or(0, |node| self.wall_ms(&node.machine) - EPOCH_MS - elapsed_ms)
     }
 
     /// Takes away what a file of a node that is down holds, in the cache and on the medium; says whether there is such a

@@ -1,6 +1,9 @@
 //! Judges a history: what was acknowledged is there, in order, unchanged, and as often as promised.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use ottla_core::gather::Gather;
 
@@ -95,6 +98,7 @@ pub fn check(clients: &[ClientHistory], contents: &Contents, removed: &Removed) 
 /// Finds a transaction of which only a part is stored, over all partitions. Records that were removed on
 /// purpose do not count.
 fn torn(clients: &[ClientHistory], contents: &Contents) -> Option<String> {
+    clients.iter().flat_map(|client| &client.records).find_map(|sent| sent.transaction)?;
     let stored: BTreeMap<i32, BTreeSet<&[u8]>> = contents
         .iter()
         .map(|(partition, records)| (*partition, records.iter().map(|(_, value)| &value[..]).collect()))
@@ -154,7 +158,7 @@ fn lost(client: &ClientHistory, stored: &[(i64, Vec<u8>)], removed: &Removed) ->
     let partition = client.partition;
     let is_cut = removed.anywhere || removed.below.contains_key(&partition);
     let first = stored.first().map_or(0, |(offset, _)| *offset);
-    let values: BTreeSet<&[u8]> = stored.iter().map(|(_, value)| &value[..]).gather();
+    let values = LazyCell::new(|| stored.iter().map(|(_, value)| &value[..]).gather::<BTreeSet<_>>());
     client.records.iter().find_map(|sent| {
         let (value, Outcome::Acknowledged(offset)) = (&sent.value, sent.outcome) else { return None };
         let is_emptied = stored.is_empty() && removed.young.is_some();

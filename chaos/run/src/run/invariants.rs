@@ -11,6 +11,7 @@ use ottla_broker::{
 };
 use ottla_core::{
     controller::Image,
+    gather::Gather,
     record::BatchView,
     types::{LeaderEpoch, NodeId, Offset, PartitionIndex, Uuid},
 };
@@ -40,6 +41,8 @@ pub(super) struct Kept {
 /// The known part of one replica's log.
 #[derive(Default)]
 struct Log {
+    /// Where its partition is in [`Invariants::partitions`].
+    partition: usize,
     /// The process and the cuts that it was read in.
     read_in: (u64, u64),
     units: Vec<Unit>,
@@ -56,26 +59,37 @@ struct Committed {
     units: Vec<Unit>,
 }
 
+/// All that was seen of one partition, on any node.
+#[derive(Default)]
+struct Seen {
+    committed: Committed,
+    leaders: BTreeMap<LeaderEpoch, usize>,
+    /// Every batch, and every record of a compacted log, by who appended it and where it is.
+    appended: BTreeMap<LeaderEpoch, BTreeMap<Offset, Unit>>,
+    /// Where each key of a compacted log was written last, by its hash.
+    last_written: BTreeMap<u64, Offset>,
+    /// The generations of the members' group, by who appended them.
+    generations: BTreeMap<LeaderEpoch, Generations>,
+}
+
+/// A replica in one look, with its node.
+type Replica<'a> = (&'a Up<'a>, ReplicaState);
+
 /// The memory of a run.
 #[derive(Default)]
 pub(super) struct Invariants {
     /// Whether a replica that lacks committed records may lead.
     unclean: bool,
-    logs: BTreeMap<(usize, Place), Log>,
-    committed: BTreeMap<Place, Committed>,
-    leaders: BTreeMap<(Place, LeaderEpoch), usize>,
+    /// The log of each replica with its node, in the order of the last look.
+    logs: Vec<((usize, Place), Log)>,
+    partitions: Vec<Seen>,
+    numbers: BTreeMap<Place, usize>,
     quorum_leaders: BTreeMap<LeaderEpoch, NodeId>,
     images: BTreeMap<Offset, Arc<Image>>,
     /// The one that each node had when it was last looked at.
     compared: BTreeMap<usize, (Offset, Arc<Image>)>,
     /// The latest of them, whether anybody who has it is up or not.
     newest: (Offset, Arc<Image>),
-    /// Every batch that was ever seen, and every record of a compacted log, by where it is and who appended it.
-    appended: BTreeMap<(Place, LeaderEpoch, Offset), Unit>,
-    /// Where each key of a compacted log was written last, by its hash.
-    last_written: BTreeMap<(Place, u64), Offset>,
-    /// The generations of the members' group by where they were written, and who appended them.
-    generations: BTreeMap<(Place, LeaderEpoch), Generations>,
     /// Replicas whose disks have changed what was written: what they hold is not compared.
     pub(super) rotten: BTreeSet<(usize, i32)>,
     /// How often something was looked at.
@@ -95,7 +109,7 @@ impl Invariants {
     pub(super) fn kept(&self, node: usize, incarnation: u64, running: &Running<SimEnv>) -> Vec<Kept> {
         let image = running.quorum().image;
         let kept = |state: ReplicaState| {
-            let log = self.logs.get(&(node, (state.topic_id, state.index)))?;
+            let (_, log) = self.logs.iter().find(|(of, _)| *of == (node, (state.topic_id, state.index)))?;
             let topic = image.topic_by_id(state.topic_id)?;
             let partition = (topic.name.to_string(), state.index);
             let is_same = log.read_in == (incarnation, state.cuts);
@@ -115,13 +129,14 @@ impl Invariants {
     /// Returns the generations of the members' group that were committed, also those that compaction has removed since.
     pub(super) fn generations(&self) -> Generations {
         let mut committed = Generations::new();
-        for ((place, epoch), generations) in &self.generations {
-            let Some(known) = self.committed.get(place) else { continue };
-            let is_committed = |at: i64| {
-                let found = known.units.binary_search_by_key(&Offset(at), |unit| unit.base);
-                found.is_ok_and(|found| known.units[found].epoch == *epoch)
-            };
-            committed.extend(generations.iter().filter(|(at, _)| is_committed(**at)));
+        for Seen { committed: known, generations, .. } in &self.partitions {
+            for (epoch, generations) in generations {
+                let is_committed = |at: i64| {
+                    let found = known.units.binary_search_by_key(&Offset(at), |unit| unit.base);
+                    found.is_ok_and(|found| known.units[found].epoch == *epoch)
+                };
+                committed.extend(generations.iter().filter(|(at, _)| is_committed(**at)));
+            }
         }
         committed
     }
@@ -142,27 +157,20 @@ impl Invariants {
                 self.newest = (view.replayed, view.image.clone());
             }
         }
-        let mut states = Vec::new();
-        for (node, incarnation, running) in up {
-            for state in running.replicas() {
-                self.read_log(*node, *incarnation, running, &state)?;
-                states.push((*node, *incarnation, state));
-            }
+        let mut states: Vec<Replica<'_>> = Vec::with_capacity(self.logs.len());
+        for node @ (.., running) in up {
+            states.extend(running.replicas().into_iter().map(|state| (node, state)));
         }
-        // A replica that moved away and comes back has a log of its own again.
-        if self.logs.len() != states.len() {
-            let is_there = |node: usize, place: Place| {
-                states.iter().any(|(n, _, s)| *n == node && (s.topic_id, s.index) == place)
-            };
-            self.logs.retain(|(node, place), _| is_there(*node, *place));
+        self.line_up(&states);
+        for (number, replica) in states.iter().enumerate() {
+            self.read_log(number, replica)?;
         }
-        for (node, incarnation, state) in &states {
-            self.check_replica(*node, *incarnation, state)?;
+        for (number, replica) in states.iter().enumerate() {
+            self.check_replica(number, replica)?;
         }
         let newest = self.newest.1.clone();
-        for (leader, _, state) in states.iter().filter(|(_, _, s)| s.leads) {
-            let view = up.iter().zip(&views).find(|((node, ..), _)| node == leader).map(|(_, view)| view);
-
+        for (number, ((leader, ..), state)) in states.iter().enumerate().filter(|(_, (_, state))| state.leads)
+        {
             let counts = |node: usize| {
                 // A copy that the controller knows to be damaged is fetched again, whether the leader's node knows that or not.
                 if newest
@@ -173,15 +181,31 @@ impl Invariants {
                 }
                 let own =
                     up.iter().find(|(other, ..)| *other == node).map(|(.., running)| running.broker_epoch());
-                view.is_some_and(|view| is_counted(&view.image, state, NodeId(node as i32), own))
+                let view = up.iter().zip(&views).find(|((node, ..), _)| node == leader);
+                view.is_some_and(|(_, view)| is_counted(&view.image, state, NodeId(node as i32), own))
             };
-            self.commit(&states, state, counts)?;
+            self.commit(&states, number, counts)?;
         }
         if self.unclean {
             return Ok(());
         }
 
         self.check_candidates(&newest, &states)
+    }
+
+    /// Gives each replica's log the number that the replica has in this look. A replica that moved away and comes back has a
+    /// log of its own again.
+    fn line_up(&mut self, states: &[Replica<'_>]) {
+        let replicas = || states.iter().map(|((node, ..), state)| (*node, (state.topic_id, state.index)));
+        if replicas().eq(self.logs.iter().map(|(replica, _)| *replica)) {
+            return;
+        }
+        let mut known: BTreeMap<_, _> = self.logs.drain(..).gather();
+        for replica @ (_, place) in replicas() {
+            let partition = *self.numbers.entry(place).or_insert(self.partitions.len());
+            self.partitions.resize_with(self.numbers.len(), Seen::default);
+            self.logs.push((replica, Log { partition, ..known.remove(&replica).unwrap_or_default() }));
+        }
     }
 
     /// RAFT-2, META-3, ISR-2: one leader of the quorum in each epoch, whoever is asked; nodes that have replayed as much
@@ -226,15 +250,9 @@ impl Invariants {
 
     /// Reads what is new in a replica's log. REPL-2: a batch is what it was appended as, and a record in a compacted log.
     /// LOG-8: the last record of a key is not compacted away.
-    fn read_log(
-        &mut self,
-        node: usize,
-        incarnation: u64,
-        running: &Running<SimEnv>,
-        state: &ReplicaState,
-    ) -> Result<(), String> {
-        let place = (state.topic_id, state.index);
-        let log = self.logs.entry((node, place)).or_default();
+    fn read_log(&mut self, number: usize, (up, state): &Replica<'_>) -> Result<(), String> {
+        let (node, incarnation, running) = **up;
+        let (place, log) = ((state.topic_id, state.index), &mut self.logs[number].1);
         // A copy that was found damaged is fetched again from an empty log, once the controller knows of it.
         let is_replaced = state.log_end < log.watermark.1
             && self.newest.1.partition(place.0, place.1).is_some_and(|p| p.damaged.contains(&(node as i32)));
@@ -257,17 +275,17 @@ impl Invariants {
         let Some(topic) = image.topic_by_id(place.0) else { return Ok(()) };
         let is_compacted = is_compacted(topic);
         let mut wrong = None;
-        let (appended, last_written, mut gone) = (&mut self.appended, &mut self.last_written, Vec::new());
-        let (is_of_groups, generations) = (topic.name.as_str() == OFFSETS_TOPIC, &mut self.generations);
+        let Seen { appended, last_written, generations, .. } = &mut self.partitions[log.partition];
+        let (is_of_groups, mut gone) = (topic.name.as_str() == OFFSETS_TOPIC, Vec::new());
         let read = running.read_replica(place.0, place.1, from, state.readable_end, |bytes| {
             if is_of_groups {
                 let epoch = BatchView::new(bytes).expect("it is whole").leader_epoch();
-                generations.entry((place, epoch)).or_default().extend(generations_of(bytes));
+                generations.entry(epoch).or_default().extend(generations_of(bytes));
             }
             // A compacted batch may begin earlier than what it took the place of.
             for unit in units(bytes, is_compacted).into_iter().filter(|unit| from < unit.end) {
                 let (at, epoch) = (unit.base, unit.epoch);
-                let known = appended.entry((place, epoch, at)).or_insert(unit);
+                let known = appended.entry(epoch).or_default().entry(at).or_insert(unit);
                 if !known.agrees(&unit) {
                     wrong = Some(format!(
                         "REPL-2: node {node} has another batch at offset {at} in epoch {epoch} of {}-{} than another node",
@@ -278,7 +296,7 @@ impl Invariants {
                     *known = unit;
                 }
                 if let Some(key) = known.key {
-                    let last = last_written.entry((place, key)).or_insert(at);
+                    let last = last_written.entry(key).or_insert(at);
                     *last = at.max(*last);
                     gone.extend((known.is_kept && unit.is_gone()).then_some((key, at)));
                 }
@@ -287,7 +305,7 @@ impl Invariants {
         });
         // Offline, or gone by now.
         let _ = read;
-        if let Some((_, at)) = gone.into_iter().find(|(key, at)| last_written[&(place, *key)] == *at) {
+        if let Some((_, at)) = gone.into_iter().find(|(key, at)| last_written[key] == *at) {
             return Err(format!(
                 "LOG-8: node {node} has compacted the last record of a key away, at offset {at} of {}-{}",
                 topic.name, place.1
@@ -298,10 +316,11 @@ impl Invariants {
 
     /// REPL-3: one leader in each epoch. REPL-4: a high watermark never falls within an epoch, and never exceeds the
     /// log.
-    fn check_replica(&mut self, node: usize, incarnation: u64, state: &ReplicaState) -> Result<(), String> {
-        let place = (state.topic_id, state.index);
+    fn check_replica(&mut self, number: usize, (up, state): &Replica<'_>) -> Result<(), String> {
+        let (node, incarnation, _) = **up;
+        let (place, log) = ((state.topic_id, state.index), &mut self.logs[number].1);
         if state.leads {
-            let known = *self.leaders.entry((place, state.epoch)).or_insert(node);
+            let known = *self.partitions[log.partition].leaders.entry(state.epoch).or_insert(node);
             if known != node {
                 return Err(format!(
                     "REPL-3: nodes {known} and {node} lead {}-{} in epoch {}",
@@ -312,7 +331,6 @@ impl Invariants {
         if state.log_end < state.high_watermark {
             return Err(format!("REPL-4: node {node}'s high watermark exceeds its log: {state:?}"));
         }
-        let log = self.logs.entry((node, place)).or_default();
         let (epoch, watermark) = log.watermark;
         if log.read_in.0 == incarnation && epoch == state.epoch && state.high_watermark < watermark {
             return Err(format!("REPL-4: node {node}'s high watermark fell from {watermark}: {state:?}"));
@@ -326,14 +344,15 @@ impl Invariants {
     /// away, and come back with nothing. `counts` says which other nodes are judged.
     fn commit(
         &mut self,
-        states: &[(usize, u64, ReplicaState)],
-        leader: &ReplicaState,
+        states: &[Replica<'_>],
+        number: usize,
         counts: impl Fn(usize) -> bool,
     ) -> Result<(), String> {
+        let (leader, log) = (&states[number].1, &self.logs[number].1);
         let place = (leader.topic_id, leader.index);
-        for (node, _, other) in states {
+        for (((node, ..), other), (_, others)) in states.iter().zip(&self.logs) {
             let counts = || leader.maximal_in_sync.contains(&(*node as i32)) && counts(*node);
-            let is_same = (other.topic_id, other.index) == place && other.epoch <= leader.epoch;
+            let is_same = others.partition == log.partition && other.epoch <= leader.epoch;
             if is_same && other.kept_end < leader.high_watermark && counts() {
                 return Err(format!(
                     "REPL-5: {}-{} is committed up to {} in epoch {}, and node {node}, which is in sync or proposed, lacks offset {} on disk",
@@ -341,12 +360,10 @@ impl Invariants {
                 ));
             }
         }
-        let committed = self.committed.entry(place).or_default();
+        let committed = &mut self.partitions[log.partition].committed;
         if leader.high_watermark <= committed.end {
             return Ok(());
         }
-        let node = states.iter().find(|(_, _, s)| std::ptr::eq(s, leader)).map_or(0, |(node, _, _)| *node);
-        let log = &self.logs[&(node, place)];
         let from = log.units.partition_point(|unit| unit.base < committed.end);
         for unit in log.units[from..].iter().take_while(|unit| unit.end <= leader.high_watermark) {
             committed.units.push(*unit);
@@ -356,15 +373,10 @@ impl Invariants {
     }
 
     /// REPL-6: whoever could be elected, in sync or eligible, has everything that was ever committed, on disk.
-    fn check_candidates(
-        &mut self,
-        image: &Image,
-        states: &[(usize, u64, ReplicaState)],
-    ) -> Result<(), String> {
-        for (node, _, state) in states {
+    fn check_candidates(&mut self, image: &Image, states: &[Replica<'_>]) -> Result<(), String> {
+        for (((node, ..), state), (_, log)) in states.iter().zip(&mut self.logs) {
             let place = (state.topic_id, state.index);
-            let Some(committed) = self.committed.get(&place) else { continue };
-            let log = self.logs.get_mut(&(*node, place)).expect("it was read");
+            let committed = &self.partitions[log.partition].committed;
             if committed.end <= state.kept_end && log.compared == log.units.len() {
                 continue;
             }

@@ -49,7 +49,14 @@ pub(super) fn units(bytes: &[u8], is_compacted: bool) -> Vec<Unit> {
     let view = BatchView::new(bytes).expect("it is whole");
     let (base, end, epoch) = (view.base_offset(), view.last_offset() + 1, view.leader_epoch());
     if !is_compacted {
-        return vec![Unit { base, end, epoch, hash: trace::fnv(bytes), key: None, is_kept: false }];
+        return vec![Unit {
+            base,
+            end,
+            epoch,
+            hash: trace::hash(bytes).max(GONE + 1),
+            key: None,
+            is_kept: false,
+        }];
     }
     let gone =
         |at| Unit { base: Offset(at), end: Offset(at + 1), epoch, hash: GONE, key: None, is_kept: false };
@@ -57,9 +64,9 @@ pub(super) fn units(bytes: &[u8], is_compacted: bool) -> Vec<Unit> {
     let plain = plain(&view).expect("nobody has damaged it");
     for record in records(&plain) {
         let written_at = view.base_timestamp().wrapping_add(record.timestamp_delta);
-        let content = format!("{written_at} {:?} {:?}", record.key, record.value);
+        let content = [record.key, record.value].map(|bytes| bytes.map_or(0, trace::hash));
         let unit = &mut units[record.offset_delta as usize];
-        unit.hash = trace::fnv(content.as_bytes()).max(GONE + 1);
+        unit.hash = content.into_iter().fold(trace::mix(0, written_at as u64), trace::mix).max(GONE + 1);
         unit.key = record.key.map(trace::fnv);
         unit.is_kept = !view.is_control() && !view.is_transactional() && record.value.is_some();
     }
