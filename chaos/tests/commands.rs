@@ -138,7 +138,7 @@ fn repetition_is_counted_without_idempotence() {
 fn a_partition_without_a_leader_is_no_loss_and_softened_faults_are_told() {
     let dir = tempdir().unwrap();
     // With this seed the disks happen to keep all records, which no broker can know.
-    let faults = "--fault 'crash followers @2 10s' --fault '2 power replicas @6' --from 6";
+    let faults = "--fault 'crash followers @2 10s' --fault '2 power replicas @6' --from 20";
     let [told, _] = chaos(&dir, &format!("ask --min-in-sync 2 --flush page-cache {faults} --runs 1"), 1);
     assert!(
         line(&told, "loss").starts_with("not known") && line(&told, "unavailability").starts_with("in 1"),
