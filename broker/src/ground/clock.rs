@@ -30,8 +30,9 @@ pub(crate) struct ComparedClock {
 
 #[derive(Clone, Copy, Debug)]
 struct Compared {
-    skew_ms: i64,
-    /// Both clocks of this node when the answer came.
+    /// `None` if the controller knew no other clock.
+    skew_ms: Option<i64>,
+    /// Both clocks of this node when it asked. The wall clock may be set before the answer comes.
     wall: Timestamp,
     now: Mono,
 }
@@ -40,13 +41,13 @@ impl Compared {
     /// The skew by now: a wall clock that was set since then has moved against the monotonic one.
     fn at(&self, wall: Timestamp, now: Mono) -> i64 {
         let jump_ms = wall.0 - self.wall.0 - now.since(self.now).as_millis() as i64;
-        self.skew_ms.saturating_add(jump_ms)
+        self.skew_ms.unwrap_or(0).saturating_add(jump_ms)
     }
 }
 
 impl ComparedClock {
     /// The wall clock; where it is far behind the other brokers', theirs. What is stamped by a clock that is set right later
-    /// would look old at once.
+    /// would look old at once. Without peers, a step back counts from the next heartbeat on: one may have come by then.
     pub(crate) fn wall<E: Env>(&self, env: &E) -> Timestamp {
         let (wall, compared) = (env.wall(), *self.compared.lock().expect(NO_PANIC));
         let skew_ms = compared.map_or(0, |compared| compared.at(wall, env.now()));
@@ -57,13 +58,14 @@ impl ComparedClock {
     /// is no peer to compare it with. The time that a heartbeat takes to the controller is an error of it.
     pub(crate) fn skew_ms<E: Env>(&self, env: &E) -> Option<i64> {
         let compared = *self.compared.lock().expect(NO_PANIC);
-        compared.map(|compared| compared.at(env.wall(), env.now()))
+        compared
+            .filter(|compared| compared.skew_ms.is_some())
+            .map(|compared| compared.at(env.wall(), env.now()))
     }
 
-    /// Takes the controller's answer: how far this clock is ahead, if it knows another one.
-    pub(crate) fn hear_skew<E: Env>(&self, env: &E, skew_ms: Option<i64>) {
-        let compared = |skew_ms| Compared { skew_ms, wall: env.wall(), now: env.now() };
-        *self.compared.lock().expect(NO_PANIC) = skew_ms.map(compared);
+    /// Takes the controller's answer to a heartbeat of this time: how far this clock was ahead, if it knows another one.
+    pub(crate) fn hear_skew(&self, wall: Timestamp, now: Mono, skew_ms: Option<i64>) {
+        *self.compared.lock().expect(NO_PANIC) = Some(Compared { skew_ms, wall, now });
     }
 
     pub(crate) fn expiry(&self) -> Expiry {
@@ -100,7 +102,7 @@ mod tests {
 
     #[test]
     fn a_jump_between_two_heartbeats_shows_at_once() {
-        let compared = Compared { skew_ms: 4, wall: Timestamp(1_000_000), now: Mono(5_000_000_000) };
+        let compared = Compared { skew_ms: Some(4), wall: Timestamp(1_000_000), now: Mono(5_000_000_000) };
         let at = |wall_ms, now_ms: u64| compared.at(Timestamp(wall_ms), Mono(now_ms * 1_000_000));
         assert_eq!(at(1_000_700, 5_700), 4, "both clocks went on");
         assert_eq!(at(4_600_700, 5_700), 3_600_004, "set one hour ahead");

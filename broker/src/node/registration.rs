@@ -172,6 +172,7 @@ impl<E: Env> Broker<E> {
         wants_fence: bool,
         wants_shutdown: bool,
     ) -> Result<HeartbeatReply, ErrorCode> {
+        let (wall, now) = (self.env.wall(), self.env.now());
         let beat = Heartbeat {
             node: self.node,
             epoch: self.channel.epoch(),
@@ -180,7 +181,7 @@ impl<E: Env> Broker<E> {
             wants_fence,
             wants_shutdown,
             is_disk_full: self.replicas.room().check(0).is_err(),
-            wall: Some(self.env.wall()),
+            wall: Some(wall),
             doubted_ms: self.clock.doubted_ms(),
             round_trip: self.channel.round_trip(),
             newest_kind: NEWEST_KIND,
@@ -190,7 +191,7 @@ impl<E: Env> Broker<E> {
         // A new controller has not heard from the peers yet: its first answers take nothing back.
         let is_peer = |b: &BrokerImage| b.node != self.node && b.is_active();
         if reply.clock_skew_ms.is_some() || !self.quorum.image().brokers().any(is_peer) {
-            self.clock.hear_skew(&self.env, reply.clock_skew_ms);
+            self.clock.hear_skew(wall, now, reply.clock_skew_ms);
         }
         self.clock.hear_doubted(reply.doubted_ms);
         self.channel.reach.heard_controller(self.env.now());

@@ -368,8 +368,10 @@ fn an_answer_may_be_slow_but_not_silent() {
 fn a_wrong_clock_ends_no_offsets() {
     const YEAR_MS: i64 = 365 * 86_400_000;
     // The clock of the coordinator is wrong when the offsets are committed, or when they are looked at.
-    for (before_ms, after_ms) in [(0, 10 * YEAR_MS), (-2 * YEAR_MS, 2 * YEAR_MS)] {
-        run(6, 0, move |world| async move {
+    let jumps = [(0, 10 * YEAR_MS), (-2 * YEAR_MS, 2 * YEAR_MS)];
+    // With some seeds it was the first broker, and has heard of no other clock yet.
+    for (seed, (before_ms, after_ms)) in (1..=12).flat_map(|seed| jumps.map(|jump| (seed, jump))) {
+        run(seed, 0, move |world| async move {
             let client = cluster(&world, 2).await;
             let env = client.env().clone();
             let deadline = env.now() + Duration::from_secs(20);
