@@ -127,6 +127,18 @@ impl Pipe {
     }
 }
 
+/// A read in progress. Once it is given up, later bytes wake nobody: that would hide a wake-up that the reader has lost.
+struct Reading<'a>(&'a Pipe);
+
+impl Drop for Reading<'_> {
+    fn drop(&mut self) {
+        // The lock is poisoned after a panic.
+        if let Ok(mut inner) = self.0.inner.lock() {
+            inner.reader = Awaited::default();
+        }
+    }
+}
+
 /// Connections that a port has not accepted yet.
 #[derive(Default)]
 struct Port {
@@ -549,6 +561,7 @@ impl Stream for SimStream {
 
     async fn recv(&self, buf: &mut BytesMut, max_bytes: usize) -> io::Result<usize> {
         let low_water = self.low_water.load(Ordering::Relaxed);
+        let _reading = Reading(&self.inn);
         poll_fn(|cx| {
             self.network.alive()?;
             let (now, mut inner) = (self.network.world.now_ns(), self.inn.lock());
@@ -564,7 +577,6 @@ impl Stream for SimStream {
             if WINDOW_BYTES <= inner.bytes {
                 self.inn.room.notify_one();
             }
-            inner.reader = Awaited::default();
             let room = (buf.capacity() - buf.len()).min(max_bytes);
             Poll::Ready(Ok(inner.take(now, low_water, room, buf)))
         })
