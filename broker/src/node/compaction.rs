@@ -112,7 +112,7 @@ impl<E: Env> Cleaner<E> {
         }
         due.sort_by(|(a, _), (b, _)| b.total_cmp(a));
         for (_, partition) in &due {
-            if self.may_compact(partition) {
+            if self.may_compact(partition, resting) {
                 self.compact_or_rest(partition, resting).await;
                 self.metrics.compactions_due.dec();
                 self.compact_urgent(resting).await;
@@ -126,26 +126,33 @@ impl<E: Env> Cleaner<E> {
     async fn compact_urgent(&self, resting: &mut Rests) {
         let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
         let is_urgent = |dirt: Dirt| dirt.is_due && URGENT_BYTES <= dirt.bytes;
-        for partition in
-            self.replicas.internal(|p| p.dirt_after_checkpoint(now, &expiry).is_some_and(is_urgent))
-        {
-            if self.is_rested(&partition, resting) && self.may_compact(&partition) {
-                self.replicas.flusher.checkpoint_some(std::slice::from_ref(&partition)).await;
-                self.compact_or_rest(&partition, resting).await;
-                self.replicas.flusher.checkpoint_compacted().await;
+        let mut urgent =
+            self.replicas.internal(|p| p.dirt_after_checkpoint(now, &expiry).is_some_and(is_urgent));
+        urgent.retain(|partition| self.may_compact(partition, resting));
+        if urgent.is_empty() {
+            return;
+        }
+        let is_covered = self.replicas.flusher.checkpoint_some(&urgent).await;
+        for partition in &urgent {
+            if !is_covered {
+                resting.insert(partition.id(), Resting { until: self.env.now() + REST[0], rest: REST[0] });
+            } else if self.may_compact(partition, resting) {
+                self.compact_or_rest(partition, resting).await;
             }
         }
+        self.replicas.flusher.checkpoint_compacted().await;
     }
 
     fn is_rested(&self, partition: &Partition<E>, resting: &Rests) -> bool {
         resting.get(&partition.id()).is_none_or(|resting| resting.until <= self.env.now())
     }
 
-    fn may_compact(&self, partition: &Partition<E>) -> bool {
+    fn may_compact(&self, partition: &Partition<E>, resting: &Rests) -> bool {
         let (image, place) = (self.quorum.image(), partition.id());
         // A slow move could copy a record and miss its tombstone.
         let is_moving = image.partition(place.topic, place.index).is_some_and(|p| !p.adding.is_empty());
-        image.is_finalized() && !is_moving && !self.replicas.room().is_full() && self.quorum.is_recent()
+        let may_any = image.is_finalized() && !self.replicas.room().is_full() && self.quorum.is_recent();
+        may_any && !is_moving && self.is_rested(partition, resting)
     }
 
     async fn compact_or_rest(&self, partition: &Partition<E>, resting: &mut Rests) {

@@ -190,7 +190,8 @@ impl<E: Env> Broker<E> {
         let reply = self.channel.heartbeat(&beat).await?;
         // A new controller has not heard from the peers yet: its first answers take nothing back.
         let is_peer = |b: &BrokerImage| b.node != self.node && b.is_active();
-        if reply.clock_skew_ms.is_some() || !self.quorum.image().brokers().any(is_peer) {
+        let is_news = reply.clock_skew_ms.is_some() || self.clock.skew_ms(&self.env).is_none();
+        if is_news || !self.quorum.image().brokers().any(is_peer) {
             self.clock.hear_skew(wall, now, reply.clock_skew_ms);
         }
         self.clock.hear_doubted(reply.doubted_ms);

@@ -5,6 +5,7 @@
 //! MiB.
 
 use std::{
+    collections::BTreeSet,
     io,
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -76,6 +77,7 @@ impl<E: Env> Flusher<E> {
             // One checkpoint is enough for all that begin at about the same time.
             self.env.sleep(YOUNG_PAUSE).await;
             let (young, began) = (self.shared.queues.young.take(), self.env.now());
+            // After a failure the partitions are noted again.
             self.checkpoint_some(&young).await;
             young.iter().for_each(|partition| partition.tried_to_name());
             // The disk is there for others, too.
@@ -83,14 +85,10 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Syncs some partitions, and writes their recovery points down.
-    pub(crate) async fn checkpoint_some(&self, partitions: &[Arc<Partition<E>>]) {
+    /// Syncs some partitions, and writes their recovery points down; says whether those are durable.
+    pub(crate) async fn checkpoint_some(&self, partitions: &[Arc<Partition<E>>]) -> bool {
         let _turn = self.turn.lock().await;
-        if !self.cover(partitions).await {
-            return;
-        }
-        // After a failure the partitions are noted again.
-        let _ = self.write_recovery_points().await;
+        self.cover(partitions).await && self.write_recovery_points().await.is_ok()
     }
 
     /// Writes the high watermarks down while they rise. After a crash, a partition serves its records up to there before enough
@@ -118,7 +116,9 @@ impl<E: Env> Flusher<E> {
         let _turn = self.turn.lock().await;
         self.shared.queues.synced_bytes.store(0, Ordering::Relaxed);
         self.count_partitions();
-        let touched = self.shared.queues.touched.take();
+        let (mut touched, mut seen) = (self.shared.queues.touched.take(), BTreeSet::new());
+        // A partition enters again after each checkpoint of its own.
+        touched.retain(|partition| seen.insert(Arc::as_ptr(partition).addr()));
         if !self.cover(&touched).await {
             return false;
         }
