@@ -198,7 +198,7 @@ pub const ALL: &[Mutant] = &[
         0,
     ),
     Mutant {
-        near: 130,
+        near: 214,
         ..mutant(
             "broker/doubts-nothing",
             "KIP-966: an unclean shutdown that nobody notices",
