@@ -124,6 +124,7 @@ fn the_guilty_step_is_named() {
         ("compaction/syncs-nothing", "logs ERROR"),
         ("transaction/forgets-what-is-prepared", "no marker ever follows"),
         ("fetcher/fetches-before-sync", "fetches again before it has synced"),
+        ("replica/cuts-at-high-watermark", "truncates its log"),
         ("controller/knows-no-eligible", "nobody leads"),
         ("flusher/syncs-no-directories", "whose name no sync of a directory covered"),
         ("producer/appends-duplicates", "sends a batch again"),

@@ -56,6 +56,13 @@ pub(super) fn of<'a>(violation: &str, culprit: &Culprit, life: &'a [Step]) -> Ve
             let proposal = last.filter(|step| step.kind == Kind::Proposal);
             with_causes(&life[at], &life[..at], named.as_deref()).into_iter().chain(proposal).collect()
         }
+        Some(at) if violation.starts_with("REPL-6") && life[at].kind == Kind::Loss => {
+            // The loss is a violation because the controller still counts on the node.
+            let mut steps = with_causes(&life[at], &life[..at], named.as_deref());
+            let trust = life[..at].iter().rfind(|step| step.kind == Kind::Decision);
+            steps.extend(trust.filter(|trust| steps[0].at < trust.at));
+            steps
+        }
         Some(at) => with_causes(&life[at], &life[..at], named.as_deref()),
         None if violation.starts_with("CHANGED") || violation.starts_with("LOST") => unseen_loss(life),
         None => Vec::new(),
@@ -124,7 +131,13 @@ fn with_causes<'a>(step: &'a Step, earlier: &'a [Step], named: Option<&str>) -> 
             earlier.iter().find(|s| s.kind == Kind::Disk),
             last(&|s| s.what.starts_with("sends a batch again")),
         ],
-        Kind::Commit => [last(&|s| s.kind == Kind::Decision), last(&|s| of_named(s) && s.kind == Kind::Disk)],
+        Kind::Commit => {
+            // A fetch tells the leader that the record is kept, whatever sync follows.
+            let is_own = |s: &Step| of_named(s) && s.kind == Kind::Disk;
+            let fetch = last(&|s| is_own(s) && !s.what.starts_with("begins a sync"))
+                .filter(|s| s.what.starts_with("fetches"));
+            [last(&|s| s.kind == Kind::Decision), fetch.or_else(|| last(&is_own))]
+        }
         Kind::Decision if named.is_none() => [last(&|s| s.kind == Kind::Fault), None],
         // The node has a record that it should have cut after the election.
         Kind::Decision => {

@@ -110,7 +110,10 @@ pub(super) fn of(
                 }
                 // The fetcher has told most cuts, with their reason.
                 Some("truncates")
-                    if steps.iter().rfind(|s| s.node == event.node).is_none_or(|s| s.kind != Kind::Cut) =>
+                    if steps
+                        .iter()
+                        .rfind(|s| s.node == event.node)
+                        .is_none_or(|s| !s.what.starts_with(&cuts)) =>
                 {
                     steps.push(event.step(Kind::Cut, what))
                 }
