@@ -132,11 +132,11 @@ fn with_causes<'a>(step: &'a Step, earlier: &'a [Step], named: Option<&str>) -> 
             last(&|s| s.what.starts_with("sends a batch again")),
         ],
         Kind::Commit => {
-            // A fetch tells the leader that the record is kept, whatever sync follows.
-            let is_own = |s: &Step| of_named(s) && s.kind == Kind::Disk;
-            let fetch = last(&|s| is_own(s) && !s.what.starts_with("begins a sync"))
-                .filter(|s| s.what.starts_with("fetches"));
-            [last(&|s| s.kind == Kind::Decision), fetch.or_else(|| last(&is_own))]
+            // An early fetch or a cut says why the node lacks the record, whatever sync follows.
+            let is_own = |s: &Step| of_named(s) && matches!(s.kind, Kind::Disk | Kind::Cut);
+            let why = last(&|s| is_own(s) && !s.what.starts_with("begins a sync"))
+                .filter(|s| !s.what.starts_with("writes"));
+            [last(&|s| s.kind == Kind::Decision), why.or_else(|| last(&is_own))]
         }
         Kind::Decision if named.is_none() => [last(&|s| s.kind == Kind::Fault), None],
         // The node has a record that it should have cut after the election.

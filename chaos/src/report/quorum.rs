@@ -58,14 +58,16 @@ fn two_leaders(life: &[Step], epoch: i64) -> Vec<&Step> {
     [first, second].into_iter().chain(crash).collect()
 }
 
-/// A leader that lacks what another node commits, with that commit.
+/// A leader that lacks what another node commits, with that commit and the votes of others.
 fn lost_commit(life: &[Step]) -> Option<Vec<&Step>> {
     let all = |start: &'static str| life.iter().filter(move |step| step.what.starts_with(start));
     let [epoch, offset] = ["epoch", "offset"].map(|word| move |step: &Step| number_after(&step.what, word));
     all("leads").find_map(|lead| {
         let commit =
             all("commits").find(|commit| epoch(commit) < epoch(lead) && offset(lead) < offset(commit))?;
-        Some(vec![commit, lead])
+        let for_it = format!("votes for {} ", lead.node);
+        let votes = all("votes").filter(|vote| epoch(vote) == epoch(lead) && vote.what.starts_with(&for_it));
+        Some(votes.filter(|vote| vote.node != lead.node).chain([commit, lead]).collect())
     })
 }
 
