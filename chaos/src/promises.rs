@@ -1,9 +1,9 @@
 //! The sentence that a violation breaks, quoted from the manual.
 
 /// The pages that say what must hold.
-const INVARIANTS: &str = include_str!("../../docs/invariants.md");
+const INVARIANTS: &str = include_str!("../../docs/internals/invariants.md");
 
-/// The sentence of `docs/invariants.md` for the id of a violation.
+/// The sentence of `docs/internals/invariants.md` for the id of a violation.
 pub(crate) fn promise(id: &str) -> Option<String> {
     let mut lines = INVARIANTS.lines();
     let row = format!("| {id} | ");

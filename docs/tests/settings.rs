@@ -41,7 +41,7 @@ fn page() -> String {
         "# Settings\n\n`{WRITE}=1 cargo test --workspace --test settings` makes this page from `core/src/config`. Kafka's other \
          settings are accepted\nand named in a warning, but for those that would protect the cluster: with them Ottla does not start.\n\n\
          ## Of a broker\n\nA broker reads them when it starts. Those with 'at run time' also change while it runs:\n\
-         [operations.md](operations.md#change-settings) says how.\n\n| setting | default | values | effect |\n|---|---|---|---|\n"
+         [operations.md](../operations/running.md#change-settings) says how.\n\n| setting | default | values | effect |\n|---|---|---|---|\n"
     );
     let config = BrokerConfig::default();
     let honoured = HONOURED.iter().map(|name| broker_setting(name).expect("the table has it"));
@@ -68,10 +68,10 @@ fn page() -> String {
 
 #[test]
 fn the_page_of_settings_is_the_codes() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("settings.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("reference/configuration.md");
     if std::env::var_os(WRITE).is_some() {
         fs::write(&path, page()).expect("the directory is there");
     }
     let written = fs::read_to_string(&path).unwrap_or_default();
-    assert!(written == page(), "docs/settings.md is outdated: write it with {WRITE}=1");
+    assert!(written == page(), "docs/reference/configuration.md is outdated: write it with {WRITE}=1");
 }

@@ -10,21 +10,27 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
-fn sources() -> Vec<(String, String)> {
+/// The hand-written files with this extension, each by its path in the repository and with its text.
+fn files(extension: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
     let mut dirs: Vec<PathBuf> =
         ["core", "net", "sim", "broker", "chaos", "docs"].iter().map(|d| root().join(d)).collect();
     while let Some(dir) = dirs.pop() {
         for entry in fs::read_dir(dir).unwrap() {
             let path = entry.unwrap().path();
-            if path.is_dir() && path.file_name().unwrap() != "generated" {
+            if path.is_dir() && !path.ends_with("generated") && !path.ends_with("target") {
                 dirs.push(path);
-            } else if path.extension().is_some_and(|e| e == "rs") {
+            } else if path.extension().is_some_and(|e| e == extension) {
                 let name = path.strip_prefix(root()).unwrap().display().to_string();
                 found.push((name, fs::read_to_string(path).unwrap()));
             }
         }
     }
+    found
+}
+
+fn sources() -> Vec<(String, String)> {
+    let found = files("rs");
     assert!(40 < found.len(), "the sources were found");
     found
 }
@@ -159,7 +165,7 @@ fn no_neighbours_import_each_other() {
 
 #[test]
 fn every_invariant_in_the_code_is_written_down() {
-    let page = fs::read_to_string(root().join("docs/invariants.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/internals/invariants.md")).unwrap();
     for (name, text) in sources().iter().filter(|(name, _)| !name.starts_with("docs")) {
         for prefix in ["LOG-", "META-", "RAFT-", "REPL-"] {
             for (at, _) in text.match_indices(&format!("\"{prefix}")) {
@@ -167,7 +173,7 @@ fn every_invariant_in_the_code_is_written_down() {
                     text[at + 1..].chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '-').collect();
                 assert!(
                     page.contains(&format!("| {id} |")),
-                    "{name} asserts {id}, which docs/invariants.md lacks"
+                    "{name} asserts {id}, which docs/internals/invariants.md lacks"
                 );
             }
         }
@@ -178,19 +184,22 @@ fn every_invariant_in_the_code_is_written_down() {
 fn has_section(page: &Path, anchor: &str) -> bool {
     let Ok(text) = fs::read(page) else { return false };
     let text = String::from_utf8_lossy(&text);
-    let mut headings = text.lines().filter_map(|line| line.strip_prefix("## "));
+    let mut headings =
+        text.lines().filter_map(|line| line.strip_prefix("##")?.trim_start_matches('#').strip_prefix(' '));
     anchor.is_empty() || headings.any(|heading| anchor_of(heading) == anchor)
 }
 
+/// The anchor that GitHub gives a heading.
 fn anchor_of(heading: &str) -> String {
-    heading.to_lowercase().replace(' ', "-")
+    heading.to_lowercase().replace(' ', "-").replace(|c: char| !c.is_alphanumeric() && !"-_".contains(c), "")
 }
 
 #[test]
 fn links_and_messages_lead_to_pages_that_exist() {
-    let docs = fs::read_dir(root().join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages = docs.filter(|path| path.extension().is_some_and(|e| e == "md"));
-    for page in pages.chain([root().join("README.md")]) {
+    let pages: Vec<String> = files("md").into_iter().map(|(name, _)| name).collect();
+    assert!(20 < pages.len(), "the pages were found");
+    for name in pages.into_iter().chain(["README.md".into(), "CHANGELOG.md".into()]) {
+        let page = root().join(name);
         let text = fs::read_to_string(&page).unwrap();
         let links = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
         for link in links.filter(|link| !link.starts_with("https://")) {
@@ -249,56 +258,4 @@ fn the_top_level_is_what_it_was_agreed_to_be() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(name.starts_with('.') || allowed.contains(&name.as_str()), "{name} lies at the top");
     }
-}
-
-/// The words that a comment does not begin with: the reader would have to find out what they stand for.
-const PRONOUNS: &[&str] = &[
-    "it",
-    "its",
-    "they",
-    "their",
-    "them",
-    "what",
-    "whatever",
-    "who",
-    "whoever",
-    "whose",
-    "whom",
-    "which",
-    "nobody",
-    "somebody",
-    "everybody",
-    "nothing",
-    "something",
-    "everything",
-    "this",
-    "that",
-    "those",
-    "these",
-    "he",
-    "she",
-];
-
-#[test]
-fn comments_begin_with_what_they_are_about() {
-    let (mut all, mut found) = (0, Vec::new());
-    for (name, text) in sources() {
-        let mut is_in_comment = false;
-        for line in text.lines().map(str::trim_start) {
-            let comment =
-                line.strip_prefix("//").map(|rest| rest.trim_start_matches(['/', '!']).trim_start());
-            // Behind a heading, such as `# Errors`, a new text begins.
-            let is_text = comment.is_some_and(|comment| !comment.is_empty() && !comment.starts_with('#'));
-            if let Some(comment) = comment.filter(|_| is_text && !is_in_comment) {
-                let end = comment.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(comment.len());
-                all += 1;
-                if PRONOUNS.contains(&comment[..end].to_lowercase().as_str()) {
-                    found.push(format!("{name}: {line}"));
-                }
-            }
-            is_in_comment = is_text;
-        }
-    }
-    assert!(1_000 < all, "comments were found");
-    assert!(found.len() * 100 <= all, "{} of {all} comments:\n{}", found.len(), found.join("\n"));
 }

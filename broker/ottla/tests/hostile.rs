@@ -1,4 +1,4 @@
-//! Crowds and claims against the real process: memory stays within what `docs/limits.md` says, logs go on
+//! Crowds and claims against the real process: memory stays within what `docs/reference/limits.md` says, logs go on
 //! when descriptors run out, and honest clients are served.
 #![allow(clippy::disallowed_methods)]
 
@@ -37,7 +37,7 @@ use ottla_net::{
 use process::{Server, ask, assert_accepted, batch, directory, fetch, frame, produce};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// The most resident memory of the broker that an idle connection may take, in bytes (`docs/limits.md`).
+/// The most resident memory of the broker that an idle connection may take, in bytes (`docs/reference/limits.md`).
 const IDLE_CONNECTION_MAX_BYTES: u64 = 8 * 1024;
 
 fn resident_bytes(server: &Server) -> u64 {

@@ -107,7 +107,7 @@ impl<E: Env> Cleaner<E> {
             return;
         }
         if !self.quorum.image().is_finalized() {
-            let why = "no log is compacted before the upgrade has ended: run `ottla cluster finalize` (docs/upgrade.md)";
+            let why = "no log is compacted before the upgrade has ended: run `ottla cluster finalize` (docs/operations/upgrade.md)";
             return self.metrics.warn_once(why, self.env.now());
         }
         due.sort_by(|(a, _), (b, _)| b.total_cmp(a));

@@ -137,7 +137,7 @@ pub(crate) fn find_directory<D: Disk>(
             } else if is_ottlas {
                 format!(
                     "log.dirs: {dir} has lost its {META_FILE}. Take the file from a backup, or begin with an empty directory: see \
-                     'Replace a disk' in docs/cluster.md. Keep this one: it may have the only copy of a partition"
+                     'Replace a disk' in docs/operations/cluster.md. Keep this one: it may have the only copy of a partition"
                 )
             } else {
                 format!(
@@ -279,7 +279,7 @@ pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str)
     Err(StartError::Refused(format!(
         "{ZOOKEEPER}: there is no ZooKeeper, and without it this node would begin a cluster of its own in {dir}. Let the nodes \
          of one cluster find each other by controller.quorum.bootstrap.servers and a CONTROLLER listener ('Start a cluster' \
-         in docs/cluster.md); for a node alone, remove {ZOOKEEPER}"
+         in docs/operations/cluster.md); for a node alone, remove {ZOOKEEPER}"
     )))
 }
 

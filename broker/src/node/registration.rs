@@ -91,7 +91,7 @@ impl<E: Env> Broker<E> {
                 Err(ErrorCode::InconsistentClusterId) if self.quorum.cluster_id().is_none() => {
                     return Err(StartError::Refused(
                         "controller.quorum.voters or .bootstrap.servers: the controllers there refuse this node, as those of \
-                         Apache Kafka do: name Ottla's own ('Move from Apache Kafka' in docs/migration.md)"
+                         Apache Kafka do: name Ottla's own ('Move from Apache Kafka' in docs/operations/migration.md)"
                             .into(),
                     ));
                 }
@@ -104,7 +104,7 @@ impl<E: Env> Broker<E> {
                     )));
                 }
                 Err(ErrorCode::UnsupportedVersion) => {
-                    let why = "this release does not read the cluster's ottla.version: start one that does (docs/upgrade.md)";
+                    let why = "this release does not read the cluster's ottla.version: start one that does (docs/operations/upgrade.md)";
                     return Err(StartError::Refused(why.into()));
                 }
                 Err(ErrorCode::DuplicateBrokerRegistration) => return Err(self.duplicate(identity.directory)),
@@ -156,7 +156,7 @@ impl<E: Env> Broker<E> {
         StartError::Refused(if other.is_some_and(|b| b.directories.contains(&directory)) {
             format!(
                 "log.dirs: node {node} of this cluster runs{place} with a copy of this log directory: stop it first, or make \
-                 this copy the beginning of another cluster with `ottla restore` (docs/backup.md)"
+                 this copy the beginning of another cluster with `ottla restore` (docs/operations/backup.md)"
             )
         } else {
             format!(

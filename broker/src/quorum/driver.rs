@@ -465,7 +465,7 @@ impl<E: Env> Quorum<E> {
                 "no controller leads the cluster {since}: {} answers, and is another node than the voter of that address, or runs \
                  with another log directory than the one that has its vote. This node asks {asked}. Start all controllers, each \
                  with its own directory. If too many of those are lost for a majority, see 'Most controllers are lost' in \
-                 docs/repair.md",
+                 docs/operations/repair.md",
                 changed.join(", ")
             );
         }

@@ -188,7 +188,7 @@ impl<E: Env> Quorum<E> {
         self.gives_up(&format!(
             "node {leader} leads a log without what is committed here: the logs differ from offset {to}, and {committed} is \
              committed. Start node {leader} with its latest log directory or, if that is lost, restore the cluster from the \
-             other nodes' directories (docs/backup.md)"
+             other nodes' directories (docs/operations/backup.md)"
         ))
     }
 

@@ -88,7 +88,7 @@ impl<E: Env> Quorum<E> {
             if is_same && answer.incarnation_id != self.incarnation {
                 return Err(StartError::Refused(format!(
                     "log.dirs: node {} of this cluster runs at {place} with a copy of this log directory: stop it first, or \
-                     make this copy the beginning of another cluster with `ottla restore` (docs/backup.md)",
+                     make this copy the beginning of another cluster with `ottla restore` (docs/operations/backup.md)",
                     self.node
                 )));
             }
@@ -137,7 +137,7 @@ impl<E: Env> Quorum<E> {
                 if own.0 < answer.last_broker_epoch && !is_copy {
                     return Err(StartError::Refused(format!(
                         "log.dirs: node {} has run with another log directory since this one was used: start it with that. If that \
-                         one is lost, give an empty directory ('Replace a disk' in docs/cluster.md). If there never was one, \
+                         one is lost, give an empty directory ('Replace a disk' in docs/operations/cluster.md). If there never was one, \
                          remove {CLEAN_FILE} here",
                         self.node
                     )));
@@ -147,7 +147,7 @@ impl<E: Env> Quorum<E> {
                         doing: "voting with an old copy of log.dirs".to_owned(),
                         source: io::Error::other(format!(
                             "node {} has run since this copy of its directory was made. Start it again: it then compares its \
-                             partitions with the other nodes', and has no vote until it is given one (docs/backup.md)",
+                             partitions with the other nodes', and has no vote until it is given one (docs/operations/backup.md)",
                             self.node
                         )),
                     });
@@ -245,7 +245,7 @@ impl<E: Env> Quorum<E> {
         Err(StartError::Refused(format!(
             "controller.quorum.bootstrap.servers: log.dirs belongs to node {} of a cluster whose other controllers are {}: name \
              them, and give a listener for controllers as before. To make a cluster of this node alone, use `ottla restore` \
-             (docs/backup.md)",
+             (docs/operations/backup.md)",
             self.node,
             others.join(", ")
         )))
@@ -258,7 +258,7 @@ impl<E: Env> Quorum<E> {
             "log.dirs is a copy of node {}'s log directory, which was made while that ran: this node compares its \
              partitions with the other nodes' and has no vote in the quorum. `ottla quorum remove {0}` and `ottla quorum \
              add {0}` give it one. If all nodes were copied, make them another cluster with `ottla restore` \
-             (docs/backup.md)",
+             (docs/operations/backup.md)",
             self.node
         );
         self.directory = directory;
@@ -274,9 +274,9 @@ impl<E: Env> Quorum<E> {
         }
         Err(StartError::Refused(format!(
             "{ELECTION_FILE} is missing: without it this node could vote twice in one election. Put it back. If it is lost, \
-             give the node an empty log directory, as 'Replace a disk' in docs/cluster.md tells, and keep this one: it may have \
+             give the node an empty log directory, as 'Replace a disk' in docs/operations/cluster.md tells, and keep this one: it may have \
              the only copy of a partition. If most controllers have \
-             lost theirs, see 'Most controllers are lost' in docs/repair.md"
+             lost theirs, see 'Most controllers are lost' in docs/operations/repair.md"
         )))
     }
 

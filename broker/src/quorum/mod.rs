@@ -214,7 +214,7 @@ pub(crate) fn election_state<E: Env>(disk: &E::Disk) -> Result<Option<ElectionSt
         QuorumState::from_file(&bytes).ok_or_else(|| {
             StartError::Refused(format!(
                 "{ELECTION_FILE} is damaged. On a node without a vote, or a cluster's only controller, remove it. Else let this \
-                 node begin with an empty directory ('Replace a disk' in docs/cluster.md). Keep this one: it may have the only copy \
+                 node begin with an empty directory ('Replace a disk' in docs/operations/cluster.md). Keep this one: it may have the only copy \
                  of a partition"
             ))
         })

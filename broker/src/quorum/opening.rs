@@ -102,11 +102,11 @@ pub(crate) async fn open_metadata<E: Env>(
 pub(super) fn refusal(topology: &Topology, why: &dyn Display) -> StartError {
     let way_out = if topology.is_standalone {
         "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \
-         (docs/backup.md)"
+         (docs/operations/backup.md)"
     } else {
-        "If a majority of the controllers has the metadata (else see 'Most controllers are lost' in docs/repair.md), \
+        "If a majority of the controllers has the metadata (else see 'Most controllers are lost' in docs/operations/repair.md), \
          let this node begin with an empty directory. Keep this one: it may have the \
-         only copy of a partition. Without other controllers, restore the cluster (docs/backup.md)"
+         only copy of a partition. Without other controllers, restore the cluster (docs/operations/backup.md)"
     };
     StartError::Refused(format!("{why}. {way_out}"))
 }

@@ -30,7 +30,7 @@ pub(super) struct Guarantees {
     /// Prints the plan of this seed for the first of those cells, and runs nothing.
     #[arg(long)]
     plan: Option<u64>,
-    /// Makes the table of transactions instead, which docs/transactions.md has.
+    /// Makes the table of transactions instead, which docs/guides/transactions.md has.
     #[arg(long)]
     transactions: bool,
 }
@@ -214,7 +214,7 @@ Below are all configurations of `acks` (0, 1, all), `min.insync.replicas` (1, 2)
 classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync. Order and
 density are judged only in partitions that can be read in the end.
 
-`cargo chaos guarantees --seeds {seeds} --write docs/guarantees.md` makes this page. A seed counts if all of its faults
+`cargo chaos guarantees --seeds {seeds} --write docs/reference/guarantees.md` makes this page. A seed counts if all of its faults
 happen; five nodes, topics with three replicas, 100 records a second to each partition. Seeds and counts are those of commit {commit}.
 A seed can be looked at:
 

@@ -1,4 +1,4 @@
-//! Differences that are meant: what Kafka does, what Ottla does, and why. `docs/twin.md` is made from
+//! Differences that are meant: what Kafka does, what Ottla does, and why. `docs/internals/differential-testing.md` is made from
 //! this list, and an entry that no longer occurs fails the run, so that the list cannot rot.
 //!
 //! The entries `unreadable-records`, `lengths-of-records`, `strict-compression` and `offset-deltas` apply to a compressed batch
@@ -333,7 +333,10 @@ pub fn page() -> String {
 mod tests {
     #[test]
     fn the_page_of_differences_is_this_list() {
-        let page = include_str!("../../../docs/twin.md");
-        assert!(page.contains(&super::page()), "put the output of `cargo twin --page` into docs/twin.md");
+        let page = include_str!("../../../docs/internals/differential-testing.md");
+        assert!(
+            page.contains(&super::page()),
+            "put the output of `cargo twin --page` into docs/internals/differential-testing.md"
+        );
     }
 }

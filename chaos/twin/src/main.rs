@@ -52,7 +52,7 @@ struct Arguments {
     /// Prints the answers of both too.
     #[arg(long)]
     show: bool,
-    /// Prints the differences that are meant, as docs/twin.md has them, and ends.
+    /// Prints the differences that are meant, as docs/internals/differential-testing.md has them, and ends.
     #[arg(long)]
     page: bool,
 }

@@ -18,7 +18,7 @@ pub(super) fn slip(name: &str, value: &str) -> Option<&'static str> {
         Some("this is a template, or its list: write the value, and plain commas between items")
     } else if value.split('$').skip(1).any(is_variable) {
         Some(
-            "variables are not replaced: write the value, or use ${env:NAME} ('Start one node' in docs/operations.md)",
+            "variables are not replaced: write the value, or use ${env:NAME} ('Start one node' in docs/operations/running.md)",
         )
     } else {
         None

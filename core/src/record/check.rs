@@ -1,7 +1,7 @@
 //! How a leader checks a producer's batch, and stamps it, before the batch touches the log.
 //!
 //! Uncompressed records are walked one by one. Compressed ones are believed by header, checksum and
-//! counts unless the rules ask for more (`docs/differences.md` says what Kafka does there).
+//! counts unless the rules ask for more (`docs/reference/differences.md` says what Kafka does there).
 //!
 //! Retention uses the header's largest timestamp. Sarama up to 1.45.0 leaves it out, and some clients write the last record's there.
 //! So the records are read where it is missing or more than a minute old.

@@ -229,7 +229,10 @@ pub(super) fn note_settings(
     has_effect: impl Fn(&str) -> bool,
 ) -> Result<(), Failure> {
     if let Some(name) = deleted.iter().find(|name| known(name).is_none()) {
-        return Err(format!("--delete-config {name}: there is no such setting, see docs/settings.md").into());
+        return Err(format!(
+            "--delete-config {name}: there is no such setting, see docs/reference/configuration.md"
+        )
+        .into());
     }
     let note = |what: String| {
         // The reader of standard error may be gone.

@@ -518,7 +518,7 @@ impl<E: Env> Partition<E> {
                         }
                         _ => {
                             "This log and its leader's have different records in one place: was one of the two nodes started \
-                             with an old directory? See 'Most controllers are lost' in docs/repair.md"
+                             with an old directory? See 'Most controllers are lost' in docs/operations/repair.md"
                         }
                     };
                     tracing::error!(

@@ -154,7 +154,7 @@ impl<E: Env> Partition<E> {
             troubles.log(&format!(
                 "{}-{}: its leader, broker {leader}, lacks the acknowledged records from offset {from} on, as after a change of \
                  its files by hand. This copy keeps them until this broker stops: save its directory, and stop broker {leader} \
-                 until this one leads ('When logs differ' in docs/replication.md)",
+                 until this one leads ('When logs differ' in docs/internals/replication.md)",
                 self.topic, self.index
             ));
         }
@@ -521,7 +521,7 @@ impl<E: Env> Inner<E> {
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
                 let mut way_out =
-                    "no other broker has a copy in sync: what can be read is served. docs/repair.md tells \
+                    "no other broker has a copy in sync: what can be read is served. docs/operations/repair.md tells \
                                    what to do with a damaged copy"
                         .to_owned();
                 if let Some(next) = next {

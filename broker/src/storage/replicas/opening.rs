@@ -93,7 +93,7 @@ impl<E: Env> ReplicaManager<E> {
             return Err(StartError::Refused(format!(
                 "log.dirs: the metadata is older than the logs of {} partitions ({first} is one): it was restored from a \
                  backup, or copied while its broker was started again. Make them agree with `ottla restore --dir` \
-                 and this directory, in a cluster with the directories of all nodes (docs/backup.md). If nothing was restored or \
+                 and this directory, in a cluster with the directories of all nodes (docs/operations/backup.md). If nothing was restored or \
                  copied, {first} is damaged: move it out of log.dirs, and it is fetched again if another broker has it",
                 ahead.len()
             )));

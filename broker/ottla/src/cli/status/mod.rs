@@ -264,7 +264,11 @@ impl Status {
             let refusing = self.refusing();
             let why = amiss.iter().find(|why| Some(*why) != refusing.as_ref());
             return Some(why.map_or_else(
-                || format!("{what}: see 'A partition has no leader' in docs/repair.md if they stay so"),
+                || {
+                    format!(
+                        "{what}: see 'A partition has no leader' in docs/operations/repair.md if they stay so"
+                    )
+                },
                 |why| format!("{what}: {why}"),
             ));
         }
@@ -286,7 +290,7 @@ impl Status {
             _ if 0 < self.single => {
                 return Some(format!(
                     "{} partitions of the cluster's own topics have one copy: without its broker, groups and transactions stand still. \
-                     `ottla reassign move` gives them more (see 'Start a cluster' in docs/cluster.md)",
+                     `ottla reassign move` gives them more (see 'Start a cluster' in docs/operations/cluster.md)",
                     self.single
                 ));
             }
@@ -313,7 +317,7 @@ impl Status {
         }
         if 0 < self.damaged {
             amiss.push(format!(
-                "{} damaged copies: see 'A partition is damaged' in docs/repair.md if they stay so",
+                "{} damaged copies: see 'A partition is damaged' in docs/operations/repair.md if they stay so",
                 partitions_that(self.damaged, ["has", "have"])
             ));
         }
@@ -465,7 +469,7 @@ fn missing(partition: &PartitionData) -> BTreeMap<i32, &'static str> {
             |other: &ReplicaState| other.replica_id == node && fetched < other.last_fetch_timestamp;
         if partition.observers.iter().any(is_successor) {
             Some(
-                "it has another log directory than the one that votes: see 'Replace a disk' in docs/cluster.md",
+                "it has another log directory than the one that votes: see 'Replace a disk' in docs/operations/cluster.md",
             )
         } else if fetched + (SILENCE_MAX.as_millis() as i64) < newest {
             Some("it does not follow the metadata")
