@@ -12,7 +12,7 @@
 //! | [`controller`] | what the active controller decides, and the channel to it |
 //! | [`quorum`] | who the controller is, and which metadata is committed |
 //! | [`storage`] | partitions, their logs, syncs, checkpoints |
-//! | [`ground`] | errors, metadata, clocks, counters, addresses |
+//! | [`common`] | errors, metadata, clocks, counters, addresses |
 //!
 //! The way of one record: [`server`] reads frames, `handlers/produce` checks batches in place and hands them to their
 //! partition in [`storage`], which appends them in one write. The flusher syncs, followers fetch ([`replication`]), the high
@@ -22,9 +22,9 @@
 //! awaits, and that one task at a time may do.
 
 mod broker;
+mod common;
 mod controller;
 mod coordinators;
-mod ground;
 mod handlers;
 mod node;
 mod quorum;
@@ -33,11 +33,11 @@ mod server;
 mod storage;
 
 pub use broker::Broker;
-pub use coordinators::groups::GroupStats;
-pub use ground::{
+pub use common::{
     StartError,
     timing::{PHASES, Timed},
 };
+pub use coordinators::groups::GroupStats;
 #[cfg(feature = "real")]
 pub use node::real;
 pub use node::{Running, inspect, restore};

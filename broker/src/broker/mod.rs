@@ -9,9 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::fetch_session::FetchSessions;
 use crate::{
-    controller::{Channel, Common, Controller},
-    coordinators::{groups::Groups, producer_ids::ProducerIds, transactions::Transactions},
-    ground::{
+    common::{
         clock::ComparedClock,
         connections::Connections,
         loggers::Loggers,
@@ -20,6 +18,8 @@ use crate::{
         settings::Settings,
         timing::Timed,
     },
+    controller::{Channel, Common, Controller},
+    coordinators::{groups::Groups, producer_ids::ProducerIds, transactions::Transactions},
     quorum::Quorum,
     replication::{fetcher::Fetchers, in_sync::InSync, throttles::ReplicaThrottle},
     storage::replicas::ReplicaManager,

@@ -49,7 +49,7 @@ use ottla_net::{
 
 use super::{Controller, reach::Reach};
 use crate::{
-    ground::{
+    common::{
         peers::{Lane, Peers},
         topology::address,
     },

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Channel;
 use crate::{
-    ground::{clock::ComparedClock, metrics::Metrics, published::Published, settings::Settings},
+    common::{clock::ComparedClock, metrics::Metrics, published::Published, settings::Settings},
     storage::replicas::ReplicaManager,
 };
 

@@ -13,7 +13,7 @@ use ottla_net::messages::{
 use tokio_util::sync::CancellationToken;
 
 use super::channel::Channel;
-use crate::ground::{peers::Lane, topology::address};
+use crate::common::{peers::Lane, topology::address};
 
 /// How often a broker that the controller does not answer asks the others about itself. Until it knows, its clients stay.
 const ASK_INTERVAL: Duration = Duration::from_millis(250);

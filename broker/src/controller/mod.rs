@@ -36,7 +36,7 @@ pub(crate) use self::{
     common::Common,
 };
 use crate::{
-    ground::{published::Published, settings::Settings},
+    common::{published::Published, settings::Settings},
     quorum::Quorum,
 };
 

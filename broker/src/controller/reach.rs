@@ -15,7 +15,7 @@ use ottla_core::{
     types::{Mono, NodeId},
 };
 
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 
 /// For how long clients are told that a leader is not available whose connection was lost: another is elected by then, or
 /// this broker alone does not reach it.

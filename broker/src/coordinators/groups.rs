@@ -22,8 +22,8 @@ use super::{
     witnesses,
 };
 use crate::{
+    common::settings::OFFSETS_TOPIC,
     controller::Common,
-    ground::settings::OFFSETS_TOPIC,
     storage::{
         partition::{Appended, Partition, transactions::Ending},
         replicas::ReplicaManager,

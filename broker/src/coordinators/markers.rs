@@ -29,8 +29,8 @@ use tokio::sync::oneshot;
 
 use super::groups::Groups;
 use crate::{
+    common::{NO_PANIC, peers::Lane, settings::OFFSETS_TOPIC},
     controller::Common,
-    ground::{NO_PANIC, peers::Lane, settings::OFFSETS_TOPIC},
     storage::partition::transactions::Ending,
 };
 

@@ -18,7 +18,7 @@ use std::{
 use ottla_core::{env::Env, group::partition_of, types::PartitionIndex};
 
 use self::shard::{Drivable, ShardDriver, Unanswered};
-use crate::{controller::Common, ground::NO_PANIC, storage::partition::Partition};
+use crate::{common::NO_PANIC, controller::Common, storage::partition::Partition};
 
 /// The work of a shard once it has replayed a log with records.
 type AfterLoad = Pin<Box<dyn Future<Output = ()> + Send>>;

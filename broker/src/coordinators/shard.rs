@@ -37,8 +37,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::AfterLoad;
 use crate::{
+    common::{NO_PANIC, clock::ComparedClock},
     controller::Common,
-    ground::{NO_PANIC, clock::ComparedClock},
     storage::partition::{Appended, Partition, transactions::Ending, trouble::READ_PAUSE},
 };
 

@@ -10,7 +10,7 @@ use ottla_core::{
 };
 
 use super::{Coordinators, shard::Drivable};
-use crate::ground::{NO_PANIC, settings::InternalTopic};
+use crate::common::{NO_PANIC, settings::InternalTopic};
 
 impl<E: Env, S: Drivable> Coordinators<E, S> {
     /// How many copies the topic gets: as many as the setting says or, where nobody has set it, no more than this cluster

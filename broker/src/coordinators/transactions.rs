@@ -45,8 +45,8 @@ use super::{
     shard::{ShardDriver, Unanswered},
 };
 use crate::{
+    common::{NO_PANIC, peers::Lane, settings::TRANSACTIONS_TOPIC},
     controller::Common,
-    ground::{NO_PANIC, peers::Lane, settings::TRANSACTIONS_TOPIC},
     storage::partition::{Partition, transactions::Ending},
 };
 

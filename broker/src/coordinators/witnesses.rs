@@ -14,7 +14,7 @@ use ottla_net::{
 };
 
 use super::shard::{Drivable, ShardDriver, Unanswered};
-use crate::{controller::Common, ground::peers::Lane};
+use crate::{common::peers::Lane, controller::Common};
 
 /// The answer while nothing is proved either way. At any other code of OffsetFetch, librdkafka or Java's consumer gives up.
 const UNCONFIRMED: Unanswered = Unanswered::Loading;

@@ -7,7 +7,7 @@
 use ottla_net::messages::ApiKey;
 
 use self::{Decider::*, Operation::*, Resource::*, Served::*};
-use crate::ground::topology::Audience;
+use crate::common::topology::Audience;
 
 /// On which listeners an API is served.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -43,8 +43,8 @@ use super::{
 };
 use crate::{
     broker::Broker,
+    common::{metrics::Refusal, peers::Lane},
     controller::Channel,
-    ground::{metrics::Refusal, peers::Lane},
     handlers::request::Close,
     quorum::Quorum,
 };
@@ -261,7 +261,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        ground::topology::Audience,
+        common::topology::Audience,
         handlers::apis::{APIS, Decider},
     };
 

@@ -51,7 +51,7 @@ use self::{
 };
 use crate::{
     broker::Broker,
-    ground::{metrics::Refusal, topology::Audience},
+    common::{metrics::Refusal, topology::Audience},
 };
 
 /// A request whose API and version were judged.

@@ -19,7 +19,7 @@ use ottla_net::{
 
 use super::fetch_buffers::FetchBuffers;
 use crate::{
-    ground::{metrics::Refusal, topology::Audience},
+    common::{metrics::Refusal, topology::Audience},
     storage::partition::Partition,
 };
 

@@ -43,9 +43,9 @@ use super::{
 };
 use crate::{
     broker::Broker,
+    common::{published::Published, settings::Settings},
     controller::Channel,
     coordinators::groups::Groups,
-    ground::{published::Published, settings::Settings},
     quorum::Quorum,
     storage::{partition::Partition, replicas::ReplicaManager},
 };

@@ -55,16 +55,16 @@ use ottla_net::{
 use super::{codes::of_coordinator, message, offsets::find_here};
 use crate::{
     broker::Broker,
+    common::{
+        published::Published,
+        settings::{OFFSETS_TOPIC, Settings},
+    },
     controller::Channel,
     coordinators::{
         groups::Groups,
         producer_ids::ProducerIds,
         shard::Unanswered,
         transactions::{IMPLICIT, Transactions},
-    },
-    ground::{
-        published::Published,
-        settings::{OFFSETS_TOPIC, Settings},
     },
     storage::{partition::transactions::Ending, replicas::ReplicaManager},
 };

@@ -3,7 +3,7 @@
 use ottla_core::{config::BrokerConfig, group::consumer::Migration};
 
 use crate::{
-    ground::{StartError, error::Mistakes, topology::Topology},
+    common::{StartError, error::Mistakes, topology::Topology},
     node::directory::{check_alone, check_path},
     server::listener::http_address,
 };

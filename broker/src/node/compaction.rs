@@ -13,7 +13,7 @@ use ottla_core::{
 
 use super::scrub::scrub;
 use crate::{
-    ground::{clock::ComparedClock, metrics::Metrics, published::Published, settings::Settings},
+    common::{clock::ComparedClock, metrics::Metrics, published::Published, settings::Settings},
     quorum::Quorum,
     storage::{partition::Partition, replicas::ReplicaManager},
 };

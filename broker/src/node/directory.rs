@@ -20,7 +20,7 @@ use ottla_core::{
 };
 
 use crate::{
-    ground::{
+    common::{
         StartError,
         files::{EPOCH_FILE, META_FILE},
         topology::Topology,

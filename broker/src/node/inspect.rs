@@ -16,7 +16,7 @@ use ottla_core::{
 
 pub use crate::storage::partition::ReplicaState;
 use crate::{
-    ground::StartError,
+    common::StartError,
     node::Running,
     storage::{
         partition::Partition,

@@ -16,7 +16,7 @@ use ottla_core::{
 
 use crate::{
     broker::Broker,
-    ground::StartError,
+    common::StartError,
     quorum::image::Committed,
     storage::{
         partition::Partition,

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     broker::Broker,
-    ground::{StartError, files::META_FILE},
+    common::{StartError, files::META_FILE},
     node::{Running, checks, directory::find_directory},
 };
 

@@ -23,7 +23,7 @@ use ottla_core::{
 
 use crate::{
     broker::Broker,
-    ground::{StartError, error::with_room, files::EPOCH_FILE},
+    common::{StartError, error::with_room, files::EPOCH_FILE},
     storage::replicas::Doubted,
 };
 

@@ -19,8 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     broker::{self, Broker},
-    coordinators::groups::GroupStats,
-    ground::{
+    common::{
         StartError,
         error::with_room,
         files::{EPOCH_FILE, META_FILE},
@@ -28,6 +27,7 @@ use crate::{
         settings::Settings,
         topology::{Audience, ListenerSpec, Topology, address},
     },
+    coordinators::groups::GroupStats,
     node::{
         checks::check,
         compaction::Cleaner,

@@ -10,7 +10,7 @@ use ottla_core::env::{Disk, Env, OpenMode, until};
 
 use crate::{
     broker::Broker,
-    ground::{StartError, files::META_FILE},
+    common::{StartError, files::META_FILE},
     node::Running,
 };
 

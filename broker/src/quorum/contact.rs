@@ -6,7 +6,7 @@ use std::{ops::Range, time::Duration};
 use ottla_core::env::Env;
 
 use super::{Quorum, follow::WAIT_MAX};
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 
 impl<E: Env> Quorum<E> {
     /// The longest silence between a leader and a follower that is no break.

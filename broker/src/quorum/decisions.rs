@@ -10,7 +10,7 @@ use ottla_core::{
     types::{PartitionIndex, Uuid},
 };
 
-use crate::ground::metrics::QuorumCounts;
+use crate::common::metrics::QuorumCounts;
 
 /// One record of a decision.
 pub(super) struct Decision<'a> {

@@ -28,7 +28,7 @@ use ottla_core::{
 use ottla_net::messages::{ApiKey, generated as m};
 
 use super::{Active, ELECTION_FILE, METADATA_OFFLINE, Quorum, image::records_of, requests};
-use crate::ground::{NO_PANIC, error::ROOM_PAUSE, peers::Lane};
+use crate::common::{NO_PANIC, error::ROOM_PAUSE, peers::Lane};
 
 /// How long a node that starts looks for a leader before it warns, and how often it warns again.
 const MISSED_AFTER: Duration = Duration::from_secs(3);

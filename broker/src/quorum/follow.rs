@@ -20,7 +20,7 @@ use ottla_net::messages::{
 
 use super::{Quorum, requests};
 use crate::{
-    ground::{NO_PANIC, peers::Lane},
+    common::{NO_PANIC, peers::Lane},
     storage::partition::replication::FollowerPosition,
 };
 

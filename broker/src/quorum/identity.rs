@@ -21,7 +21,7 @@ use ottla_net::messages::{
 
 use super::{ELECTION_FILE, Quorum, image::records_of};
 use crate::{
-    ground::{
+    common::{
         NO_PANIC, StartError,
         peers::Lane,
         topology::{address, host_and_port},

@@ -26,7 +26,7 @@ use ottla_net::{
 };
 
 use super::Quorum;
-use crate::ground::{NO_PANIC, peers::Lane};
+use crate::common::{NO_PANIC, peers::Lane};
 
 /// How long the leader may take to answer.
 const WITHIN: Duration = Duration::from_secs(5);

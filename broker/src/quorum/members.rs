@@ -19,7 +19,7 @@ use ottla_core::{
 use tokio::sync::oneshot;
 
 use super::Quorum;
-use crate::ground::{NO_PANIC, topology::Topology};
+use crate::common::{NO_PANIC, topology::Topology};
 
 /// How long a change of voters may take to be written.
 const WITHIN: Duration = Duration::from_secs(5);

@@ -15,7 +15,7 @@ use ottla_core::{
 };
 
 use super::Quorum;
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 
 /// The pause between two tries: a node that waits for the snapshot asks all the time.
 const PAUSE: Duration = Duration::from_secs(1);

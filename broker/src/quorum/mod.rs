@@ -55,7 +55,7 @@ use self::{
     snapshots::{Found, Snapshots},
 };
 use crate::{
-    ground::{
+    common::{
         NO_PANIC, StartError,
         metrics::QuorumCounts,
         peers::Peers,

@@ -17,7 +17,7 @@ use super::{
     snapshots::{self, Found},
 };
 use crate::{
-    ground::{StartError, topology::Topology},
+    common::{StartError, topology::Topology},
     storage::{
         flusher::Flusher,
         partition::{Offline, Partition},

@@ -22,7 +22,7 @@ use ottla_net::messages::{
 };
 
 use super::{METADATA_TOPIC, Quorum, Replayed, requests};
-use crate::ground::{NO_PANIC, StartError, peers::Lane, settings::SnapshotLimits};
+use crate::common::{NO_PANIC, StartError, peers::Lane, settings::SnapshotLimits};
 
 /// Most bytes of a snapshot that a node takes from another.
 const SNAPSHOT_MAX_BYTES: i64 = 1 << 30;

@@ -3,7 +3,7 @@
 use ottla_core::{controller::records::Feature, env::Env, types::NodeId};
 
 use super::Quorum;
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 
 impl<E: Env> Quorum<E> {
     /// Notes the highest `ottla.version` that a node reads.

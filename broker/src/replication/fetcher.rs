@@ -35,13 +35,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::throttles::ReplicaThrottle;
 use crate::{
-    controller::{Channel, Common},
-    ground::{
+    common::{
         NO_PANIC,
         peers::{NODE_CLIENTS, peer_config},
         published::Published,
         settings::{ReplicationSettings, Settings},
     },
+    controller::{Channel, Common},
     quorum::Quorum,
     storage::{
         flusher::Flusher,

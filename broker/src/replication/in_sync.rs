@@ -18,8 +18,8 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    common::{NO_PANIC, published::Published, settings::Settings},
     controller::{Channel, Common},
-    ground::{NO_PANIC, published::Published, settings::Settings},
     quorum::Quorum,
     storage::{partition::Partition, replicas::ReplicaManager},
 };

@@ -9,12 +9,12 @@ use ottla_core::{
 };
 
 use crate::{
-    controller::{Channel, Common},
-    ground::{
+    common::{
         NO_PANIC,
         published::Published,
         settings::{ReplicationSettings, Settings},
     },
+    controller::{Channel, Common},
 };
 
 /// The throttle of one side of replication.

@@ -34,7 +34,7 @@ use tokio::sync::Notify;
 
 use crate::{
     broker::Broker,
-    ground::{
+    common::{
         metrics::Refusal,
         peers::NODE_CLIENTS,
         timing::{Stopwatch, Timed},

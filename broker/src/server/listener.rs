@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::connection::Connection;
 use crate::{
     broker::Broker,
-    ground::{
+    common::{
         StartError,
         connections::Admission,
         error::HTTP_LISTENER,

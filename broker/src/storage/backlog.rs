@@ -4,7 +4,7 @@
 //! The rule that makes it so: the worker clears an owner's mark *before* it looks at what there is to do.
 //! Then whatever an owner adds is either seen by that look, or finds the mark cleared and enters again.
 
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 #[cfg(test)]
 use shuttle::sync::{
     Mutex,

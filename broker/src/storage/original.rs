@@ -15,7 +15,7 @@ use ottla_core::{
     log::checkpoint::RECOVERY_POINT_FILE,
 };
 
-use crate::ground::{StartError, files::META_FILE};
+use crate::common::{StartError, files::META_FILE};
 
 const FILE: &str = ".ottla-original";
 /// The note that is about to take its place.

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use ottla_core::{env::Env, types::Mono};
 
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 
 /// After how long a disk that answers no sync counts as one that may never do so: others lead then.
 const STUCK_AFTER: Duration = Duration::from_secs(10);

@@ -2,7 +2,7 @@
 //!
 //! A new setting needs a row here, or a line in [`HONOURED`] if Kafka has the setting too, and a line in `effects.txt`.
 //! A part of the broker that reads the latest
-//! settings (`ground/settings.rs`) at each use follows changes at run time.
+//! settings (`common/settings.rs`) at each use follows changes at run time.
 
 mod effects;
 pub mod kafka;

@@ -15,7 +15,7 @@ use ottla_net::{
 
 use super::ConfigApis;
 use crate::{
-    ground::loggers::{LEVELS, Loggers, ROOT},
+    common::loggers::{LEVELS, Loggers, ROOT},
     handlers::text,
 };
 

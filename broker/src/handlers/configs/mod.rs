@@ -29,8 +29,8 @@ use ottla_net::{
 use super::{message, text};
 use crate::{
     broker::Broker,
+    common::{loggers::Loggers, published::Published, settings::Settings},
     controller::Channel,
-    ground::{loggers::Loggers, published::Published, settings::Settings},
     quorum::Quorum,
 };
 

@@ -41,8 +41,8 @@ use ottla_net::{
 
 use super::ControllerApis;
 use crate::{
+    common::peers::Lane,
     controller::placement::Wanted,
-    ground::peers::Lane,
     handlers::{message, offsets::DEBUGGING_REPLICA},
 };
 

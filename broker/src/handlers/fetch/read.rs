@@ -12,7 +12,7 @@ use ottla_net::messages::generated::fetch::FetchRequest;
 use super::racks::Source;
 use crate::{
     broker::fetch_session::FetchPartition,
-    ground::topology::Audience,
+    common::topology::Audience,
     handlers::{fetch_buffers::Answer, offsets::check_epoch, request::Origin},
     storage::partition::{
         Partition, Positions, Read,

@@ -36,12 +36,12 @@ use ottla_net::{
 use super::{codes, message, metadata::host};
 use crate::{
     broker::Broker,
-    coordinators::{groups::Groups, shard::Unanswered, transactions::Transactions},
-    ground::{
+    common::{
         clock::ComparedClock,
         published::Published,
         settings::{OFFSETS_TOPIC, Settings, TRANSACTIONS_TOPIC},
     },
+    coordinators::{groups::Groups, shard::Unanswered, transactions::Transactions},
     quorum::Quorum,
     storage::replicas::ReplicaManager,
 };

@@ -46,7 +46,7 @@ use ottla_net::{
 };
 
 use super::{GroupApis, kept, unanswered};
-use crate::{ground::settings::OFFSETS_TOPIC, handlers::transactions::offsets_partition};
+use crate::{common::settings::OFFSETS_TOPIC, handlers::transactions::offsets_partition};
 
 /// The first version that names topics by their ids.
 const TOPIC_IDS: i16 = 10;

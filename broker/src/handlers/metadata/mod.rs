@@ -38,8 +38,8 @@ use super::{
 };
 use crate::{
     broker::Broker,
+    common::{metrics::Metrics, published::Published, settings::Settings, topology::Audience},
     controller::Channel,
-    ground::{metrics::Metrics, published::Published, settings::Settings, topology::Audience},
     quorum::Quorum,
     storage::replicas::ReplicaManager,
 };

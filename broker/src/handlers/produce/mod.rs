@@ -34,7 +34,7 @@ use self::{
     walk::Walk,
 };
 use crate::{
-    ground::metrics::Requests,
+    common::metrics::Requests,
     storage::{
         partition::{Appended, Incoming, Partition, Slot},
         replicas::ReplicaManager,

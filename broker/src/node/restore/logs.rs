@@ -36,7 +36,7 @@ use ottla_core::{
 
 use super::{Source, end_of, refused, step};
 use crate::{
-    ground::{
+    common::{
         StartError,
         settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC},
     },

@@ -43,7 +43,7 @@ use ottla_core::{
 
 use self::{logs::Logs, outdated::Seen};
 use crate::{
-    ground::{
+    common::{
         StartError,
         files::{EPOCH_FILE, META_FILE},
     },

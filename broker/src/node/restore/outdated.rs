@@ -9,7 +9,7 @@ use ottla_core::{
 };
 
 use super::NAMED_MAX;
-use crate::ground::StartError;
+use crate::common::StartError;
 
 /// The metadata of one directory, as of the moment at which the directory was copied.
 pub(super) struct Seen {

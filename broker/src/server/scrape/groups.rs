@@ -23,7 +23,7 @@ use super::{
     AT_ONCE,
     family::{Family, label},
 };
-use crate::{broker::Broker, ground::peers::Lane};
+use crate::{broker::Broker, common::peers::Lane};
 
 /// Offsets of groups beyond this many have no series.
 const OFFSETS_MAX: usize = 20_000;

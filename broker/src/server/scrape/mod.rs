@@ -18,7 +18,7 @@ use ottla_core::{
 use self::family::{Family, label};
 use crate::{
     broker::Broker,
-    ground::{NO_PANIC, metrics::Scraped},
+    common::{NO_PANIC, metrics::Scraped},
     storage::partition::traffic::TrafficCounts,
 };
 

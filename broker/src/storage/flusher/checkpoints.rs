@@ -20,7 +20,7 @@ use ottla_core::{
 
 use super::Flusher;
 use crate::{
-    ground::NO_PANIC,
+    common::NO_PANIC,
     storage::{original, partition::Partition},
 };
 

@@ -30,7 +30,7 @@ use ottla_core::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    ground::NO_PANIC,
+    common::NO_PANIC,
     storage::{
         partition::{Partition, shared::Shared},
         pending_syncs::PendingSyncs,

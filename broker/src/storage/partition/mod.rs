@@ -52,7 +52,7 @@ use self::{
     trouble::Troubles,
     waiters::{Reached, Waiters},
 };
-use crate::{ground::error::ROOM_PAUSE, storage::backlog::Mark};
+use crate::{common::error::ROOM_PAUSE, storage::backlog::Mark};
 
 /// A partition of a topic, as this broker serves it.
 pub(crate) struct Partition<E: Env> {

@@ -17,7 +17,7 @@ use super::{
     traffic::{TopicTraffic, Traffic},
 };
 use crate::{
-    ground::metrics::DiskTimes,
+    common::metrics::DiskTimes,
     storage::{
         backlog::{Backlog, Mark},
         room::Room,

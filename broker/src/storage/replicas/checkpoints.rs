@@ -15,7 +15,7 @@ use ottla_core::{
 
 use super::leftovers::split;
 use crate::{
-    ground::{StartError, files::EPOCH_FILE},
+    common::{StartError, files::EPOCH_FILE},
     storage::{flusher::Inherited, original},
 };
 

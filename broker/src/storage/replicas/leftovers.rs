@@ -23,7 +23,7 @@ use ottla_core::{
 
 use super::{PARTITION_FILE, ReplicaManager, directory};
 use crate::{
-    ground::{NO_PANIC, StartError},
+    common::{NO_PANIC, StartError},
     storage::partition::Partition,
 };
 

@@ -30,7 +30,7 @@ pub(crate) use self::{
     leftovers::{is_deleted, is_id_of, is_replaced, read_id, split},
 };
 use crate::{
-    ground::{NO_PANIC, published::Published, settings::Settings},
+    common::{NO_PANIC, published::Published, settings::Settings},
     storage::{
         flusher::Flusher,
         partition::{Offline, Partition, trouble::Checkpointed},

@@ -23,7 +23,7 @@ use super::{
     metadata_file, unforgotten,
 };
 use crate::{
-    ground::StartError,
+    common::StartError,
     storage::partition::{Offline, trouble::Checkpointed},
 };
 

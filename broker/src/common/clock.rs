@@ -8,7 +8,7 @@ use std::sync::{
     atomic::{AtomicI64, Ordering},
 };
 
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 use ottla_core::{
     env::Env,
     log::retention_clock::{DIFFERENCE_MAX_MS, Expiry},

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 use ottla_client::{ClientConfig, ClientError, connection::Connection};
 use ottla_core::env::{Env, until};
 use ottla_net::{messages::ApiKey, wire::Message};

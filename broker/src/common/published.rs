@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, RwLock};
 
-use crate::ground::NO_PANIC;
+use crate::common::NO_PANIC;
 
 /// The latest of something that is only ever replaced whole.
 #[derive(Default)]
