@@ -1,4 +1,4 @@
-//! How fast runs are: simulated seconds for each real one, on one core. `cargo bench -p ottla-chaos --bench speed --profile sweep`
+//! How fast runs are: simulated seconds for each real one, on one core. `cargo bench -p ottla-chaos --bench speed --profile sim`
 #![allow(clippy::disallowed_methods)]
 
 use std::time::Instant;

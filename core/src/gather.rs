@@ -1,7 +1,4 @@
-//! Builds ordered maps and sets from iterators.
-//!
-//! `collect` sorts the items first, and so compiles a sort for each place that calls it. These sorts were a tenth of the
-//! program's code. [`Gather::gather`] inserts the items one by one, with the same result.
+//! An older spelling of `collect` for ordered maps and sets, for programs that still use it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +23,7 @@ impl<T: Ord> Ordered<T> for BTreeSet<T> {
 /// `collect` for ordered maps and sets.
 pub trait Gather: Iterator + Sized {
     /// Returns the map or set of all items.
+    #[deprecated(note = "use `collect`")]
     fn gather<C: Ordered<Self::Item>>(self) -> C {
         let mut all = C::default();
         for item in self {
@@ -36,19 +34,3 @@ pub trait Gather: Iterator + Sized {
 }
 
 impl<I: Iterator> Gather for I {}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn the_result_is_that_of_collect(items: Vec<(u8, u8)>) {
-            let items = || items.iter().copied();
-            prop_assert_eq!(items().gather::<BTreeMap<_, _>>(), items().collect());
-            prop_assert_eq!(items().gather::<BTreeSet<_>>(), items().collect());
-        }
-    }
-}

@@ -16,7 +16,7 @@ macro_rules! planted {
 
 /// Whether the bug of this name is put back. Always false, at no cost, in every build without the
 /// feature `planted`, which only tests, benches, `cargo chaos mutants` and `--plant` have.
-#[inline(always)]
+#[inline]
 pub fn is_planted(name: &str) -> bool {
     #[cfg(feature = "planted")]
     fail::fail_point!(name, |_| true);

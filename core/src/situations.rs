@@ -54,7 +54,7 @@ thread_local! {
 }
 
 /// Says that a situation was reached.
-#[inline(always)]
+#[inline]
 pub fn reached(mark: Situation) {
     if cfg!(any(debug_assertions, feature = "situations")) {
         count(mark);

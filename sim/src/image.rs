@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ottla_core::{env::disk::parent, gather::Gather};
+use ottla_core::env::disk::parent;
 
 use crate::{
     draw::{Draws, Stream},
@@ -403,14 +403,14 @@ impl DiskState {
         }
         // A file whose directory is gone is gone.
         let dirs: BTreeSet<String> =
-            self.durable_names.iter().filter(|(_, e)| **e == Entry::Dir).map(|(p, _)| p.clone()).gather();
+            self.durable_names.iter().filter(|(_, e)| **e == Entry::Dir).map(|(p, _)| p.clone()).collect();
         self.durable_names.retain(|p, _| parent(p).is_empty() || dirs.contains(parent(p)));
         self.names = self.durable_names.clone();
         let used: BTreeSet<usize> = self
             .names
             .values()
             .filter_map(|e| if let Entry::File(id) = e { Some(*id) } else { None })
-            .gather();
+            .collect();
         for id in (0..self.inodes.len()).filter(|id| !used.contains(id)) {
             self.inodes[id] = Inode::default();
         }

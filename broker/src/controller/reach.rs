@@ -10,10 +10,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{
-    gather::Gather,
-    types::{Mono, NodeId},
-};
+use ottla_core::types::{Mono, NodeId};
 
 use crate::common::NO_PANIC;
 
@@ -49,7 +46,7 @@ impl Reach {
     /// be elected, or the connection to be made again.
     pub(crate) fn lost_leaders(&self, now: Mono) -> BTreeSet<NodeId> {
         let lost = self.lost.lock().expect(NO_PANIC);
-        lost.iter().filter(|(_, since)| now.since(**since) < LOST_MAX).map(|(leader, _)| *leader).gather()
+        lost.iter().filter(|(_, since)| now.since(**since) < LOST_MAX).map(|(leader, _)| *leader).collect()
     }
 
     /// The controller has answered a heartbeat.

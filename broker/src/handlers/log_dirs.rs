@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_core::{
     env::{Disk, Env},
     errors::ErrorCode,
-    gather::Gather,
     types::PartitionIndex,
 };
 use ottla_net::{
@@ -55,7 +54,7 @@ impl<E: Env> LogDirApis<'_, E> {
                     .map(move |index| (name.clone(), PartitionIndex(*index)))
                     .collect::<Vec<_>>()
             };
-            topics.iter().flat_map(places).gather::<BTreeSet<(String, PartitionIndex)>>()
+            topics.iter().flat_map(places).collect::<BTreeSet<(String, PartitionIndex)>>()
         });
         let mut topics: BTreeMap<String, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
         for partition in self.replicas.all() {

@@ -10,7 +10,6 @@ use ottla_core::{
     controller::{NewTopic, Refusal, TopicImage},
     env::{Env, until},
     errors::ErrorCode,
-    gather::Gather,
     limits::PARTITIONS_PER_REQUEST_MAX,
     types::{Mono, Offset, PartitionIndex, Uuid, is_internal},
 };
@@ -72,7 +71,7 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
 /// Names that stand more than once.
 fn repeated<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<Str> {
     let mut seen = BTreeSet::new();
-    names.filter(|name| !seen.insert((*name).clone())).cloned().gather()
+    names.filter(|name| !seen.insert((*name).clone())).cloned().collect()
 }
 
 /// The parts of a broker that the handlers of topics use.
@@ -261,9 +260,9 @@ impl<E: Env> TopicApis<'_, E> {
         asked: impl Iterator<Item = &'a (Option<Str>, Uuid)> + Clone,
     ) -> BTreeSet<Uuid> {
         let image = self.quorum.image();
-        let ids: BTreeSet<Uuid> = asked.clone().filter(|one| one.0.is_none()).map(|one| one.1).gather();
+        let ids: BTreeSet<Uuid> = asked.clone().filter(|one| one.0.is_none()).map(|one| one.1).collect();
         let named = asked.filter_map(|one| Some(image.topic(one.0.as_deref()?)?.id));
-        named.filter(|id| ids.contains(id)).gather()
+        named.filter(|id| ids.contains(id)).collect()
     }
 
     async fn delete_topic(

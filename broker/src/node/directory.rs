@@ -14,7 +14,6 @@ use ottla_core::{
         disk::{read_file, replace_file},
         net::is_loopback,
     },
-    gather::Gather,
     log::checkpoint::{self, Offsets},
     types::{ClusterId, NodeId, PartitionIndex, Uuid},
 };
@@ -162,7 +161,7 @@ pub(crate) fn find_directory<D: Disk>(
     };
     let text = String::from_utf8(found).map_err(|_| damaged())?;
     let values: BTreeMap<String, String> =
-        parse_properties(&text).map_err(|_| damaged())?.into_iter().gather();
+        parse_properties(&text).map_err(|_| damaged())?.into_iter().collect();
     if let Some(sign) = sign_of_kafka(disk, &text, &values).map_err(reading)? {
         // A first checkpoint of the metadata has the voters, and nothing else.
         let is_empty = |name: &String| {

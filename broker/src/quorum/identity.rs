@@ -10,7 +10,6 @@ use bytes::{Bytes, BytesMut};
 use ottla_core::{
     controller::records::Record,
     env::{Chunk, Env, Network, OutQueue, Stream, until},
-    gather::Gather,
     raft::{ReplicaKey, VoterEndpoint},
     types::{BrokerEpoch, LeaderEpoch, NodeId, Uuid},
 };
@@ -62,7 +61,7 @@ impl<E: Env> Quorum<E> {
         }
         let named = members.voters.get(self.node).into_iter().flat_map(|voter| &voter.endpoints);
         let mut places: BTreeSet<String> =
-            named.chain(&self.members.own).map(VoterEndpoint::address).gather();
+            named.chain(&self.members.own).map(VoterEndpoint::address).collect();
         // Ask the other nodes too: the log may be older than this node's move to another address.
         for contact in self.contacts() {
             let Some(answer) = self.describe(&contact).await else { continue };

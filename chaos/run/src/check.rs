@@ -5,8 +5,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use ottla_core::gather::Gather;
-
 use crate::{
     history::{ClientHistory, Contents, Outcome, Sent},
     workload::name,
@@ -41,7 +39,7 @@ impl Misplaced {
     /// Adds the records of a client.
     pub fn count(&mut self, client: &ClientHistory, contents: &Contents) {
         let sent: BTreeMap<&[u8], usize> =
-            client.records.iter().map(|sent| &sent.value[..]).zip(0..).gather();
+            client.records.iter().map(|sent| &sent.value[..]).zip(0..).collect();
         let stored = contents.get(&client.partition).map_or(&[][..], |stored| stored);
         let mut seen = BTreeSet::new();
         for (offset, value) in stored {
@@ -102,7 +100,7 @@ fn torn(clients: &[ClientHistory], contents: &Contents) -> Option<String> {
     let stored: BTreeMap<i32, BTreeSet<&[u8]>> = contents
         .iter()
         .map(|(partition, records)| (*partition, records.iter().map(|(_, value)| &value[..]).collect()))
-        .gather();
+        .collect();
     let mut seen: BTreeMap<u64, (Option<&Sent>, Option<&Sent>)> = BTreeMap::new();
     for client in clients {
         let first = contents.get(&client.partition).and_then(|records| records.first());
@@ -158,7 +156,7 @@ fn lost(client: &ClientHistory, stored: &[(i64, Vec<u8>)], removed: &Removed) ->
     let partition = client.partition;
     let is_cut = removed.anywhere || removed.below.contains_key(&partition);
     let first = stored.first().map_or(0, |(offset, _)| *offset);
-    let values = LazyCell::new(|| stored.iter().map(|(_, value)| &value[..]).gather::<BTreeSet<_>>());
+    let values = LazyCell::new(|| stored.iter().map(|(_, value)| &value[..]).collect::<BTreeSet<_>>());
     client.records.iter().find_map(|sent| {
         let (value, Outcome::Acknowledged(offset)) = (&sent.value, sent.outcome) else { return None };
         let is_emptied = stored.is_empty() && removed.young.is_some();
@@ -191,7 +189,7 @@ fn lost(client: &ClientHistory, stored: &[(i64, Vec<u8>)], removed: &Removed) ->
 fn not_sent(client: &ClientHistory, stored: &[(i64, Vec<u8>)]) -> Option<String> {
     let partition = client.partition;
     let sent: BTreeMap<&[u8], usize> =
-        client.records.iter().enumerate().map(|(index, sent)| (&sent.value[..], index)).gather();
+        client.records.iter().enumerate().map(|(index, sent)| (&sent.value[..], index)).collect();
     let mut last = None;
     for (offset, value) in stored {
         let Some(index) = sent.get(&value[..]).copied() else {

@@ -16,8 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use ottla_core::gather::Gather;
-
 use self::trace::{Event, Story, numbers_after, remarks};
 use crate::{
     Verdict,
@@ -94,7 +92,7 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         .collect();
     lanes.sort_unstable_by_key(|lane| (order(lane), lane.len(), *lane));
     lanes.dedup();
-    let lane_of: BTreeMap<&str, usize> = lanes.iter().enumerate().map(|(at, lane)| (*lane, at)).gather();
+    let lane_of: BTreeMap<&str, usize> = lanes.iter().enumerate().map(|(at, lane)| (*lane, at)).collect();
     let topics: Vec<&str> = observed.moments.keys().map(String::as_str).collect();
     let violation = verdict.violation.as_deref().unwrap_or_default();
     let sentence = verdict.violation.as_ref().or(verdict.misplaced.first.as_ref()).map_or("", |text| text);

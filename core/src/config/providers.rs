@@ -1,6 +1,5 @@
 //! Values that a settings file takes from elsewhere: `${env:DATA_DIR}`, with `config.providers=env` (KIP-297).
 
-use crate::gather::Gather;
 use std::collections::BTreeMap;
 
 /// Kafka's provider that gives the environment's variables.
@@ -27,7 +26,7 @@ impl<'a> Providers<'a> {
             |wanted: &str| file.iter().rfind(|(name, _)| name == wanted).map(|(_, value)| value.trim());
         let names = value("config.providers").unwrap_or_default().split(',').map(str::trim);
         let class = |name| value(&format!("config.providers.{name}.class")).unwrap_or_default();
-        Providers { classes: names.filter(|n| !n.is_empty()).map(|n| (n, class(n))).gather(), environment }
+        Providers { classes: names.filter(|n| !n.is_empty()).map(|n| (n, class(n))).collect(), environment }
     }
 
     /// A value with what it names put in its place. What names no provider stays as it is, as in Kafka.

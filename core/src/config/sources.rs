@@ -8,7 +8,6 @@ use super::{
     slips::slip,
     unknown::{NO_SUCH, is_meant_to_protect, unknown},
 };
-use crate::gather::Gather;
 
 /// The prefix of the environment's variables.
 pub const VARIABLE_PREFIX: &str = "OTTLA_";
@@ -43,7 +42,7 @@ impl BrokerConfig {
     ) -> Read {
         let mut config = BrokerConfig::default();
         let (mut warnings, mut mistakes) = (Vec::new(), Vec::new());
-        let environment: BTreeMap<String, String> = environment.into_iter().gather();
+        let environment: BTreeMap<String, String> = environment.into_iter().collect();
         if let Some((file, bytes)) = file {
             config.read_file(file, bytes, &environment, &mut warnings, &mut mistakes);
         }
@@ -112,7 +111,7 @@ impl BrokerConfig {
             variable if environment.contains_key(&variable) => variable,
             _ => file.map_or("the environment", |(file, _)| file).to_owned(),
         };
-        let origins = config.all_given().map(|(name, _)| (name.to_owned(), origin(name))).gather();
+        let origins = config.all_given().map(|(name, _)| (name.to_owned(), origin(name))).collect();
         Read { config, warnings, mistakes, origins }
     }
 
@@ -134,7 +133,7 @@ impl BrokerConfig {
         if found.is_empty() {
             warnings.push(format!("--config {file}: it has no settings"));
         }
-        let last: BTreeMap<&str, usize> = found.iter().map(|(name, _)| name.as_str()).zip(0..).gather();
+        let last: BTreeMap<&str, usize> = found.iter().map(|(name, _)| name.as_str()).zip(0..).collect();
         let mut strange = Vec::new();
         let providers = Providers::new(&found, environment);
         for (at, (name, value)) in found.iter().enumerate() {
@@ -188,7 +187,7 @@ impl BrokerConfig {
         mistakes: &mut Vec<String>,
     ) {
         let settings = kafka::BROKER.iter().chain(OTTLA_BROKER);
-        let names: BTreeMap<String, &str> = settings.map(|s| (variable(s.name), s.name)).gather();
+        let names: BTreeMap<String, &str> = settings.map(|s| (variable(s.name), s.name)).collect();
         for (variable, value) in environment {
             // Images of Kafka read them under these names.
             let of_kafka = variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"));

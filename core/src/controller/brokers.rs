@@ -26,7 +26,6 @@ use super::{
 };
 use crate::{
     errors::ErrorCode,
-    gather::Gather,
     planted,
     types::{BrokerEpoch, Mono, NodeId, Uuid},
 };
@@ -61,7 +60,7 @@ impl Registration {
     /// cannot be compared with another.
     fn doubts(&self) -> impl Fn(&TopicImage, i32) -> Doubt {
         let places = |named: &[(Uuid, Vec<i32>)]| -> BTreeSet<(Uuid, i32)> {
-            named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).gather()
+            named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).collect()
         };
         let (damaged, in_doubt) = (places(&self.damaged), places(&self.in_doubt));
         move |topic, index| {

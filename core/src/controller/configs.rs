@@ -13,7 +13,6 @@ use super::{
 use crate::{
     config::{self, BrokerConfig, Kind, Setting},
     errors::ErrorCode,
-    gather::Gather,
     limits::STRING_LENGTH_MAX_BYTES,
     types::{NodeId, TopicName, is_internal},
 };
@@ -129,7 +128,7 @@ pub fn replace_configs(
     configs: &[(String, String)],
 ) -> Result<Vec<Record>, Refusal> {
     let own = subject.configs(image).into_iter().flat_map(BTreeMap::keys);
-    let mut values: Values = own.map(|name| (name.clone(), None)).gather();
+    let mut values: Values = own.map(|name| (name.clone(), None)).collect();
     values.extend(configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))));
     record(image, subject, values)
 }
@@ -292,7 +291,7 @@ fn record_broker(image: &Image, node: Option<NodeId>, values: Values) -> Result<
     }
     let trimmed = values.into_iter().map(|(name, value)| (name, value.map(|value| value.trim().to_owned())));
     let name = node.map_or(String::new(), |node| node.to_string());
-    let records = changed(BROKER, &name, image.broker_configs(node), trimmed.gather());
+    let records = changed(BROKER, &name, image.broker_configs(node), trimmed.collect());
     if records.is_empty() {
         return Ok(records);
     }

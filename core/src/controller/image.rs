@@ -3,9 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use super::records::{self, AbsentDirectory, Endpoint, Record, uuid};
-use crate::{
-    gather::Gather,
-    types::{BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicName, Uuid},
+use crate::types::{
+    BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicName, Uuid,
 };
 
 /// Kafka's number for a broker as what settings are of.
@@ -310,7 +309,7 @@ impl Image {
             partition_count: topic.partitions.len(),
             cluster_id: self.cluster_id.clone(),
             features: self.features.clone(),
-            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).gather(),
+            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect(),
             ..*self
         }
     }

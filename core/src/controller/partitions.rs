@@ -23,9 +23,9 @@ use super::{
     Image, PartitionImage, TopicImage,
     records::{self, AbsentDirectory, Nodes, Record},
 };
+use crate::planted;
 use crate::situations::{Situation, reached};
 use crate::types::NodeId;
-use crate::{gather::Gather, planted};
 
 /// How a leader is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -221,7 +221,7 @@ impl<'a> Change<'a> {
             self.replicas.contains(node) && !self.damaged.contains(node) && in_doubt != Some(*node)
         };
         let known = self.now.in_sync.iter().chain(&self.now.eligible).chain(&self.returned);
-        let known: BTreeSet<i32> = known.copied().gather();
+        let known: BTreeSet<i32> = known.copied().collect();
         let candidates: Vec<i32> = known.into_iter().filter(trusted).collect();
         let (leader, in_sync, is_unclean) = self.elect(&candidates);
         let has_enough = self.min_in_sync() <= in_sync.len();

@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{BrokerImage, Image, clocks::ahead_of_median};
-use crate::{
-    gather::Gather,
-    types::{BrokerEpoch, Mono, NodeId, Timestamp, Uuid},
-};
+use crate::types::{BrokerEpoch, Mono, NodeId, Timestamp, Uuid};
 
 /// How long a broker has for its next heartbeat after its connection was lost, beside [`GRACE_ROUND_TRIPS`].
 pub const LOST_CONNECTION_GRACE: Duration = Duration::from_millis(60);
@@ -104,7 +101,7 @@ impl Sessions {
     /// Gives every broker of the image the time of a session for its first heartbeat.
     pub fn new(image: &Image, timeout: Duration, now: Mono) -> Sessions {
         let begin = |b: &BrokerImage| (b.node, Session::new(b.epoch, now + timeout));
-        Sessions { timeout, brokers: image.brokers().map(begin).gather() }
+        Sessions { timeout, brokers: image.brokers().map(begin).collect() }
     }
 
     /// Ends the session of the controller before this one: its connection was lost long enough ago for others to elect

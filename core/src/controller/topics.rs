@@ -12,7 +12,6 @@ use super::{
 use crate::{
     config,
     errors::ErrorCode,
-    gather::Gather,
     limits::{PARTITIONS_MAX, PARTITIONS_PER_REQUEST_MAX, PRODUCER_ID_BLOCK},
     types::{NodeId, PartitionIndex, ProducerId, TopicName, Uuid, is_internal},
 };
@@ -107,7 +106,7 @@ fn create_topic(
         config::check_topic(key, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
     }
     let given = new.configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
-    let given: BTreeMap<String, String> = given.gather();
+    let given: BTreeMap<String, String> = given.collect();
     config::check_together(&given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
     let replicas = if new.assignments.is_empty() {
         computed_assignment(image, new, defaults, id)?
@@ -233,7 +232,7 @@ fn given_assignment(image: &Image, new: &NewTopic) -> Result<Vec<Vec<i32>>, Refu
     }
     check_count(image, new.assignments.len())?;
     let assignments: BTreeMap<i32, &Vec<i32>> =
-        new.assignments.iter().map(|(index, nodes)| (*index, nodes)).gather();
+        new.assignments.iter().map(|(index, nodes)| (*index, nodes)).collect();
     if assignments.len() < new.assignments.len() {
         return refuse(
             ErrorCode::InvalidReplicaAssignment,
@@ -266,7 +265,7 @@ fn check_replicas(image: &Image, nodes: &[i32]) -> Result<(), Refusal> {
             "The manual partition assignment includes an empty replica list.",
         );
     }
-    let distinct: BTreeSet<&i32> = nodes.iter().gather();
+    let distinct: BTreeSet<&i32> = nodes.iter().collect();
     if distinct.len() < nodes.len() {
         return refuse(
             ErrorCode::InvalidReplicaAssignment,

@@ -10,7 +10,6 @@ use std::{
 use bytes::Bytes;
 
 use super::disk::{Disk, File, OpenMode, Region, Volume, check_names, parent};
-use crate::gather::Gather;
 
 #[derive(Debug, Default)]
 struct Contents {
@@ -66,7 +65,7 @@ impl MemDisk {
                 let durable = file.contents().durable.clone();
                 (path.clone(), MemFile(Arc::new(Mutex::new(Contents { live: durable.clone(), durable }))))
             })
-            .gather();
+            .collect();
         let dirs = tree.durable_dirs.clone();
         MemDisk(Arc::new(Mutex::new(Tree {
             files: files.clone(),

@@ -9,7 +9,7 @@ use super::{
     messages::{ConsumerDescription, ConsumerMember, Described, Description, Listed, Refused},
     records::Record,
 };
-use crate::{errors::ErrorCode, gather::Gather};
+use crate::errors::ErrorCode;
 
 impl GroupCoordinator {
     pub(super) fn delete(&mut self, name: &str, out: &mut Out<'_>) -> ErrorCode {
@@ -112,7 +112,7 @@ impl GroupCoordinator {
                 id: id.clone(),
                 subscription: subscription.clone(),
                 epoch: current.epoch,
-                held: current.assigned.keys().chain(current.revoking.keys()).copied().gather(),
+                held: current.assigned.keys().chain(current.revoking.keys()).copied().collect(),
                 target: stored.targets.get(id).cloned().unwrap_or_default(),
             }
         });

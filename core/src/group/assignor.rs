@@ -6,10 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use crate::{
-    gather::Gather,
-    types::{PartitionId, PartitionIndex, Uuid},
-};
+use crate::types::{PartitionId, PartitionIndex, Uuid};
 
 /// Partitions, by the ids of their topics.
 pub type Places = BTreeSet<PartitionId>;
@@ -102,7 +99,7 @@ fn pools(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Pool> {
     }
     let pool = |((named, matched), topics): ((Vec<usize>, Vec<usize>), Vec<Uuid>)| {
         let matched = matched.into_iter().flat_map(|at| matching[at].1.iter().copied());
-        let of: BTreeSet<usize> = named.into_iter().chain(matched).gather();
+        let of: BTreeSet<usize> = named.into_iter().chain(matched).collect();
         Pool { of: of.into_iter().collect(), topics }
     };
     alike.into_iter().map(pool).filter(|pool| !pool.of.is_empty()).collect()
@@ -154,7 +151,7 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     // Pools of few readers first: whoever may choose makes up for it.
     pools.sort_by_key(|pool| pool.of.len());
     for pool in &pools {
-        let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).gather();
+        let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
         let places = pool.topics.iter().flat_map(|&topic| {
             (0..topics[&topic]).map(move |index| PartitionId { topic, index: PartitionIndex(index) })
         });
@@ -172,8 +169,8 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
 /// Moves partitions of a pool from those who have most to those who have least, until nobody who has some has two
 /// more than another; returns whether it moved any.
 fn even_out(pool: &Pool, given: &mut [Places]) -> bool {
-    let topics: BTreeSet<&Uuid> = pool.topics.iter().gather();
-    let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).gather();
+    let topics: BTreeSet<&Uuid> = pool.topics.iter().collect();
+    let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
     // The pool's partitions of each reader that gives some. The last ones go first: the rest stay in order.
     let mut stocks: BTreeMap<usize, Vec<PartitionId>> = BTreeMap::new();
     let mut moved = false;

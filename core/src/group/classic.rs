@@ -27,7 +27,6 @@ use super::{
 };
 use crate::{
     errors::ErrorCode,
-    gather::Gather,
     limits::GROUP_MAX_BYTES,
     planted,
     shard::{Now, Ticket},
@@ -196,7 +195,7 @@ impl ClassicGroup {
         let protocol = self.protocol.as_deref()?;
         let topics: Option<Vec<BTreeSet<String>>> =
             self.members.values().map(|m| topics_of(&m.metadata(protocol))).collect();
-        Some(topics?.into_iter().flatten().gather())
+        Some(topics?.into_iter().flatten().collect())
     }
 
     /// Returns the group's generation.
@@ -237,7 +236,7 @@ impl ClassicGroup {
     fn speakers(&self) -> BTreeMap<&str, usize> {
         let mut speakers = BTreeMap::new();
         for member in self.members.values() {
-            let names: BTreeSet<&str> = member.protocols.iter().map(|(name, _)| name.as_str()).gather();
+            let names: BTreeSet<&str> = member.protocols.iter().map(|(name, _)| name.as_str()).collect();
             names.into_iter().for_each(|name| *speakers.entry(name).or_default() += 1);
         }
         speakers
@@ -342,7 +341,7 @@ impl ClassicGroup {
         }
         self.protocol = self.choose();
         self.enter(State::CompletingRebalance, now);
-        self.unsynced = self.members.keys().cloned().gather();
+        self.unsynced = self.members.keys().cloned().collect();
         self.sync_until = after(now, self.rebalance_timeout_ms());
         self.arm(self.sync_until);
         let ids: Vec<String> = self.in_order().map(|(id, _)| id.clone()).collect();
@@ -561,7 +560,7 @@ impl ClassicGroup {
             .iter()
             .filter(|(_, member)| member.can_expire() && member.due <= now.mono)
             .map(|(id, _)| id.clone())
-            .gather();
+            .collect();
         if self.sync_until <= now.mono {
             self.sync_until = Mono::NEVER;
             gone.extend(self.unsynced.iter().cloned());

@@ -14,7 +14,7 @@ use super::{
     stored::{self, Change, Classic, Current, Places, Subscription},
     subscription::{read_assignment, read_subscription, write_assignment},
 };
-use crate::{controller::Image, gather::Gather, shard::Now, types::Timestamp};
+use crate::{controller::Image, shard::Now, types::Timestamp};
 
 /// A group of the consumer protocol, before something became of its members.
 #[derive(Clone, Copy)]
@@ -162,7 +162,7 @@ impl consumer::Group<'_> {
             has.retain(|place| taken.insert(*place));
             self.change(Change::Member(id.clone(), Some(subscription)));
             self.change(Change::Target(id.clone(), Some(has.clone())));
-            let assigned = has.into_iter().map(|place| (place, epoch)).gather();
+            let assigned = has.into_iter().map(|place| (place, epoch)).collect();
             let current = Current { epoch, previous_epoch: epoch, assigned, ..Current::default() };
             self.change(Change::Current(id.clone(), Some(current)));
             self.hears_of_classic(&id);

@@ -30,7 +30,6 @@ use records::{CommittedOffset, Record, StoredGroup};
 use stored::Change;
 
 use crate::{
-    gather::Gather,
     planted,
     shard::{Decided, Decision, Now, Shard, Ticket},
     types::{Mono, PartitionIndex, ProducerId, Uuid},
@@ -163,7 +162,7 @@ impl GroupCoordinator {
     /// The topics that offsets are committed for.
     pub fn committed_topics(&self) -> BTreeSet<String> {
         let places = self.offsets.groups().flat_map(|group| self.offsets.of(group).into_iter().flatten());
-        places.map(|((topic, _), _)| topic.clone()).gather()
+        places.map(|((topic, _), _)| topic.clone()).collect()
     }
 
     /// A group of the classic protocol.

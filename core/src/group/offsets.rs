@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::records::{CommittedOffset, OffsetKey, Record};
 use crate::{
-    gather::Gather,
     log::retention_clock::Expiry,
     types::{PartitionIndex, ProducerId, Timestamp},
 };
@@ -164,7 +163,7 @@ impl OpenOffsets {
         ends: impl Fn(&OffsetKey, &CommittedOffset) -> bool,
     ) -> Vec<Record> {
         let open = self.offsets.values().flatten().filter(|(key, (_, offset))| ends(key, offset));
-        let keys: BTreeSet<&OffsetKey> = open.map(|(key, _)| key).gather();
+        let keys: BTreeSet<&OffsetKey> = open.map(|(key, _)| key).collect();
         let is_committed = |key: &OffsetKey| {
             committed.of(&key.group).is_some_and(|c| c.contains_key(&(key.topic.clone(), key.partition)))
         };

@@ -6,10 +6,7 @@ use bytes::Bytes;
 
 use super::assignor::Assignor;
 pub use super::assignor::Places;
-use crate::{
-    gather::Gather,
-    types::{PartitionId, Timestamp},
-};
+use crate::types::{PartitionId, Timestamp};
 
 /// Partitions, each with the member epoch at which it was given out.
 pub type Held = BTreeMap<PartitionId, i32>;
@@ -237,7 +234,7 @@ impl Stored {
             return;
         }
         let owners: BTreeMap<PartitionId, String> =
-            last.into_iter().map(|(place, (_, id))| (place, id.to_owned())).gather();
+            last.into_iter().map(|(place, (_, id))| (place, id.to_owned())).collect();
         for (id, current) in &mut self.currents {
             current.assigned.retain(|place, _| owners[place] == *id);
             current.revoking.retain(|place, _| owners[place] == *id);
@@ -274,7 +271,7 @@ impl Stored {
     pub fn topics(&self) -> BTreeSet<String> {
         let named = self.members.values().flat_map(|member| &member.topics);
         let matching = self.regexes.values().flat_map(|resolved| &resolved.topics);
-        named.chain(matching).cloned().gather()
+        named.chain(matching).cloned().collect()
     }
 
     /// The assignor that most members want; the first of `known` if they want none.

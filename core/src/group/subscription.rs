@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::gather::Gather;
 use bytes::{BufMut, Bytes, BytesMut};
 
 /// Partitions, topic by topic, by their names.
@@ -61,7 +60,7 @@ impl<'a> Rest<'a> {
     }
 
     fn topics(&mut self) -> Option<BTreeSet<String>> {
-        self.many(|rest| rest.text()?).map(|topics| topics.into_iter().gather())
+        self.many(|rest| rest.text()?).map(|topics| topics.into_iter().collect())
     }
 
     fn named(&mut self) -> Option<Named> {

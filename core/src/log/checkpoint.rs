@@ -9,10 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{
-    gather::Gather,
-    types::{Offset, PartitionIndex},
-};
+use crate::types::{Offset, PartitionIndex};
 
 /// The recovery points: below them all data and indexes are durable.
 pub const RECOVERY_POINT_FILE: &str = "recovery-point-offset-checkpoint";
@@ -69,7 +66,7 @@ pub fn compare(text: &str) -> Option<Compared> {
     let unmarked = |((topic, partition), offset): ((String, PartitionIndex), Offset)| {
         ((topic.replace(ECHO, ""), partition), offset)
     };
-    let echoes: Offsets = echoes.into_iter().map(unmarked).gather();
+    let echoes: Offsets = echoes.into_iter().map(unmarked).collect();
     let mut compared = Compared::default();
     for key in lines.keys().chain(echoes.keys()) {
         let [line, echo] = [&lines, &echoes].map(|of| of.get(key).copied().unwrap_or(Offset(0)));

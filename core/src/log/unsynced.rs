@@ -12,7 +12,6 @@ use prost::Message as _;
 use crate::{
     env::{Disk, Env},
     framed::{frame, unframe},
-    gather::Gather,
     types::{PartitionId, PartitionIndex, Uuid},
 };
 
@@ -57,7 +56,7 @@ impl Unsynced {
             .iter()
             .filter(|(_, noted)| cache_in_doubt || **noted != cache)
             .map(|(place, _)| *place)
-            .gather()
+            .collect()
     }
 
     /// The file's bytes, framed.

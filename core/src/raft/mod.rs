@@ -51,7 +51,6 @@ pub use timing::Timing;
 pub use voters::{Membership, ReplicaKey, Voter, VoterEndpoint, VoterSet};
 
 use crate::{
-    gather::Gather,
     planted,
     situations::{Situation, reached},
     types::{LeaderEpoch, Mono, NodeId, Offset, Uuid},
@@ -452,7 +451,7 @@ impl Raft {
 
     /// Returns the node's own vote, if it has one: a candidate need not be a voter any more.
     fn own_vote(&self) -> BTreeSet<NodeId> {
-        self.is_voter().then_some(self.me.node).into_iter().gather()
+        self.is_voter().then_some(self.me.node).into_iter().collect()
     }
 
     /// How many voters decide: more than half of them, and all of them until the quorum is formed. Fresh disks that
@@ -548,7 +547,7 @@ impl Raft {
     }
 
     fn lead(&mut self, now: Mono, effects: &mut Vec<Effect>) {
-        let voters = self.others().map(|voter| (voter.node, Progress::new(now))).gather();
+        let voters = self.others().map(|voter| (voter.node, Progress::new(now))).collect();
         self.role = Role::Leader { epoch_start: None, voters, is_changing: false };
         self.deadline = self.quorum_deadline();
         effects.push(Effect::Lead(self.state.epoch));

@@ -12,10 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{
-    gather::Gather,
-    types::{NodeId, Offset, Uuid},
-};
+use crate::types::{NodeId, Offset, Uuid};
 
 /// A node with its log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,7 +116,7 @@ impl VoterSet {
 
 impl FromIterator<(NodeId, Voter)> for VoterSet {
     fn from_iter<I: IntoIterator<Item = (NodeId, Voter)>>(voters: I) -> VoterSet {
-        VoterSet(voters.into_iter().gather())
+        VoterSet(voters.into_iter().collect())
     }
 }
 

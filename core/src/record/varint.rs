@@ -1,17 +1,17 @@
 //! Zigzag varints of the record format (Protocol Buffers' `sint`).
 //!
-//! A leader reads six of them for each record. `inline(always)` keeps that fast in a build that is optimised for size.
+//! A leader reads six of them for each record.
 
 /// Reads a varint off the front of `bytes`: the value and the bytes it took, or `None` if it is cut
 /// off or longer than ten bytes.
-#[inline(always)]
+#[inline]
 pub fn read(bytes: &[u8]) -> Option<(i64, usize)> {
     let (value, taken) = read_unsigned(bytes)?;
     Some(((value >> 1) as i64 ^ -((value & 1) as i64), taken))
 }
 
 /// Reads a varint that is not zigzag: a length of the compact formats.
-#[inline(always)]
+#[inline]
 pub fn read_unsigned(bytes: &[u8]) -> Option<(u64, usize)> {
     // Most have one or two bytes.
     match *bytes {

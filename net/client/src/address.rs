@@ -1,6 +1,5 @@
 //! Brokers' addresses as people write them.
 
-use ottla_core::gather::Gather;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ClientError;
@@ -55,7 +54,7 @@ pub(crate) fn unreachable(addresses: &[String], failures: &BTreeMap<String, Clie
         Some(e) => format!("{address}: {e}"),
         None => format!("{address}: no answer"),
     };
-    let whys: BTreeSet<String> = addresses.iter().map(why).gather();
+    let whys: BTreeSet<String> = addresses.iter().map(why).collect();
     match whys.is_empty() {
         true => ClientError::Connect("no address is given".into()),
         false => ClientError::Connect(Vec::from_iter(whys).join("; ")),

@@ -9,7 +9,6 @@
 //! assert_eq!(config.assignor.name(), "cooperative-sticky");
 //! ```
 
-use ottla_core::gather::Gather;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
@@ -111,7 +110,7 @@ impl Assignor {
     ) -> BTreeMap<String, Partitions> {
         let new =
             |topics: &BTreeSet<String>| Subscription { topics: topics.clone(), ..Subscription::default() };
-        let members = members.iter().map(|(member, topics)| (member.clone(), new(topics))).gather();
+        let members = members.iter().map(|(member, topics)| (member.clone(), new(topics))).collect();
         self.share_out(&members, counts)
     }
 
@@ -125,7 +124,7 @@ impl Assignor {
             return sticky::share_out(members, counts);
         }
         let mut assigned: BTreeMap<String, Partitions> =
-            members.keys().map(|member| (member.clone(), Partitions::new())).gather();
+            members.keys().map(|member| (member.clone(), Partitions::new())).collect();
         let mut give = |member: &str, topic: &str, partition: i32| {
             let partitions = assigned.get_mut(member).expect("every member is there");
             partitions.entry(topic.to_owned()).or_default().push(partition);

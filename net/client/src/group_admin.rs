@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_core::{env::Env, errors::ErrorCode, gather::Gather};
+use ottla_core::{env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -369,7 +369,7 @@ impl From<consumers::DescribedGroup> for GroupDescription {
             instance: m.instance_id.map(|i| i.to_string()),
             client_id: m.client_id.to_string(),
             client_host: m.client_host.to_string(),
-            assigned: m.assignment.topic_partitions.into_iter().map(topic).gather(),
+            assigned: m.assignment.topic_partitions.into_iter().map(topic).collect(),
         };
         GroupDescription {
             kind: "consumer",

@@ -8,7 +8,6 @@ use std::{
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
-    gather::Gather,
     types::{Mono, Uuid},
 };
 use ottla_net::{
@@ -311,7 +310,7 @@ impl<E: Env> Client<E> {
 
     fn take_in(&self, response: &MetadataResponse) {
         let (now, mut cluster) = (self.0.env.now(), self.cluster());
-        let listed = response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).gather();
+        let listed = response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect();
         for (broker, address) in std::mem::replace(&mut cluster.brokers, listed) {
             if cluster.brokers.get(&broker) != Some(&address) {
                 cluster.former.insert(broker, address);

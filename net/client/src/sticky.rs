@@ -1,6 +1,5 @@
 //! Shares that stay where they are: members keep what they have as far as the shares are even (KIP-54, KIP-429).
 
-use ottla_core::gather::Gather;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::assignor::{Partitions, Subscription};
@@ -16,8 +15,8 @@ pub(crate) fn share_out(
 ) -> BTreeMap<String, Partitions> {
     let claims = claims(members, counts);
     let owners: BTreeMap<Place<'_>, &str> =
-        claims.iter().filter_map(|(place, claim)| Some((*place, claim.owner?))).gather();
-    let mut shares: BTreeMap<&str, usize> = members.keys().map(|member| (member.as_str(), 0)).gather();
+        claims.iter().filter_map(|(place, claim)| Some((*place, claim.owner?))).collect();
+    let mut shares: BTreeMap<&str, usize> = members.keys().map(|member| (member.as_str(), 0)).collect();
     for member in owners.values() {
         *shares.get_mut(member).expect("it is a member") += 1;
     }
@@ -49,7 +48,7 @@ pub(crate) fn share_out(
         }
     }
     let mut assigned: BTreeMap<String, Partitions> =
-        members.keys().map(|member| (member.clone(), Partitions::new())).gather();
+        members.keys().map(|member| (member.clone(), Partitions::new())).collect();
     for ((topic, index), member) in taken {
         if claims.get(&(topic, index)).is_none_or(|claim| claim.is_free_for(member)) {
             let share = assigned.get_mut(member).expect("every member is there");
@@ -98,7 +97,7 @@ fn claims<'a>(
             }
             for index in indexes
                 .iter()
-                .gather::<BTreeSet<_>>()
+                .collect::<BTreeSet<_>>()
                 .into_iter()
                 .filter(|index| (0..*count).contains(*index))
             {

@@ -7,10 +7,6 @@ use std::fmt::Write as _;
 
 use crate::schema::{Api, Field, Message, Struct, Type, Versions};
 
-/// An inline function is compiled only where it is called, and a broker calls a third of these. Tests call all of them in many
-/// programs, so there they are compiled once.
-const ON_DEMAND: &str = "#[cfg_attr(not(debug_assertions), inline)]";
-
 /// The module of one API: its request, its response, their structs.
 pub fn api(api: &Api) -> String {
     let mut out = format!(
@@ -76,7 +72,7 @@ fn print_struct(out: &mut String, api: &Api, s: &Struct, part: &str, top: bool) 
 fn print_read(out: &mut String, api: &Api, s: &Struct) {
     let _ = writeln!(
         out,
-        "        {ON_DEMAND}\n        fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {{\n            let _ = v;"
+        "        fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {{\n            let _ = v;"
     );
     for field in &s.fields {
         let always = field.tag.is_none() && condition(api, field.versions).is_none();
@@ -143,10 +139,7 @@ fn fill(ty: &Type, place: &str, by: &str) -> String {
 }
 
 fn print_encode(out: &mut String, api: &Api, s: &Struct) {
-    let _ = writeln!(
-        out,
-        "        {ON_DEMAND}\n        fn encode(&self, w: &mut Writer<'_>, v: i16) {{\n            let _ = v;"
-    );
+    let _ = writeln!(out, "        fn encode(&self, w: &mut Writer<'_>, v: i16) {{\n            let _ = v;");
     let names: Vec<&str> = s.fields.iter().map(|f| f.name.as_str()).collect();
     let _ = writeln!(out, "            let Self {{ {} }} = self;", names.join(", "));
     for field in &s.fields {
@@ -437,7 +430,7 @@ fn print_enum(out: &mut String, apis: &[Api], part: &str) {
     );
     let _ = writeln!(
         out,
-        "    {ON_DEMAND}\n    pub fn decode(key: ApiKey, version: i16, r: &mut Reader) -> Result<Self, DecodeError> {{\n        Ok(match key {{"
+        "    pub fn decode(key: ApiKey, version: i16, r: &mut Reader) -> Result<Self, DecodeError> {{\n        Ok(match key {{"
     );
     for api in apis {
         let _ = writeln!(
@@ -448,7 +441,7 @@ fn print_enum(out: &mut String, apis: &[Api], part: &str) {
     }
     let _ = writeln!(
         out,
-        "        }})\n    }}\n\n    /// Writes the body of a {lower}.\n    {ON_DEMAND}\n    pub fn encode(&self, version: i16, w: &mut Writer<'_>) {{\n        match self {{"
+        "        }})\n    }}\n\n    /// Writes the body of a {lower}.\n    pub fn encode(&self, version: i16, w: &mut Writer<'_>) {{\n        match self {{"
     );
     for api in apis {
         let _ = writeln!(out, "            Self::{}(m) => m.encode(w, version),", api.name);

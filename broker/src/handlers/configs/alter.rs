@@ -7,7 +7,6 @@ use ottla_core::{
     controller::{self, ConfigChange, Image, Refusal, Subject, records::Record, refuse},
     env::Env,
     errors::ErrorCode,
-    gather::Gather,
     types::NodeId,
 };
 use ottla_net::{
@@ -102,7 +101,7 @@ impl<E: Env> ConfigApis<'_, E> {
     ) -> Vec<Outcome> {
         let mut seen = BTreeSet::new();
         let twice: BTreeSet<(i8, &Str)> =
-            asked.iter().map(|(kind, name, ..)| (*kind, *name)).filter(|one| !seen.insert(*one)).gather();
+            asked.iter().map(|(kind, name, ..)| (*kind, *name)).filter(|one| !seen.insert(*one)).collect();
         let settings = self.settings.latest();
         let one = |image: &Image, (kind, name, well_formed, configs): &Asked<'_, T>| {
             if twice.contains(&(*kind, *name)) {

@@ -9,7 +9,6 @@ use ottla_core::{
     controller::{Image, Refusal, TopicImage, partitions::Election, reassign::current},
     env::Env,
     errors::ErrorCode,
-    gather::Gather,
     types::{NodeId, PartitionIndex},
 };
 use ottla_net::{
@@ -169,7 +168,7 @@ impl<E: Env> ControllerApis<'_, E> {
             );
             Some(((topic, index), node))
         };
-        ends.into_iter().filter_map(longest).gather()
+        ends.into_iter().filter_map(longest).collect()
     }
 
     pub(in crate::handlers) async fn alter_partition_reassignments(
@@ -227,7 +226,7 @@ impl<E: Env> ControllerApis<'_, E> {
         let topics = request.topics.iter().flatten();
         let named: BTreeSet<(&str, PartitionIndex)> = topics
             .flat_map(|t| t.partition_indexes.iter().map(|index| (&*t.name, PartitionIndex(*index))))
-            .gather();
+            .collect();
         let is_asked = |topic: &str, index: i32| {
             request.topics.is_none() || named.contains(&(topic, PartitionIndex(index)))
         };

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::{
-    controller::Image, env::Env, errors::ErrorCode, gather::Gather, limits::FETCH_COPY_MAX_BYTES,
-};
+use ottla_core::{controller::Image, env::Env, errors::ErrorCode, limits::FETCH_COPY_MAX_BYTES};
 use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
 use crate::{
@@ -64,7 +62,7 @@ pub(super) fn encode<E: Env>(
     if v < 16 || is_of_a_replica(request) {
         w.no_tags();
     } else {
-        let leaders: BTreeSet<i32> = answers.iter().filter_map(|a| Some(a.leader?.0)).gather();
+        let leaders: BTreeSet<i32> = answers.iter().filter_map(|a| Some(a.leader?.0)).collect();
         encode_endpoints(&mut w, leaders.iter(), image, listener);
     }
     reply.seal(start, in_files);

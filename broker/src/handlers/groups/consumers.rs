@@ -9,7 +9,6 @@ use ottla_core::{
     controller::Image,
     env::Env,
     errors::ErrorCode,
-    gather::Gather,
     group::{
         messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Heartbeat, Refused, Request},
         stored::{AWAY, Places},
@@ -95,9 +94,9 @@ impl<E: Env> GroupApis<'_, E> {
                 let id = topic.topic_id;
                 topic.partitions.iter().map(move |&index| PartitionId { topic: id, index: PartitionIndex(index) }).collect::<Vec<_>>()
             };
-            topic_partitions.iter().flat_map(of).gather()
+            topic_partitions.iter().flat_map(of).collect()
         };
-        let names = |names: &Vec<Str>| names.iter().map(Str::to_string).gather::<BTreeSet<_>>();
+        let names = |names: &Vec<Str>| names.iter().map(Str::to_string).collect::<BTreeSet<_>>();
         let mut beat = Box::new(Heartbeat {
             member,
             epoch: request.member_epoch,

@@ -6,7 +6,6 @@ use ottla_core::{
     controller::{PartitionImage, TopicImage},
     env::Env,
     errors::ErrorCode,
-    gather::Gather,
     types::{TopicName, is_internal},
 };
 use ottla_net::{
@@ -39,7 +38,7 @@ impl<E: Env> MetadataApis<'_, E> {
         let cursor = request.cursor.as_ref();
         let begins_at = cursor.map_or("", |cursor| &*cursor.topic_name);
         let named: BTreeSet<&str> =
-            request.topics.iter().map(|topic| &*topic.name).filter(|name| begins_at <= *name).gather();
+            request.topics.iter().map(|topic| &*topic.name).filter(|name| begins_at <= *name).collect();
         let is_misplaced = cursor.is_some_and(|cursor| {
             cursor.partition_index < 0 || !request.topics.is_empty() && !named.contains(&*cursor.topic_name)
         });

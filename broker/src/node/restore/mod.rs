@@ -29,7 +29,6 @@ use ottla_core::{
         Disk, Env,
         disk::{read_file, replace_file},
     },
-    gather::Gather,
     log::{
         Log,
         checkpoint::{self, Offsets},
@@ -333,7 +332,7 @@ fn check_missing(
     let more = if missing.len() <= NAMED_MAX { "" } else { ", …" };
     let named = format!("{} partitions ({}{more})", missing.len(), named.join(", "));
     let elsewhere: BTreeSet<i32> =
-        missing.iter().flat_map(holders).filter(|node| !nodes.contains(node)).gather();
+        missing.iter().flat_map(holders).filter(|node| !nodes.contains(node)).collect();
     if !elsewhere.is_empty() && !accepts_loss {
         let elsewhere: Vec<String> = elsewhere.iter().map(i32::to_string).collect();
         return refused(format!(

@@ -7,7 +7,6 @@ use std::{
 
 use ottla_core::{
     env::{Env, until},
-    gather::Gather,
     group::GroupCoordinator,
     types::{NodeId, PartitionIndex},
 };
@@ -40,7 +39,7 @@ struct GroupOffsets {
 
 fn groups_of(coordinator: &GroupCoordinator) -> Vec<GroupOffsets> {
     let (stored, offsets) = coordinator.durable();
-    let names: BTreeSet<&str> = stored.keys().map(String::as_str).chain(offsets.groups()).gather();
+    let names: BTreeSet<&str> = stored.keys().map(String::as_str).chain(offsets.groups()).collect();
     let one = |name: &str| {
         let classic = coordinator.classic(name).map(|group| group.members().count());
         let members = classic.or_else(|| Some(coordinator.consumers(name)?.members.len()));

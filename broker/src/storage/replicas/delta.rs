@@ -7,7 +7,6 @@ use ottla_core::{
         Image,
         records::{Record, uuid},
     },
-    gather::Gather,
     types::{PartitionIndex, Uuid},
 };
 
@@ -46,7 +45,7 @@ impl Delta {
     /// Returns all differences between two images. `here` has the ids of the topics that this broker holds.
     pub(crate) fn whole(here: Vec<Uuid>, before: &Image, after: &Image) -> Delta {
         let mut delta = Delta::default();
-        let known: BTreeSet<Uuid> = before.topics().map(|topic| topic.id).chain(here).gather();
+        let known: BTreeSet<Uuid> = before.topics().map(|topic| topic.id).chain(here).collect();
         delta.removed.extend(known.into_iter().filter(|id| after.topic_by_id(*id).is_none()));
         delta.touch_all(after);
         delta

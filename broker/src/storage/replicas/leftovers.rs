@@ -16,7 +16,6 @@ use ottla_core::{
         Disk, Env,
         disk::{Trouble, read_file},
     },
-    gather::Gather,
     record::{BatchView, batch::records},
     types::{Offset, PartitionId, PartitionIndex, TopicName, Uuid},
 };
@@ -85,7 +84,7 @@ pub(super) fn any_is_of<'a>(
     names: impl Iterator<Item = &'a String>,
 ) -> impl Fn(&str, PartitionIndex) -> bool {
     let place = |name: &str| name.rsplit_once('.').map(|(place, _)| place.to_owned());
-    let places: BTreeSet<_> = names.map(|name| place(name)).gather();
+    let places: BTreeSet<_> = names.map(|name| place(name)).collect();
     move |topic, index| {
         !places.is_empty() && places.contains(&place(&unused(topic, index, Uuid::ZERO, DELETED)))
     }

@@ -15,7 +15,6 @@ use ottla_core::{
     controller::{Image, TopicImage},
     env::{Disk, Env, disk::Trouble},
     errors::ErrorCode,
-    gather::Gather,
     limits::INTERNAL_SEGMENT_MAX_BYTES,
     log::LogConfig,
     log::{Log, recovery::Known},
@@ -435,7 +434,7 @@ impl<E: Env> ReplicaManager<E> {
             let [(_, logs)] = opened;
             let known = waiting.last_high_watermark();
             let place = |(log, index)| (index, self.place(topic, index, log, known));
-            self.insert(topic, logs.into_iter().map(place).gather());
+            self.insert(topic, logs.into_iter().map(place).collect());
             changed.extend(self.take_role(image, topic, index, waiting.proposal()).await);
         }
         if changed.iter().any(|partition| partition.is_damaged()) {
@@ -457,7 +456,7 @@ impl<E: Env> ReplicaManager<E> {
         let is_rewritten = self.flusher.rewrite(self.flusher.rewrites()).await;
         if is_rewritten {
             *self.checkpointed.lock().expect(NO_PANIC) =
-                all.iter().map(|p| (p.topic.to_string(), p.index)).gather();
+                all.iter().map(|p| (p.topic.to_string(), p.index)).collect();
         }
         is_rewritten
     }

@@ -8,7 +8,6 @@ use ottla_core::{
         Disk, Env,
         disk::{Trouble, is_dir, read_file},
     },
-    gather::Gather,
     limits::DESCRIPTORS_RESERVED,
     log::{
         Log,
@@ -113,7 +112,7 @@ impl<E: Env> ReplicaManager<E> {
                 let high_watermark = checkpoints.high_watermark(topic.name.as_str(), index);
                 (index, self.place(topic, index, log, high_watermark))
             };
-            self.insert(topic, logs.into_iter().map(place).gather());
+            self.insert(topic, logs.into_iter().map(place).collect());
         }
         self.flusher.opened_all();
         self.remove_discarded(strays.discarded, 0);
@@ -188,7 +187,7 @@ impl<E: Env> ReplicaManager<E> {
         let sets: Vec<_> = sealed.into_iter().map(|log| log.and_then(Log::sync_set)).collect();
         let files: Vec<_> = sets.iter().flatten().flat_map(|s| s.files.iter().cloned()).collect();
         let dirs: BTreeSet<&str> =
-            sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).gather();
+            sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).collect();
         let dirs: Vec<&str> = dirs.into_iter().collect();
         let synced = self.flusher.sync_opened(&files, &dirs).await;
         let mut sets = sets.into_iter();

@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::{group::Protocol, group_admin::Offsets};
 
-use ottla_core::gather::Gather;
-
 use super::{Told, generations::Generations};
 use crate::plan::MemberPlan;
 
@@ -66,7 +64,7 @@ pub fn check(history: &[(usize, Told)], kept: &Kept, members: &[MemberPlan]) -> 
     let generations: BTreeSet<i32> = history
         .iter()
         .filter_map(|(_, told)| if let Told::Owns(generation, _) = told { Some(*generation) } else { None })
-        .gather();
+        .collect();
     Ok(Seen { generations: generations.len() as u64, commits: acknowledged })
 }
 

@@ -11,7 +11,6 @@ use ottla_broker::{
 };
 use ottla_core::{
     controller::Image,
-    gather::Gather,
     record::BatchView,
     types::{LeaderEpoch, NodeId, Offset, PartitionIndex, Uuid},
 };
@@ -200,7 +199,7 @@ impl Invariants {
         if replicas().eq(self.logs.iter().map(|(replica, _)| *replica)) {
             return;
         }
-        let mut known: BTreeMap<_, _> = self.logs.drain(..).gather();
+        let mut known: BTreeMap<_, _> = self.logs.drain(..).collect();
         for replica @ (_, place) in replicas() {
             let partition = *self.numbers.entry(place).or_insert(self.partitions.len());
             self.partitions.resize_with(self.numbers.len(), Seen::default);

@@ -10,7 +10,6 @@ use super::{Group, after};
 use crate::{
     controller::Image,
     errors::ErrorCode,
-    gather::Gather,
     group::{
         messages::{Heartbeat, Identity, Join, Joined, Refused, Sync, Synced},
         stored::{Classic, MemberState, Places, Stored},
@@ -58,9 +57,9 @@ impl Stored {
     pub(in crate::group) fn spoken_by_all(&self) -> Option<BTreeSet<&str>> {
         let mut classics = self.members.values().filter_map(|member| member.classic.as_ref());
         let first = classics.next()?;
-        let mut common: BTreeSet<&str> = first.protocols.iter().map(|(name, _)| name.as_str()).gather();
+        let mut common: BTreeSet<&str> = first.protocols.iter().map(|(name, _)| name.as_str()).collect();
         for classic in classics {
-            let spoken: BTreeSet<&str> = classic.protocols.iter().map(|(name, _)| name.as_str()).gather();
+            let spoken: BTreeSet<&str> = classic.protocols.iter().map(|(name, _)| name.as_str()).collect();
             common.retain(|name| spoken.contains(*name));
         }
         Some(common)

@@ -30,7 +30,6 @@ use super::{
 };
 use crate::{
     controller::Image,
-    gather::Gather,
     limits::REGEX_REFRESH_MIN_MS,
     pattern::Pattern,
     planted,
@@ -125,7 +124,7 @@ impl Group<'_> {
             interval_ms: self
                 .own("consumer.heartbeat.interval.ms")
                 .unwrap_or(self.config.consumer.heartbeat_ms),
-            assignment: is_told.then(|| current.assigned.keys().copied().gather()),
+            assignment: is_told.then(|| current.assigned.keys().copied().collect()),
         })
     }
 
@@ -180,7 +179,7 @@ impl Group<'_> {
             // The expression was valid when it came, but another release may have known more syntax.
             let Ok(pattern) = Pattern::new(regex) else { continue };
             let names = image.topics().map(|topic| topic.name.as_str());
-            let topics = names.filter(|name| pattern.matches(name)).map(str::to_owned).gather();
+            let topics = names.filter(|name| pattern.matches(name)).map(str::to_owned).collect();
             if known.is_none_or(|known| known.topics != topics) {
                 let (version, at) = (version as i64, self.now.wall);
                 found.push((regex.clone(), Resolved { topics, version, at }));
@@ -229,7 +228,7 @@ impl Group<'_> {
             .regexes
             .iter()
             .map(|(regex, resolved)| (regex.as_str(), ids(&resolved.topics)))
-            .gather();
+            .collect();
         let mut read = BTreeSet::new();
         let mut readers = Vec::with_capacity(self.stored.members.len());
         for (id, member) in &self.stored.members {
@@ -245,7 +244,7 @@ impl Group<'_> {
         }
         read.extend(matching.values().flat_map(|topics| topics.iter().copied()));
         let count = |id: Uuid| image.topic_by_id(id).map(|topic| (id, topic.partitions.len() as i32));
-        let topics = read.into_iter().filter_map(count).gather();
+        let topics = read.into_iter().filter_map(count).collect();
         let targets = self.stored.assignor(&self.config.consumer.assignors).assign(&readers, &topics);
         for (reader, target) in readers.into_iter().zip(targets) {
             if self.stored.targets.get(&reader.id) != Some(&target) {
@@ -265,7 +264,7 @@ impl Group<'_> {
         let current = self.stored.current(id);
         let names = self.stored.topics_of(&self.stored.members[id]);
         let read: BTreeSet<Uuid> =
-            names.filter_map(|name| beat.image.topic(name)).map(|topic| topic.id).gather();
+            names.filter_map(|name| beat.image.topic(name)).map(|topic| topic.id).collect();
         let goal = reconcile::Goal {
             epoch: self.stored.target_epoch,
             target: self.stored.targets.get(id).unwrap_or(&no_target),
@@ -303,7 +302,7 @@ impl Group<'_> {
     pub(super) fn wake(&mut self) -> usize {
         let now = self.now.mono;
         let due = self.live.sessions.iter().chain(&self.live.revocations);
-        let gone: BTreeSet<String> = due.filter(|(_, at)| **at <= now).map(|(id, _)| id.clone()).gather();
+        let gone: BTreeSet<String> = due.filter(|(_, at)| **at <= now).map(|(id, _)| id.clone()).collect();
         gone.iter().for_each(|id| self.remove(id));
         self.live.rearm();
         gone.len()

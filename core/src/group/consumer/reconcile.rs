@@ -14,11 +14,8 @@
 //! So a partition is in the hands of one member at a time: whoever gets it gets it after the other said that it
 //! stopped, or is gone.
 
+use crate::group::stored::{Current, Held, MemberState, Places};
 use crate::types::{PartitionId, Uuid};
-use crate::{
-    gather::Gather,
-    group::stored::{Current, Held, MemberState, Places},
-};
 
 /// Where a member is to go.
 pub(super) struct Goal<'a> {
@@ -64,7 +61,7 @@ pub(super) fn step(
     let (taken, free): (Vec<_>, Vec<_>) = new.copied().partition(|place| is_taken(place));
     let state = if taken.is_empty() { MemberState::Stable } else { MemberState::Unreleased };
     let given = free.into_iter().map(|place| (place, goal.epoch));
-    moved(current, goal.epoch, state, assigned.into_iter().chain(given).gather(), Held::new())
+    moved(current, goal.epoch, state, assigned.into_iter().chain(given).collect(), Held::new())
 }
 
 /// Takes back at once the partitions that the member no longer reads, even if they are in its target.
@@ -78,7 +75,7 @@ fn drop_unread(
     if unread.is_empty() {
         return current.clone();
     }
-    let revoking: Held = current.revoking.clone().into_iter().chain(unread).gather();
+    let revoking: Held = current.revoking.clone().into_iter().chain(unread).collect();
     if has_given_back(&revoking) {
         return moved(current, current.epoch, current.state, assigned, current.revoking.clone());
     }

@@ -27,7 +27,6 @@ use super::{
 };
 use crate::{
     env::Disk,
-    gather::Gather,
     types::{Offset, Timestamp},
 };
 
@@ -134,7 +133,7 @@ impl<D: Disk> Log<D> {
             pass::Known {
                 cleaned,
                 aborted: self.aborted.between(self.segments[0].base, end),
-                last_of_producers: self.producers.last_offsets().gather::<BTreeSet<_>>(),
+                last_of_producers: self.producers.last_offsets().collect::<BTreeSet<_>>(),
                 epochs: self.epochs.clone(),
                 generation: self.generation,
             },

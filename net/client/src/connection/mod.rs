@@ -24,7 +24,6 @@ use std::{
 use bytes::Bytes;
 use ottla_core::{
     env::{Env, Network, until},
-    gather::Gather,
     types::Mono,
 };
 use ottla_net::{
@@ -149,9 +148,9 @@ impl<E: Env> Connection<E> {
         }
         crate::check(response.error_code, None)?;
         let rows = response.api_keys.iter().map(|k| (k.api_key, (k.min_version, k.max_version)));
-        *self.0.versions.lock().expect(crate::NO_PANIC) = rows.gather();
+        *self.0.versions.lock().expect(crate::NO_PANIC) = rows.collect();
         let features = response.finalized_features.iter().map(|f| (f.name.to_string(), f.max_version_level));
-        *self.0.features.lock().expect(crate::NO_PANIC) = features.gather();
+        *self.0.features.lock().expect(crate::NO_PANIC) = features.collect();
         Ok(())
     }
 

@@ -28,7 +28,6 @@ pub mod request {
     }
 
     impl Message for AssignReplicasToDirsRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.broker_id = r.i32()?;
@@ -37,7 +36,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { broker_id, broker_epoch, directories } = self;
@@ -77,7 +75,6 @@ pub mod request {
     }
 
     impl Message for DirectoryData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.id = r.uuid()?;
@@ -85,7 +82,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { id, topics } = self;
@@ -123,7 +119,6 @@ pub mod request {
     }
 
     impl Message for TopicData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_id = r.uuid()?;
@@ -131,7 +126,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_id, partitions } = self;
@@ -166,14 +160,12 @@ pub mod request {
     }
 
     impl Message for PartitionData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition_index = r.i32()?;
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index } = self;
@@ -218,7 +210,6 @@ pub mod response {
     }
 
     impl Message for AssignReplicasToDirsResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
@@ -227,7 +218,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, directories } = self;
@@ -271,7 +261,6 @@ pub mod response {
     }
 
     impl Message for DirectoryData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.id = r.uuid()?;
@@ -279,7 +268,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { id, topics } = self;
@@ -317,7 +305,6 @@ pub mod response {
     }
 
     impl Message for TopicData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_id = r.uuid()?;
@@ -325,7 +312,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_id, partitions } = self;
@@ -363,7 +349,6 @@ pub mod response {
     }
 
     impl Message for PartitionData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition_index = r.i32()?;
@@ -371,7 +356,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index, error_code } = self;

@@ -55,7 +55,6 @@ pub mod request {
     }
 
     impl Message for BrokerHeartbeatRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.offline_log_dirs.clear();
@@ -85,7 +84,6 @@ pub mod request {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { broker_id, broker_epoch, current_metadata_offset, want_fence, want_shut_down, offline_log_dirs, cordoned_log_dirs, wall_clock_ms, round_trip_ms, is_disk_full, doubted_ms, newest_kind } = self;
@@ -172,7 +170,6 @@ pub mod response {
     }
 
     impl Message for BrokerHeartbeatResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.clock_skew_ms = -9223372036854775808;
@@ -192,7 +189,6 @@ pub mod response {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, is_caught_up, is_fenced, should_shut_down, clock_skew_ms, doubted_ms } = self;

@@ -52,7 +52,6 @@ pub mod request {
     }
 
     impl Message for BrokerRegistrationRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.is_migrating_zk_broker = false;
@@ -79,7 +78,6 @@ pub mod request {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { broker_id, cluster_id, incarnation_id, listeners, features, rack, is_migrating_zk_broker, log_dirs, previous_broker_epoch, in_doubt, founder } = self;
@@ -144,7 +142,6 @@ pub mod request {
     }
 
     impl Message for Listener {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = r.string()?;
@@ -154,7 +151,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name, host, port, security_protocol } = self;
@@ -199,7 +195,6 @@ pub mod request {
     }
 
     impl Message for Feature {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = r.string()?;
@@ -208,7 +203,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name, min_supported_version, max_supported_version } = self;
@@ -251,7 +245,6 @@ pub mod request {
     }
 
     impl Message for InDoubt {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_id = r.uuid()?;
@@ -260,7 +253,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_id, partitions, damaged } = self;
@@ -309,7 +301,6 @@ pub mod response {
     }
 
     impl Message for BrokerRegistrationResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
@@ -318,7 +309,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, broker_epoch } = self;

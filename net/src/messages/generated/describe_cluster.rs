@@ -34,7 +34,6 @@ pub mod request {
     }
 
     impl Message for DescribeClusterRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.endpoint_type = 1;
@@ -54,7 +53,6 @@ pub mod request {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { include_cluster_authorized_operations, endpoint_type, include_fenced_brokers, about_node, about_directory } = self;
@@ -137,7 +135,6 @@ pub mod response {
     }
 
     impl Message for DescribeClusterResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.endpoint_type = 1;
@@ -165,7 +162,6 @@ pub mod response {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, error_message, endpoint_type, cluster_id, controller_id, brokers, cluster_authorized_operations, node_id, directory_id, incarnation_id, last_broker_epoch } = self;
@@ -241,7 +237,6 @@ pub mod response {
     }
 
     impl Message for DescribeClusterBroker {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.is_fenced = false;
@@ -253,7 +248,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { broker_id, host, port, rack, is_fenced } = self;

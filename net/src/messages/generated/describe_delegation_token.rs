@@ -22,14 +22,12 @@ pub mod request {
     }
 
     impl Message for DescribeDelegationTokenRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.owners = r.nullable_array(|r| Ok(Message::decode(r, v)?))?;
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { owners } = self;
@@ -65,7 +63,6 @@ pub mod request {
     }
 
     impl Message for DescribeDelegationTokenOwner {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.principal_type = r.string()?;
@@ -73,7 +70,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { principal_type, principal_name } = self;
@@ -120,7 +116,6 @@ pub mod response {
     }
 
     impl Message for DescribeDelegationTokenResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.error_code = r.i16()?;
@@ -129,7 +124,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { error_code, tokens, throttle_time_ms } = self;
@@ -197,7 +191,6 @@ pub mod response {
     }
 
     impl Message for DescribedDelegationToken {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.token_requester_principal_type = Str::new();
@@ -215,7 +208,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { principal_type, principal_name, token_requester_principal_type, token_requester_principal_name, issue_timestamp, expiry_timestamp, max_timestamp, token_id, hmac, renewers } = self;
@@ -269,7 +261,6 @@ pub mod response {
     }
 
     impl Message for DescribedDelegationTokenRenewer {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.principal_type = r.string()?;
@@ -277,7 +268,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { principal_type, principal_name } = self;

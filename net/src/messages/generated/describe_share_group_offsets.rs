@@ -22,14 +22,12 @@ pub mod request {
     }
 
     impl Message for DescribeShareGroupOffsetsRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             r.array_into(&mut self.groups, |r, x| x.read(r, v))?;
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { groups } = self;
@@ -65,7 +63,6 @@ pub mod request {
     }
 
     impl Message for DescribeShareGroupOffsetsRequestGroup {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.group_id = r.string()?;
@@ -73,7 +70,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { group_id, topics } = self;
@@ -111,7 +107,6 @@ pub mod request {
     }
 
     impl Message for DescribeShareGroupOffsetsRequestTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_name = r.string()?;
@@ -119,7 +114,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_name, partitions } = self;
@@ -163,7 +157,6 @@ pub mod response {
     }
 
     impl Message for DescribeShareGroupOffsetsResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
@@ -171,7 +164,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, groups } = self;
@@ -219,7 +211,6 @@ pub mod response {
     }
 
     impl Message for DescribeShareGroupOffsetsResponseGroup {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.group_id = r.string()?;
@@ -229,7 +220,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { group_id, topics, error_code, error_message } = self;
@@ -274,7 +264,6 @@ pub mod response {
     }
 
     impl Message for DescribeShareGroupOffsetsResponseTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_name = r.string()?;
@@ -283,7 +272,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_name, topic_id, partitions } = self;
@@ -335,7 +323,6 @@ pub mod response {
     }
 
     impl Message for DescribeShareGroupOffsetsResponsePartition {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.lag = -1;
@@ -348,7 +335,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index, start_offset, leader_epoch, lag, error_code, error_message } = self;

@@ -28,7 +28,6 @@ pub mod request {
     }
 
     impl Message for ElectLeadersRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.election_type = 0;
@@ -38,7 +37,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { election_type, topic_partitions, timeout_ms } = self;
@@ -78,7 +76,6 @@ pub mod request {
     }
 
     impl Message for TopicPartitions {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic = r.string()?;
@@ -86,7 +83,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic, partitions } = self;
@@ -133,7 +129,6 @@ pub mod response {
     }
 
     impl Message for ElectLeadersResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.error_code = 0;
@@ -143,7 +138,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, replica_election_results } = self;
@@ -187,7 +181,6 @@ pub mod response {
     }
 
     impl Message for ReplicaElectionResult {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic = r.string()?;
@@ -195,7 +188,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic, partition_result } = self;
@@ -236,7 +228,6 @@ pub mod response {
     }
 
     impl Message for PartitionResult {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition_id = r.i32()?;
@@ -245,7 +236,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_id, error_code, error_message } = self;

@@ -31,7 +31,6 @@ pub mod request {
     }
 
     impl Message for EndTxnRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.transactional_id = r.string()?;
@@ -41,7 +40,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { transactional_id, producer_id, producer_epoch, committed } = self;
@@ -95,7 +93,6 @@ pub mod response {
     }
 
     impl Message for EndTxnResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.producer_id = -1;
@@ -107,7 +104,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, producer_id, producer_epoch } = self;

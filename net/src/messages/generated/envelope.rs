@@ -28,7 +28,6 @@ pub mod request {
     }
 
     impl Message for EnvelopeRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.request_data = r.bytes()?;
@@ -37,7 +36,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { request_data, request_principal, client_host_address } = self;
@@ -83,7 +81,6 @@ pub mod response {
     }
 
     impl Message for EnvelopeResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.response_data = r.nullable_bytes()?;
@@ -91,7 +88,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { response_data, error_code } = self;

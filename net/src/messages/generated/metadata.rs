@@ -31,7 +31,6 @@ pub mod request {
     }
 
     impl Message for MetadataRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.allow_auto_topic_creation = true;
@@ -44,7 +43,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topics, allow_auto_topic_creation, include_cluster_authorized_operations, include_topic_authorized_operations } = self;
@@ -86,7 +84,6 @@ pub mod request {
     }
 
     impl Message for MetadataRequestTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_id = Uuid::ZERO;
@@ -95,7 +92,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_id, name } = self;
@@ -154,7 +150,6 @@ pub mod response {
     }
 
     impl Message for MetadataResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.throttle_time_ms = 0;
@@ -172,7 +167,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, brokers, cluster_id, controller_id, topics, cluster_authorized_operations, error_code } = self;
@@ -230,7 +224,6 @@ pub mod response {
     }
 
     impl Message for MetadataResponseBroker {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.rack = None;
@@ -241,7 +234,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { node_id, host, port, rack } = self;
@@ -295,7 +287,6 @@ pub mod response {
     }
 
     impl Message for MetadataResponseTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_id = Uuid::ZERO;
@@ -310,7 +301,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { error_code, name, topic_id, is_internal, partitions, topic_authorized_operations } = self;
@@ -371,7 +361,6 @@ pub mod response {
     }
 
     impl Message for MetadataResponsePartition {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.leader_epoch = -1;
@@ -386,7 +375,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { error_code, partition_index, leader_id, leader_epoch, replica_nodes, isr_nodes, offline_replicas } = self;

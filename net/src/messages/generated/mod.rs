@@ -678,7 +678,6 @@ impl Request {
     ///
     /// # Errors
     /// The bytes are no request of that API and version.
-    #[cfg_attr(not(debug_assertions), inline)]
     pub fn decode(key: ApiKey, version: i16, r: &mut Reader) -> Result<Self, DecodeError> {
         Ok(match key {
             ApiKey::Produce => Self::Produce(Message::decode(r, version)?),
@@ -774,7 +773,6 @@ impl Request {
     }
 
     /// Writes the body of a request.
-    #[cfg_attr(not(debug_assertions), inline)]
     pub fn encode(&self, version: i16, w: &mut Writer<'_>) {
         match self {
             Self::Produce(m) => m.encode(w, version),
@@ -1250,7 +1248,6 @@ impl Response {
     ///
     /// # Errors
     /// The bytes are no response of that API and version.
-    #[cfg_attr(not(debug_assertions), inline)]
     pub fn decode(key: ApiKey, version: i16, r: &mut Reader) -> Result<Self, DecodeError> {
         Ok(match key {
             ApiKey::Produce => Self::Produce(Message::decode(r, version)?),
@@ -1346,7 +1343,6 @@ impl Response {
     }
 
     /// Writes the body of a response.
-    #[cfg_attr(not(debug_assertions), inline)]
     pub fn encode(&self, version: i16, w: &mut Writer<'_>) {
         match self {
             Self::Produce(m) => m.encode(w, version),

@@ -25,7 +25,6 @@ pub mod request {
     }
 
     impl Message for OffsetForLeaderEpochRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.replica_id = -2;
@@ -34,7 +33,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { replica_id, topics } = self;
@@ -72,7 +70,6 @@ pub mod request {
     }
 
     impl Message for OffsetForLeaderTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic = r.string()?;
@@ -80,7 +77,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic, partitions } = self;
@@ -121,7 +117,6 @@ pub mod request {
     }
 
     impl Message for OffsetForLeaderPartition {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition = r.i32()?;
@@ -130,7 +125,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition, current_leader_epoch, leader_epoch } = self;
@@ -176,7 +170,6 @@ pub mod response {
     }
 
     impl Message for OffsetForLeaderEpochResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
@@ -184,7 +177,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, topics } = self;
@@ -226,7 +218,6 @@ pub mod response {
     }
 
     impl Message for OffsetForLeaderTopicResult {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic = r.string()?;
@@ -234,7 +225,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic, partitions } = self;
@@ -278,7 +268,6 @@ pub mod response {
     }
 
     impl Message for EpochEndOffset {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.error_code = r.i16()?;
@@ -288,7 +277,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { error_code, partition, leader_epoch, end_offset } = self;

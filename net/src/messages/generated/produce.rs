@@ -31,7 +31,6 @@ pub mod request {
     }
 
     impl Message for ProduceRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.transactional_id = r.nullable_string()?;
@@ -41,7 +40,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { transactional_id, acks, timeout_ms, topic_data } = self;
@@ -86,7 +84,6 @@ pub mod request {
     }
 
     impl Message for TopicProduceData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = Str::new();
@@ -97,7 +94,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name, topic_id, partition_data } = self;
@@ -137,7 +133,6 @@ pub mod request {
     }
 
     impl Message for PartitionProduceData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.index = r.i32()?;
@@ -145,7 +140,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { index, records } = self;
@@ -192,7 +186,6 @@ pub mod response {
     }
 
     impl Message for ProduceResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.node_endpoints.clear();
@@ -207,7 +200,6 @@ pub mod response {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { responses, throttle_time_ms, node_endpoints } = self;
@@ -256,7 +248,6 @@ pub mod response {
     }
 
     impl Message for TopicProduceResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = Str::new();
@@ -267,7 +258,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name, topic_id, partition_responses } = self;
@@ -325,7 +315,6 @@ pub mod response {
     }
 
     impl Message for PartitionProduceResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.log_start_offset = -1;
@@ -348,7 +337,6 @@ pub mod response {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { index, error_code, base_offset, log_append_time_ms, log_start_offset, record_errors, error_message, current_leader } = self;
@@ -400,7 +388,6 @@ pub mod response {
     }
 
     impl Message for BatchIndexAndErrorMessage {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.batch_index = 0;
@@ -410,7 +397,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { batch_index, batch_index_error_message } = self;
@@ -448,7 +434,6 @@ pub mod response {
     }
 
     impl Message for LeaderIdAndEpoch {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.leader_id = -1;
@@ -458,7 +443,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { leader_id, leader_epoch } = self;
@@ -502,7 +486,6 @@ pub mod response {
     }
 
     impl Message for NodeEndpoint {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.node_id = 0;
@@ -516,7 +499,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { node_id, host, port, rack } = self;

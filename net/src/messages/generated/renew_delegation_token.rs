@@ -25,7 +25,6 @@ pub mod request {
     }
 
     impl Message for RenewDelegationTokenRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.hmac = r.bytes()?;
@@ -33,7 +32,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { hmac, renew_period_ms } = self;
@@ -80,7 +78,6 @@ pub mod response {
     }
 
     impl Message for RenewDelegationTokenResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.error_code = r.i16()?;
@@ -89,7 +86,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { error_code, expiry_timestamp_ms, throttle_time_ms } = self;

@@ -22,14 +22,12 @@ pub mod request {
     }
 
     impl Message for SaslAuthenticateRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.auth_bytes = r.bytes()?;
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { auth_bytes } = self;
@@ -77,7 +75,6 @@ pub mod response {
     }
 
     impl Message for SaslAuthenticateResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.session_lifetime_ms = 0;
@@ -88,7 +85,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { error_code, error_message, auth_bytes, session_lifetime_ms } = self;

@@ -22,14 +22,12 @@ pub mod request {
     }
 
     impl Message for SaslHandshakeRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.mechanism = r.string()?;
             Ok(())
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { mechanism } = self;
@@ -70,7 +68,6 @@ pub mod response {
     }
 
     impl Message for SaslHandshakeResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.error_code = r.i16()?;
@@ -78,7 +75,6 @@ pub mod response {
             Ok(())
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { error_code, mechanisms } = self;

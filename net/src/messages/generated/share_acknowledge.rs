@@ -34,7 +34,6 @@ pub mod request {
     }
 
     impl Message for ShareAcknowledgeRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.is_renew_ack = false;
@@ -46,7 +45,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { group_id, member_id, share_session_epoch, is_renew_ack, topics } = self;
@@ -90,7 +88,6 @@ pub mod request {
     }
 
     impl Message for AcknowledgeTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_id = r.uuid()?;
@@ -98,7 +95,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_id, partitions } = self;
@@ -136,7 +132,6 @@ pub mod request {
     }
 
     impl Message for AcknowledgePartition {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition_index = r.i32()?;
@@ -144,7 +139,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index, acknowledgement_batches } = self;
@@ -185,7 +179,6 @@ pub mod request {
     }
 
     impl Message for AcknowledgementBatch {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.first_offset = r.i64()?;
@@ -194,7 +187,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { first_offset, last_offset, acknowledge_types } = self;
@@ -252,7 +244,6 @@ pub mod response {
     }
 
     impl Message for ShareAcknowledgeResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.acquisition_lock_timeout_ms = 0;
@@ -265,7 +256,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, error_message, acquisition_lock_timeout_ms, responses, node_endpoints } = self;
@@ -315,7 +305,6 @@ pub mod response {
     }
 
     impl Message for ShareAcknowledgeTopicResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.topic_id = r.uuid()?;
@@ -323,7 +312,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { topic_id, partitions } = self;
@@ -367,7 +355,6 @@ pub mod response {
     }
 
     impl Message for PartitionData {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition_index = r.i32()?;
@@ -377,7 +364,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index, error_code, error_message, current_leader } = self;
@@ -419,7 +405,6 @@ pub mod response {
     }
 
     impl Message for LeaderIdAndEpoch {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.leader_id = r.i32()?;
@@ -427,7 +412,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { leader_id, leader_epoch } = self;
@@ -471,7 +455,6 @@ pub mod response {
     }
 
     impl Message for NodeEndpoint {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.node_id = r.i32()?;
@@ -481,7 +464,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { node_id, host, port, rack } = self;

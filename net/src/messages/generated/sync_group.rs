@@ -40,7 +40,6 @@ pub mod request {
     }
 
     impl Message for SyncGroupRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.group_instance_id = None;
@@ -56,7 +55,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { group_id, generation_id, member_id, group_instance_id, protocol_type, protocol_name, assignments } = self;
@@ -104,7 +102,6 @@ pub mod request {
     }
 
     impl Message for SyncGroupRequestAssignment {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.member_id = r.string()?;
@@ -112,7 +109,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { member_id, assignment } = self;
@@ -165,7 +161,6 @@ pub mod response {
     }
 
     impl Message for SyncGroupResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.throttle_time_ms = 0;
@@ -179,7 +174,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, protocol_type, protocol_name, assignment } = self;

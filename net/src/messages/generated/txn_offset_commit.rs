@@ -43,7 +43,6 @@ pub mod request {
     }
 
     impl Message for TxnOffsetCommitRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.generation_id_or_member_epoch = -1;
@@ -60,7 +59,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { transactional_id, group_id, producer_id, producer_epoch, generation_id_or_member_epoch, member_id, group_instance_id, topics } = self;
@@ -110,7 +108,6 @@ pub mod request {
     }
 
     impl Message for TxnOffsetCommitRequestTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = r.string()?;
@@ -118,7 +115,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name, partitions } = self;
@@ -162,7 +158,6 @@ pub mod request {
     }
 
     impl Message for TxnOffsetCommitRequestPartition {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.committed_leader_epoch = -1;
@@ -173,7 +168,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index, committed_offset, committed_leader_epoch, committed_metadata } = self;
@@ -221,7 +215,6 @@ pub mod response {
     }
 
     impl Message for TxnOffsetCommitResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.throttle_time_ms = r.i32()?;
@@ -229,7 +222,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, topics } = self;
@@ -271,7 +263,6 @@ pub mod response {
     }
 
     impl Message for TxnOffsetCommitResponseTopic {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = r.string()?;
@@ -279,7 +270,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name, partitions } = self;
@@ -317,7 +307,6 @@ pub mod response {
     }
 
     impl Message for TxnOffsetCommitResponsePartition {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.partition_index = r.i32()?;
@@ -325,7 +314,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { partition_index, error_code } = self;

@@ -28,7 +28,6 @@ pub mod request {
     }
 
     impl Message for UpdateFeaturesRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.validate_only = false;
@@ -38,7 +37,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { timeout_ms, feature_updates, validate_only } = self;
@@ -84,7 +82,6 @@ pub mod request {
     }
 
     impl Message for FeatureUpdateKey {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.allow_downgrade = false;
@@ -96,7 +93,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { feature, max_version_level, allow_downgrade, upgrade_type } = self;
@@ -150,7 +146,6 @@ pub mod response {
     }
 
     impl Message for UpdateFeaturesResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.results.clear();
@@ -161,7 +156,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, error_message, results } = self;
@@ -210,7 +204,6 @@ pub mod response {
     }
 
     impl Message for UpdatableFeatureResult {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.feature = r.string()?;
@@ -219,7 +212,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { feature, error_code, error_message } = self;

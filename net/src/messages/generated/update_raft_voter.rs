@@ -37,7 +37,6 @@ pub mod request {
     }
 
     impl Message for UpdateRaftVoterRequest {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.cluster_id = r.nullable_string()?;
@@ -49,7 +48,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { cluster_id, current_leader_epoch, voter_id, voter_directory_id, listeners, k_raft_version_feature } = self;
@@ -98,7 +96,6 @@ pub mod request {
     }
 
     impl Message for Listener {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.name = r.string()?;
@@ -107,7 +104,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { name, host, port } = self;
@@ -147,7 +143,6 @@ pub mod request {
     }
 
     impl Message for KRaftVersionFeature {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.min_supported_version = r.i16()?;
@@ -155,7 +150,6 @@ pub mod request {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { min_supported_version, max_supported_version } = self;
@@ -202,7 +196,6 @@ pub mod response {
     }
 
     impl Message for UpdateRaftVoterResponse {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.current_leader = CurrentLeader::default();
@@ -217,7 +210,6 @@ pub mod response {
             })
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { throttle_time_ms, error_code, current_leader } = self;
@@ -269,7 +261,6 @@ pub mod response {
     }
 
     impl Message for CurrentLeader {
-        #[cfg_attr(not(debug_assertions), inline)]
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
             self.leader_id = r.i32()?;
@@ -279,7 +270,6 @@ pub mod response {
             r.skip_tags()
         }
 
-        #[cfg_attr(not(debug_assertions), inline)]
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
             let Self { leader_id, leader_epoch, host, port } = self;
