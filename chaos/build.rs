@@ -12,6 +12,7 @@ fn main() {
         "plan",
         "run",
         "../core/src",
+        "../core/base",
         "../net/src",
         "../net/client/src",
         "../sim",

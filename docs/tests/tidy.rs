@@ -223,7 +223,9 @@ fn links_and_messages_lead_to_pages_that_exist() {
 
 #[test]
 fn the_core_knows_no_runtime() {
-    for (name, text) in sources().iter().filter(|(name, _)| name.starts_with("core/src")) {
+    for (name, text) in
+        sources().iter().filter(|(name, _)| name.starts_with("core/src") || name.starts_with("core/base/src"))
+    {
         for word in ["tokio::", "madsim::", "std::net", "std::fs", "std::thread"] {
             assert!(!text.contains(word), "{name} uses {word}");
         }

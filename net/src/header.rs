@@ -1,6 +1,6 @@
 //! Request and response headers.
 
-use ottla_core::limits::STRING_LENGTH_MAX_BYTES;
+use ottla_base::limits::STRING_LENGTH_MAX_BYTES;
 
 use crate::{
     messages::ApiKey,

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::BytesMut;
-use ottla_core::{
+use ottla_base::{
     env::Stream,
     limits::{RECEIVE_BUFFER_BYTES, RECEIVE_BUFFER_IDLE_BYTES, RECEIVE_LAST_BYTES, RECEIVE_LOW_WATER_BYTES},
 };
@@ -196,7 +196,7 @@ mod tests {
         },
     };
 
-    use ottla_core::env::{OutQueue, ready};
+    use ottla_base::env::{OutQueue, ready};
 
     use super::*;
 

@@ -7,8 +7,8 @@
 use std::fmt;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use ottla_core::limits::{ARRAY_AHEAD_MAX, ARRAY_LENGTH_MAX, STRING_LENGTH_MAX_BYTES, TAGGED_FIELDS_MAX};
-use ottla_core::types::Uuid;
+use ottla_base::limits::{ARRAY_AHEAD_MAX, ARRAY_LENGTH_MAX, STRING_LENGTH_MAX_BYTES, TAGGED_FIELDS_MAX};
+use ottla_base::types::Uuid;
 
 /// A string of the wire: UTF-8 that shares the bytes of its frame.
 pub type Str = bytestring::ByteString;

@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use ottla_core::env::{
+use ottla_base::env::{
     Disk, Env, Listener, Network,
     contract::{Loss, check, check_connections, check_lock, check_refusals, check_stream},
 };

@@ -3,7 +3,7 @@
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey as TheirKey, RequestKind, ResponseKind};
-use ottla_core::types::Uuid;
+use ottla_base::types::Uuid;
 use ottla_net::{
     header::is_flexible,
     messages::{ApiKey, Request, Response},

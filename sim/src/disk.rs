@@ -20,7 +20,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_core::env::{
+use ottla_base::env::{
     Disk, File, OpenMode, Region,
     disk::{Volume, check_names, parent},
 };

@@ -2,7 +2,7 @@
 
 use std::{fmt, future::Future, io, sync::Arc, time::Duration};
 
-use ottla_core::{
+use ottla_base::{
     env::Env,
     types::{Mono, Timestamp, Uuid},
 };

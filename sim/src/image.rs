@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ottla_core::env::disk::parent;
+use ottla_base::env::disk::parent;
 
 use crate::{
     draw::{Draws, Stream},

@@ -18,7 +18,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes, BytesMut};
-use ottla_core::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream};
+use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream};
 use tokio::sync::Notify;
 
 use crate::{
@@ -458,7 +458,7 @@ impl SimStream {
                 }
             }
             let reset = self.network.sleep_until(reset_ns.unwrap_or(u64::MAX));
-            ottla_core::env::until(reset, self.out.room.notified()).await;
+            ottla_base::env::until(reset, self.out.room.notified()).await;
         }
     }
 

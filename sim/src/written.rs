@@ -1,6 +1,6 @@
 //! The changes of logs, in words for the trace.
 
-use ottla_core::{
+use ottla_base::{
     env::disk::parent,
     record::{
         BatchView,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_core::env::{
+use ottla_base::env::{
     Disk, Env, OpenMode,
     contract::{Loss, check, check_connections, check_lock, check_refusals, check_stream},
 };

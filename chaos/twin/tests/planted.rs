@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::mpsc, thread};
 
+use ottla_base::config::BrokerConfig;
 use ottla_broker::real;
-use ottla_core::config::BrokerConfig;
 use ottla_net::env::TokioEnv;
 use ottla_twin::{
     case::Case,

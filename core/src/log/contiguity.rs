@@ -134,7 +134,7 @@ impl<D: Disk> Slice<D> {
     /// # Errors
     /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], the checksum is wrong.
     pub fn check_first_sum(&self) -> io::Result<()> {
-        let (mut window, mut sum) = ([0; WINDOW_BYTES], Crc32c::new());
+        let (mut window, mut sum) = ([0; WINDOW_BYTES], Crc32c::default());
         let read = self.file.read_at(self.at, &mut window)?;
         let first = BatchView::new(&window[..read]);
         let (wanted, size) = first.map_or((0, 0), |batch| (batch.crc(), batch.size().unwrap_or_default()));

@@ -12,7 +12,7 @@
 
 use std::time::Duration;
 
-use ottla_core::env::Env;
+use ottla_base::env::Env;
 use ottla_net::{
     messages::{
         ApiKey,

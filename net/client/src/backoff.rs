@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use ottla_core::{env::Env, types::Mono};
+use ottla_base::{env::Env, types::Mono};
 
 use crate::ClientConfig;
 

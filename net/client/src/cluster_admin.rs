@@ -11,7 +11,7 @@
 //! # }
 //! ```
 
-use ottla_core::{env::Env, types::Uuid};
+use ottla_base::{env::Env, types::Uuid};
 use ottla_net::{
     messages::{
         ApiKey,

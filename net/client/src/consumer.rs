@@ -28,7 +28,7 @@ use std::{
 };
 
 use futures_util::stream::{Stream, unfold};
-use ottla_core::{
+use ottla_base::{
     env::Env,
     errors::ErrorCode,
     types::{Mono, Uuid},

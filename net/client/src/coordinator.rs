@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use ottla_core::{env::Env, errors::ErrorCode, types::Mono};
+use ottla_base::{env::Env, errors::ErrorCode, types::Mono};
 use ottla_net::{
     messages::{
         ApiKey,

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_core::{env::Env, errors::ErrorCode};
+use ottla_base::{env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
         ApiKey,

@@ -49,8 +49,8 @@ use std::{
 
 pub use bytes::Bytes;
 pub use futures_util::stream::{Stream, StreamExt, TryStreamExt};
-use ottla_core::types::Mono;
-pub use ottla_core::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
+use ottla_base::types::Mono;
+pub use ottla_base::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
 /// The requests and answers of Kafka's protocol, for [`connection::Connection`] and [`Client::call`].
 pub use ottla_net::messages;
 pub use ottla_net::{env::TokioEnv, wire::Str};

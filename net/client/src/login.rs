@@ -3,7 +3,7 @@
 //! Such a listener tells its versions, and closes the connection at any request but a handshake (KIP-43). That looks like a broker
 //! that has ended. This client has no login, so it asks for the handshake only to tell the two apart.
 
-use ottla_core::{env::Env, errors::ErrorCode};
+use ottla_base::{env::Env, errors::ErrorCode};
 use ottla_net::messages::{
     ApiKey,
     generated::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},

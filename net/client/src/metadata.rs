@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{
+use ottla_base::{
     env::Env,
     errors::ErrorCode,
     types::{Mono, Uuid},

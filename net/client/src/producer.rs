@@ -33,7 +33,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{env::Env, record::Codec};
+use ottla_base::{env::Env, record::Codec};
 use tokio::sync::{Notify, Semaphore};
 
 pub use self::record::{Delivery, DeliveryReport, ProducerRecord, Receipt};

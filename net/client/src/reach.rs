@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::{select, select_all};
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     errors::ErrorCode,
     types::{Mono, Uuid},

@@ -3,7 +3,7 @@
 
 use std::{sync::Mutex, time::Duration};
 
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     types::Mono,
 };

@@ -47,7 +47,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{env::Env, errors::ErrorCode, types::ProducerId};
+use ottla_base::{env::Env, errors::ErrorCode, types::ProducerId};
 use ottla_net::{
     messages::{
         ApiKey,

@@ -13,7 +13,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_core::{env::Env, errors::ErrorCode};
+use ottla_base::{env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
         ApiKey,

@@ -2,7 +2,7 @@
 
 use std::{sync::Weak, time::Duration};
 
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     types::Mono,
 };

@@ -360,7 +360,7 @@ pub fn index(apis: &[Api]) -> String {
         "//! Every message of Kafka 4.3. Generated from `net/schema` by `cargo codegen`.\n\n\
          #[allow(unused_imports)]\npub(crate) mod prelude {\n    pub(crate) use crate::wire::{DecodeError, Message, Reader, Str, Writer};\n    \
          #[cfg(feature = \"sample\")]\n    pub(crate) use crate::wire::Sampler;\n    \
-         pub(crate) use bytes::Bytes;\n    pub(crate) use ottla_core::types::Uuid;\n}\nuse prelude::*;\n\n",
+         pub(crate) use bytes::Bytes;\n    pub(crate) use ottla_base::types::Uuid;\n}\nuse prelude::*;\n\n",
     );
     for api in apis {
         let _ = writeln!(out, "pub mod {};", api.module);

@@ -3,7 +3,7 @@
 
 use bytes::BytesMut;
 use libfuzzer_sys::fuzz_target;
-use ottla_core::{
+use ottla_base::{
     record::{
         BatchView, HEADER_BYTES, Rules,
         batch::{batches, records},

@@ -2,7 +2,7 @@
 
 use std::{pin::Pin, sync::mpsc, thread};
 
-use ottla_core::env::until;
+use ottla_base::env::until;
 use tokio::sync::oneshot;
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -50,7 +50,7 @@ impl Drop for Running {
 
 #[cfg(test)]
 mod tests {
-    use ottla_core::env::Env;
+    use ottla_base::env::Env;
 
     use super::*;
     use crate::env::TokioEnv;

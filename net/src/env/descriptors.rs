@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use ottla_core::limits::{DESCRIPTORS_OF_NODES, DESCRIPTORS_RESERVED};
+use ottla_base::limits::{DESCRIPTORS_OF_NODES, DESCRIPTORS_RESERVED};
 use rustix::process::{Resource, getrlimit};
 
 /// Open descriptors that stand for ones to come. Files take from them when the process has no other left, and connections

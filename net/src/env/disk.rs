@@ -21,7 +21,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_core::{
+use ottla_base::{
     controller::METADATA_TOPIC,
     env::{
         Disk, File, OpenMode, Region,

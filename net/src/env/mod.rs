@@ -31,7 +31,7 @@ use std::{
 
 pub use disk::{TokioDisk, TokioFile, TokioRegion, TokioTicket};
 pub use network::{TokioIncoming, TokioListener, TokioNetwork, TokioStream};
-use ottla_core::{
+use ottla_base::{
     env::{Env, Usage},
     types::{Mono, Timestamp, Uuid},
 };

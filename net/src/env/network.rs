@@ -10,7 +10,7 @@ use std::{
 };
 
 use bytes::BytesMut;
-use ottla_core::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream};
+use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream};
 use rustix::{
     io::Errno,
     net::{RecvFlags, SendAncillaryBuffer, SendFlags},

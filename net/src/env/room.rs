@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ottla_core::{env::disk::Trouble, limits::DISK_RESERVED_BYTES};
+use ottla_base::{env::disk::Trouble, limits::DISK_RESERVED_BYTES};
 use rustix::{
     fs::{FallocateFlags, StatVfs, fallocate, statvfs},
     io::{Errno, retry_on_intr},

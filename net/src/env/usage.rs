@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use ottla_core::env::Usage;
+use ottla_base::env::Usage;
 use rustix::{
     param::page_size,
     time::{ClockId, clock_gettime},

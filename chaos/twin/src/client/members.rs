@@ -8,6 +8,7 @@ use std::{
 };
 
 use futures_util::FutureExt;
+use ottla_base::env::{Env, until};
 use ottla_client::{
     Client, ClientError, ErrorCode,
     assignor::Assignor,
@@ -16,7 +17,6 @@ use ottla_client::{
     producer::ProducerConfig,
     transaction::TransactionalProducer,
 };
-use ottla_core::env::{Env, until};
 
 use super::{Name, WITHIN, committed, create, store, take};
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
+use ottla_base::env::{Env, until};
 use ottla_client::{
     Client, ClientError, ErrorCode,
     consumer::{Consumer, ConsumerConfig, Position},
@@ -10,7 +11,6 @@ use ottla_client::{
     producer::{Producer, ProducerConfig, ProducerRecord},
     transaction::{TransactionError, TransactionalProducer},
 };
-use ottla_core::env::{Env, until};
 
 use super::{Name, WITHIN, committed, store, take};
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use ottla_core::{
+use ottla_base::{
     env::{Chunk, Env, Network, OutQueue, Stream, until},
     limits::{ANSWER_SIZE_MAX_BYTES, RECEIVE_LOW_WATER_MAX_MS},
     types::Mono,

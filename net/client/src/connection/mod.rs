@@ -22,7 +22,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_core::{
+use ottla_base::{
     env::{Env, Network, until},
     types::Mono,
 };
@@ -476,7 +476,7 @@ pub(crate) fn decode<A: Message>(key: ApiKey, version: i16, frame: Bytes) -> Res
     if key == ApiKey::ApiVersions && version != 0 {
         // A broker that does not know the version answers in the oldest (KIP-511).
         let error = r.clone().i16().unwrap_or_default();
-        if error == ottla_core::errors::ErrorCode::UnsupportedVersion.code() {
+        if error == ottla_base::errors::ErrorCode::UnsupportedVersion.code() {
             r.set_flexible(false);
             return A::decode(&mut r, 0).map_err(|_| ClientError::Decode);
         }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, future::poll_fn, pin::Pin, sync::Arc, task::Poll, time::Duration};
 
 use bytes::Bytes;
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     errors::ErrorCode,
     record::batch,

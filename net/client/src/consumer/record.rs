@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use ottla_core::{
+use ottla_base::{
     errors::ErrorCode,
     limits::DECOMPRESSED_SIZE_MAX_BYTES,
     record::{BatchView, batch, compression, marker::Marker},
@@ -132,7 +132,7 @@ pub(super) fn read_batch(
         ));
     }
     let codec = view.codec().ok_or(ClientError::Decode)?;
-    let payload = bytes.slice(ottla_core::record::HEADER_BYTES..);
+    let payload = bytes.slice(ottla_base::record::HEADER_BYTES..);
     let plain = match compression::decompress(codec, &payload, DECOMPRESSED_SIZE_MAX_BYTES)
         .map_err(|_| ClientError::Decode)?
     {

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{env::Env, errors::ErrorCode, types::Mono};
+use ottla_base::{env::Env, errors::ErrorCode, types::Mono};
 use ottla_net::{
     messages::{
         ApiKey,

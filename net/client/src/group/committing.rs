@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     errors::ErrorCode,
     types::Mono,

@@ -1,7 +1,7 @@
 //! A member of the consumer protocol: it says what it reads and what it has, the coordinator what it may have
 //! (KIP-848). What goes to another is committed and given up first; what is new comes once others have given it up.
 
-use ottla_core::{
+use ottla_base::{
     env::Env,
     errors::ErrorCode,
     types::{Mono, Uuid},

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     types::Mono,
 };

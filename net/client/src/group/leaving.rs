@@ -1,6 +1,6 @@
 //! How a member gives its place back: when the program says so, or when its task does for it.
 
-use ottla_core::env::Env;
+use ottla_base::env::Env;
 
 use super::{GroupConfig, GroupConsumer, Protocol, classic, committing::Tries, incremental};
 use crate::{Client, ClientError, coordinator::Coordinator};

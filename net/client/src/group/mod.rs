@@ -36,7 +36,7 @@ mod positions;
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use futures_util::stream::{Stream, unfold};
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     errors::ErrorCode,
     types::{Mono, Uuid},

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use ottla_core::{env::Env, errors::ErrorCode, types::Uuid};
+use ottla_base::{env::Env, errors::ErrorCode, types::Uuid};
 use ottla_net::{
     messages::{
         ApiKey,

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use ottla_core::{
+use ottla_base::{
     record::BatchBuilder,
     types::{Mono, ProducerId},
 };

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use ottla_core::{
+use ottla_base::{
     env::{Env, until},
     errors::ErrorCode,
     record::{

@@ -6,7 +6,7 @@ pub(crate) mod prelude {
     #[cfg(feature = "sample")]
     pub(crate) use crate::wire::Sampler;
     pub(crate) use bytes::Bytes;
-    pub(crate) use ottla_core::types::Uuid;
+    pub(crate) use ottla_base::types::Uuid;
 }
 use prelude::*;
 

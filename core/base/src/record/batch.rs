@@ -4,7 +4,7 @@ use super::{HEADER_BYTES, LENGTH_OVERHEAD_BYTES, varint};
 use crate::types::{LeaderEpoch, Offset, ProducerId};
 
 /// Where in a batch the bytes begin that its checksum covers.
-pub(crate) const SUMMED_FROM: usize = 21;
+pub const SUMMED_FROM: usize = 21;
 
 /// How the records of a batch are compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

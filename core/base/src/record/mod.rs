@@ -42,18 +42,22 @@ pub const HEADER_BYTES: usize = 61;
 pub const LENGTH_OVERHEAD_BYTES: usize = 12;
 
 /// The CRC-32C of bytes that come in pieces.
-pub(crate) struct Crc32c(crc_fast::Digest);
+pub struct Crc32c(crc_fast::Digest);
 
-impl Crc32c {
-    pub(crate) fn new() -> Crc32c {
+impl Default for Crc32c {
+    fn default() -> Crc32c {
         Crc32c(crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc32Iscsi))
     }
+}
 
-    pub(crate) fn add(&mut self, piece: &[u8]) {
+impl Crc32c {
+    /// Adds the next piece.
+    pub fn add(&mut self, piece: &[u8]) {
         self.0.update(piece);
     }
 
-    pub(crate) fn sum(&self) -> u32 {
+    /// Returns the checksum of the pieces so far.
+    pub fn sum(&self) -> u32 {
         self.0.finalize() as u32
     }
 }

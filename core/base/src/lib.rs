@@ -1,0 +1,10 @@
+//! What brokers and clients have in common: types, error codes, limits, record batches and the environment's traits.
+//!
+//! The codec, the client and the simulator depend on this crate alone, so a change to the broker's state machines does not
+//! rebuild them. `ottla-core` re-exports every module.
+
+pub mod env;
+pub mod errors;
+pub mod limits;
+pub mod record;
+pub mod types;
