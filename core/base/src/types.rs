@@ -317,6 +317,9 @@ pub fn is_internal(topic: &str) -> bool {
     INTERNAL_TOPICS.contains(&topic)
 }
 
+/// The name of the metadata log, in directories and in requests of nodes: no topic has it.
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -16,8 +16,7 @@ use crate::{
     types::{NodeId, PartitionIndex, ProducerId, TopicName, Uuid, is_internal},
 };
 
-/// The name of the metadata log, in directories and in requests of nodes: no topic has it.
-pub const METADATA_TOPIC: &str = "__cluster_metadata";
+pub use crate::types::METADATA_TOPIC;
 
 /// A topic that a client asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -22,12 +22,11 @@ use std::{
 
 use bytes::Bytes;
 use ottla_base::{
-    controller::METADATA_TOPIC,
     env::{
         Disk, File, OpenMode, Region,
         disk::{Trouble, Volume, parent},
     },
-    types::Timestamp,
+    types::{METADATA_TOPIC, Timestamp},
 };
 use rustix::{
     fs::{FallocateFlags, OFlags},
