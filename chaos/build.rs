@@ -9,6 +9,7 @@ fn main() {
     println!("cargo::rustc-env=SIMULATES_COMMIT={}", commit.as_deref().unwrap_or("unknown").trim());
     for path in [
         "src",
+        "check",
         "plan",
         "run",
         "../core/src",

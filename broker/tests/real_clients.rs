@@ -11,6 +11,7 @@ use std::{
 
 use ottla_broker::real;
 use ottla_core::config::BrokerConfig;
+use ottla_harness::Watchdog;
 use ottla_net::env::TokioEnv;
 use rdkafka::{
     ClientConfig, Message, Offset, TopicPartitionList,
@@ -27,6 +28,7 @@ struct Served {
     address: String,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
+    _watchdog: Watchdog,
 }
 
 impl Served {
@@ -45,7 +47,12 @@ impl Served {
                 real::stop(running).await;
             });
         });
-        Served { address: address.recv().unwrap(), stop: Some(stop), thread: Some(thread) }
+        Served {
+            address: address.recv().unwrap(),
+            stop: Some(stop),
+            thread: Some(thread),
+            _watchdog: Watchdog::start(),
+        }
     }
 
     fn stop(mut self) {

@@ -102,6 +102,10 @@ fn measure(what: &str, plan: impl Fn(u64) -> Plan) {
     );
 }
 
+/// A run makes and drops millions of small values; the system's allocator takes a fifth of its time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() {
     measure("one broker, four clients", alone);
     measure("three nodes, four clients, a group of two, faults", cluster);

@@ -18,7 +18,7 @@ pub struct Mutant {
     pub plans: Plans,
     /// How many seeds a test gives it; `None` where chance finds it too rarely for a test.
     pub within: Option<usize>,
-    /// The first of them: near the one that found it last, where that took long.
+    /// The first seed of the search: always 1.
     pub near: u64,
     /// How the ids of what the test finds begin: the promise that the bug breaks.
     pub breaks: &'static [&'static str],
@@ -151,7 +151,7 @@ pub const ALL: &[Mutant] = &[
             // damaged at the next start: if all copies do, nobody can read the partition.
             &["REPL", "LOST", "CHANGED", "LOG-6", "UNREADABLE"],
         ),
-        "chaos/tests/mutants.rs",
+        "chaos/tests/detection.rs",
     ),
     mutant("replica/notes-no-epoch", "KAFKA-7415: no epoch's start at an election", Plans::Several, 0),
     mutant("replica/waits-for-no-write", "KAFKA-13207: a role that changes under a write", Plans::Several, 0),
@@ -184,12 +184,12 @@ pub const ALL: &[Mutant] = &[
     mutant("controller/completes-moves-early", "KAFKA-15665", Plans::Moves, 0),
     scheduled(
         mutant("controller/takes-stale-proposals", "KAFKA-12367", Plans::Several, 0),
-        "core/tests/proposals.rs",
+        "core/tests/injected/proposals.rs",
     ),
     mutant("controller/adds-fenced", "KIP-841 (KAFKA-13916)", Plans::Several, 0),
     scheduled(
         mutant("controller/adds-earlier-lives", "KIP-903 (KAFKA-14617)", Plans::LostDisks, 0),
-        "core/tests/proposals.rs",
+        "core/tests/injected/proposals.rs",
     ),
     mutant(
         "controller/trusts-other-disks",
@@ -197,17 +197,13 @@ pub const ALL: &[Mutant] = &[
         Plans::LostDisks,
         0,
     ),
+    mutant(
+        "broker/doubts-nothing",
+        "KIP-966: an unclean shutdown that nobody notices",
+        Plans::PageCache,
+        500,
+    ),
     Mutant {
-        near: 214,
-        ..mutant(
-            "broker/doubts-nothing",
-            "KIP-966: an unclean shutdown that nobody notices",
-            Plans::PageCache,
-            200,
-        )
-    },
-    Mutant {
-        near: 40,
         // A damaged copy that nobody knows of may be elected before it is begun anew: then nobody serves it.
         besides: &["STUCK"],
         ..mutant(
@@ -230,10 +226,13 @@ pub const ALL: &[Mutant] = &[
     mutant("raft/commits-alone", "openraft #1802: progress without a majority", Plans::Several, 0),
     scheduled(
         mutant("raft/commits-earlier-epochs", "Raft, figure 8 (LogCabin #44)", Plans::Several, 0),
-        "core/tests/mutants.rs",
+        "core/tests/injected/mutants.rs",
     ),
     mutant("raft/elects-shorter-logs", "openraft #1220", Plans::Several, 0),
-    scheduled(mutant("raft/checks-no-quorum", "KAFKA-15489", Plans::Several, 0), "core/tests/mutants.rs"),
+    scheduled(
+        mutant("raft/checks-no-quorum", "KAFKA-15489", Plans::Several, 0),
+        "core/tests/injected/mutants.rs",
+    ),
     mutant("raft/needs-no-majority", "two leaders of one epoch (Raft §5.2)", Plans::Several, 0),
     scheduled(
         breaking(
@@ -245,7 +244,7 @@ pub const ALL: &[Mutant] = &[
             ),
             &["TWO OWNERS"],
         ),
-        "chaos/tests/mutants.rs",
+        "chaos/tests/detection.rs",
     ),
     transaction("group/commits-aborted-offsets", "offsets without the records that were made of them", 0),
     transaction("transaction/aborts-without-fencing", "KAFKA-6119, KAFKA-5231", 0),

@@ -331,3 +331,31 @@ fn milder(fault: Fault) -> Option<Fault> {
     }
     Some(milder)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_refers_to_others_still_does() {
+        let mut plan = Plan::cluster(1);
+        let members =
+            Plan::single((0..100).find(|seed| 2 < Plan::single(*seed).members.len()).expect("one")).members;
+        plan.members = members;
+        let at_ms = 10;
+        plan.events = vec![
+            Event { at_ms, fault: Fault::MemberReset { member: 0 } },
+            Event { at_ms, fault: Fault::MemberReset { member: 2 } },
+            Event { at_ms, fault: Fault::GiveUp { partition: 1 } },
+        ];
+        without_member(&mut plan, 0);
+        without_client(&mut plan, 0);
+        let faults: Vec<Fault> = plan.events.iter().map(|event| event.fault).collect();
+        assert_eq!(faults, [Fault::MemberReset { member: 1 }, Fault::GiveUp { partition: 0 }]);
+        plan.nodes = 5;
+        plan.events.push(Event { at_ms, fault: Fault::Reset { node: 4 } });
+        with_nodes(&mut plan, 3);
+        assert_eq!((plan.nodes, plan.events.len()), (3, 2));
+        plan.validate().expect("it fits together");
+    }
+}

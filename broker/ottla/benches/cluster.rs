@@ -2,8 +2,6 @@
 //! partitions of a dead broker are without a leader. `cargo bench -p ottla --bench cluster`
 #![allow(clippy::disallowed_methods)]
 
-mod process;
-
 use std::{
     fs::File,
     io::Write,
@@ -17,10 +15,10 @@ use ottla_client::{
     Client,
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
-use ottla_net::{env::TokioEnv, messages::generated::metadata::MetadataResponse};
-use process::{
+use ottla_harness::{
     Server, assert_accepted, batch, cluster::Cluster, directory, fetch, median, produce, read_answer,
 };
+use ottla_net::{env::TokioEnv, messages::generated::metadata::MetadataResponse};
 use rustix::process::Signal;
 
 const ROUNDS: usize = 5;
@@ -32,7 +30,8 @@ const PRODUCED_BYTES: u64 = 400_000_000;
 const PAGE_CACHE: (&str, &str) = ("log.flush.interval.messages", "9223372036854775807");
 
 fn main() {
-    if process::pipeline::serve() {
+    ottla_harness::Watchdog::disable();
+    if ottla_harness::pipeline::serve() {
         return;
     }
     // One part alone, if it is named.
@@ -293,7 +292,7 @@ fn replicated(frame_bytes: usize) -> f64 {
 /// The same bytes over the same sockets to as many files, without a broker.
 fn plain_loops(frame_bytes: usize) -> f64 {
     let frame = frame(frame_bytes);
-    let processes = process::pipeline::start(frame.len());
+    let processes = ottla_harness::pipeline::start(frame.len());
     touch_memory();
     let bytes = send(&processes[0].address, &frame);
     processes.iter().map(Server::cpu).sum::<f64>() / (bytes / GB)

@@ -2,8 +2,6 @@
 //! `cargo bench -p ottla --bench compaction [-- keys|coordinator|retention]`
 #![allow(clippy::disallowed_methods)]
 
-mod process;
-
 use std::{
     hash::{BuildHasher, RandomState},
     net::TcpStream,
@@ -13,7 +11,7 @@ use std::{
 };
 
 use ottla_core::record::{BatchBuilder, Codec};
-use process::{
+use ottla_harness::{
     Server, ask, assert_accepted, directory, frame,
     offsets::{commit, find, string},
     produce, repeat,
@@ -23,6 +21,7 @@ const PAGE_CACHE: (&str, &str) = ("log.flush.interval.messages", "92233720368547
 const ONE_CORE: (&str, &str) = ("ottla.cores", "1");
 
 fn main() {
+    ottla_harness::Watchdog::disable();
     let only = std::env::args().skip(1).find(|argument| !argument.starts_with('-'));
     let is_wanted = |name: &str| only.as_deref().is_none_or(|only| only == name);
     if is_wanted("keys") {

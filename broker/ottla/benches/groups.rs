@@ -3,15 +3,13 @@
 //! `cargo bench -p ottla --bench groups`
 #![allow(clippy::disallowed_methods)]
 
-mod process;
-
 use std::{
     net::TcpStream,
     thread,
     time::{Duration, Instant},
 };
 
-use process::{
+use ottla_harness::{
     Server, ask, assert_accepted, batch, directory, frame, in_turn, median,
     offsets::{commit, find, string},
     produce, repeat,
@@ -25,6 +23,7 @@ const IDLE_GROUPS: usize = 10_000;
 const MEMBERS: usize = 1_000;
 
 fn main() {
+    ottla_harness::Watchdog::disable();
     commits();
     idle();
 }

@@ -4,8 +4,6 @@
 //! `cargo bench -p ottla --bench hostile`
 #![allow(clippy::disallowed_methods)]
 
-mod process;
-
 use std::{
     io::{Read, Write},
     net::TcpStream,
@@ -15,13 +13,14 @@ use std::{
 };
 
 use hdrhistogram::Histogram;
-use process::{Server, ask, assert_accepted, batch, directory, in_turn, median, produce};
+use ottla_harness::{Server, ask, assert_accepted, batch, directory, in_turn, median, produce};
 
 const ROUNDS: usize = 9;
 const RECORDS: u32 = 2_000;
 const EVERY: Duration = Duration::from_millis(2);
 
 fn main() {
+    ottla_harness::Watchdog::disable();
     let settings = [("log.flush.interval.messages", "9223372036854775807")];
     let server = Server::broker(directory(), &settings, 1);
     let (mut quiet, mut hostile, mut ratios) = (Vec::new(), Vec::new(), Vec::new());

@@ -4,15 +4,13 @@
 //! `cargo bench -p ottla --bench idle` (about five minutes)
 #![allow(clippy::disallowed_methods)]
 
-mod process;
-
 use std::{
     net::TcpStream,
     thread,
     time::{Duration, Instant},
 };
 
-use process::{Server, ask, assert_accepted, batch, directory, median, produce};
+use ottla_harness::{Server, ask, assert_accepted, batch, directory, median, produce};
 
 const WINDOW: Duration = Duration::from_secs(60);
 /// The default checkpoint is due within a minute after the last record.
@@ -20,6 +18,7 @@ const SETTLE: Duration = Duration::from_secs(65);
 const STARTS: usize = 7;
 
 fn main() {
+    ottla_harness::Watchdog::disable();
     if std::env::args().any(|a| a == "--listen") {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         println!("{}", listener.local_addr().expect("it is bound"));
@@ -57,27 +56,9 @@ fn main() {
 
 /// Megabytes resident, CPU milliseconds and context switches of a quiet minute.
 fn idle(server: &Server) -> (f64, f64, u64) {
-    let (cpu, switches) = (server.cpu(), switches(server));
+    let (cpu, switches) = (server.cpu(), server.switches());
     thread::sleep(WINDOW);
-    (
-        field(&server.proc("status"), "VmRSS:") as f64 / 1e3,
-        (server.cpu() - cpu) * 1e3,
-        self::switches(server) - switches,
-    )
-}
-
-/// Context switches of all threads, voluntary and not.
-fn switches(server: &Server) -> u64 {
-    let tasks = format!("/proc/{}/task", server.id());
-    let statuses = std::fs::read_dir(tasks).expect("the process lives").map(|task| {
-        std::fs::read_to_string(task.expect("it is listed").path().join("status")).unwrap_or_default()
-    });
-    statuses.map(|s| field(&s, "voluntary_ctxt_switches:") + field(&s, "nonvoluntary_ctxt_switches:")).sum()
-}
-
-fn field(status: &str, name: &str) -> u64 {
-    let line = status.lines().find_map(|l| l.strip_prefix(name));
-    line.and_then(|l| l.split_whitespace().next()?.parse().ok()).unwrap_or_default()
+    (server.resident_bytes() as f64 / 1e6, (server.cpu() - cpu) * 1e3, server.switches() - switches)
 }
 
 fn row(name: &str, (resident, cpu, switches): &(f64, f64, u64), start: Option<f64>) {

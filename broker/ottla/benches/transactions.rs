@@ -2,8 +2,6 @@
 //! commit, and reading only what is committed. `cargo bench -p ottla --bench transactions`
 #![allow(clippy::disallowed_methods)]
 
-mod process;
-
 use std::time::{Duration, Instant};
 
 use ottla_client::{
@@ -12,8 +10,8 @@ use ottla_client::{
     producer::{Producer, ProducerConfig, ProducerRecord},
     transaction::TransactionalProducer,
 };
+use ottla_harness::{Server, cluster::Cluster, directory, median};
 use ottla_net::env::TokioEnv;
-use process::{Server, cluster::Cluster, directory, median};
 
 const ROUNDS: usize = 5;
 const TOPIC: &str = "bench";
@@ -30,6 +28,7 @@ const COMMITS: usize = 500;
 const PAGE_CACHE: (&str, &str) = ("log.flush.interval.messages", "9223372036854775807");
 
 fn main() {
+    ottla_harness::Watchdog::disable();
     TokioEnv::run(1, async |_| {
         let server = Server::broker(directory(), &[PAGE_CACHE], PARTITIONS as usize);
         let client = Client::to(&server.address).expect("an address");

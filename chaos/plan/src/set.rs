@@ -76,3 +76,30 @@ fn split_value(text: &str) -> (&str, &str) {
     });
     text.split_at(end.unwrap_or(text.len()))
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_field_of_a_plan_can_be_set() {
+        let plan = crate::Plan::short(3);
+        let events = "[(at_ms: 5, fault: Pause(node: 1, for_ms: 7))]";
+        let fields = [
+            ("replicas", "2"),
+            ("oracle", "Everything"),
+            ("clients.every_ms", "3"),
+            ("clients.1.acks", "0"),
+            ("quorum.is_found", "true"),
+            ("members", "[]"),
+            ("events", events),
+            ("events.for_ms", "9"),
+        ];
+        let set = plan.with(fields).expect("all fit");
+        assert_eq!(set.clients.iter().map(|c| (c.every_ms, c.acks)).collect::<Vec<_>>(), [(3, -1), (3, 0)]);
+        assert_eq!((set.replicas(), set.quorum.is_found, set.members.len()), (2, true, 0));
+        assert_eq!(set.events[0].fault, crate::Fault::Pause { node: 1, for_ms: 9 });
+        for (field, value) in [("acks", "1"), ("clients.2.acks", "1"), ("flush", "7"), ("rebalance_s", "0")] {
+            let why = plan.with([(field, value)]).expect_err("it is refused");
+            assert!(why.contains(field), "{why}");
+        }
+    }
+}

@@ -1,14 +1,8 @@
 //! Carries a plan out, and judges what clients saw. Users take these items from `ottla-chaos`.
 //!
-//! The broker's generic code is compiled here, and a run spends its time here. Only this part of `chaos` is optimised.
+//! The broker's generic code is compiled here, and a run spends its time here.
 
-/// A run makes and drops millions of small values; the system's allocator takes a fifth of its time.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-pub mod check;
 pub mod group;
-pub mod history;
 pub mod live;
 pub mod readers;
 pub mod run;
@@ -17,6 +11,7 @@ pub mod transactions;
 mod serve;
 mod workload;
 
+pub use ottla_chaos_check::{history, records as check};
 use ottla_chaos_plan as plan;
 pub use run::{LOOK, nemesis::aimed, verdict::is_invariant};
 pub use run::{Verdict, run};

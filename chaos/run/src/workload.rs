@@ -21,6 +21,7 @@ use ottla_core::{
 };
 use ottla_sim::World;
 
+pub use crate::history::name;
 use crate::{
     NO_PANIC,
     group::{
@@ -36,11 +37,6 @@ use crate::{
 pub const TOPIC: &str = "history";
 /// Where coordinators keep what they know.
 pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
-
-/// A value as it is told.
-pub fn name(value: &[u8]) -> String {
-    String::from_utf8_lossy(&value[..value.len().min(20)]).into_owned()
-}
 
 pub(crate) type Histories = Arc<Vec<Mutex<ClientHistory>>>;
 

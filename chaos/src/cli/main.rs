@@ -185,6 +185,10 @@ fn with_fields(plan: &Plan, set: &[String]) -> Result<Plan, String> {
     Ok(changed)
 }
 
+/// A run makes and drops millions of small values; the system's allocator takes a fifth of its time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     ottla_chaos::logs::install();
     let arguments = Arguments::parse();

@@ -226,3 +226,52 @@ fn spans(
     spans.extend(since.into_iter().map(|((lane, kind), from)| (lane, from, end, kind)));
     spans
 }
+
+#[cfg(test)]
+mod culprit_tests {
+    use super::Culprit;
+
+    #[test]
+    fn a_sentence_says_what_it_is_about() {
+        let lost =
+            Culprit::of("LOST: partition 2 lacks offset 17, acknowledged for c2-000017-; it ends at 9", &[]);
+        assert_eq!((lost.partition, lost.offset), (Some(2), Some(17)));
+        assert_eq!(Culprit::of("STUCK: nothing", &[]), Culprit::default());
+        let named =
+            Culprit::of("REPL-6: node 3 could lead a-b-1 after epoch 2, lacks offset 4 on disk", &["a-b"]);
+        assert_eq!(
+            named,
+            Culprit { topic: Some("a-b".into()), partition: Some(1), offset: Some(4), node: Some(3) }
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::report;
+    use crate::{
+        Plan,
+        plan::{Flush, Oracle},
+        run,
+    };
+
+    #[test]
+    fn a_page_tells_what_went_wrong() {
+        let plan = |seed| Plan { flush: Flush::PageCache, oracle: Oracle::Everything, ..Plan::single(seed) };
+        let told = (1..20)
+            .map(|seed| report(&plan(seed), "cargo chaos replay FILE"))
+            .map(|page| (page.verdict, page.html));
+        let (verdict, page) =
+            told.into_iter().find(|(v, _)| v.id() == Some("CHANGED")).expect("power is lost");
+        assert!(page.contains("CHANGED: partition") && page.contains("loses power"));
+        assert!(page.contains("gets its acknowledgement") && !page.contains("\"DATA\""));
+        // Observing a run changes nothing of it.
+        let unobserved = run(&plan(plan_seed(&page)), 0);
+        assert_eq!(unobserved.trace_hash, verdict.trace_hash);
+    }
+
+    fn plan_seed(page: &str) -> u64 {
+        let (_, rest) = page.split_once("seed: ").expect("the plan is on the page");
+        rest.split_once(',').and_then(|(seed, _)| seed.parse().ok()).expect("a seed")
+    }
+}

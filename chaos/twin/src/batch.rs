@@ -19,7 +19,7 @@
 //! | `cut` | bytes taken off the end | 0 |
 //! | `times` | how often the batch stands there | 1 |
 
-use ottla_base::{
+use ottla_core::{
     record::{
         BatchBuilder, BatchView, Codec, HEADER_BYTES,
         batch::{self, batches},

@@ -10,8 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The version of Kafka that is asked.
-pub const KAFKA: &str = "4.3.1";
+pub use ottla_harness::kafka::KAFKA;
+use ottla_harness::kafka::{jars, java};
 
 /// Settings that both get. Kafka's own defaults otherwise: where Ottla's differ on purpose, they are given.
 const SETTINGS: &[(&str, &str)] = &[
@@ -159,12 +159,7 @@ impl Broker {
         }
         let file = dir.path().join("server.properties");
         fs::write(&file, properties).map_err(|e| e.to_string())?;
-        let mut format = java(&jars, "kafka.tools.StorageTool");
-        format.args(["format", "-t", "5L6g3nShT-eMCtK--X86sw", "-c"]).arg(&file);
-        let formatted = format.stdout(Stdio::null()).stderr(Stdio::null()).status();
-        if !formatted.is_ok_and(|s| s.success()) {
-            return Err("Kafka cannot format its directory: is `java` Java 17?".into());
-        }
+        ottla_harness::kafka::format(&jars, &file)?;
         let mut command = java(&jars, "kafka.Kafka");
         command.arg(&file);
         Broker::new("Kafka", command, port, dir)
@@ -208,61 +203,4 @@ pub fn dump(files: &[PathBuf]) -> Result<String, String> {
     let output = command.output().map_err(|e| format!("the dump tool does not start: {e}"))?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() { Ok(text) } else { Err(String::from_utf8_lossy(&output.stderr).into_owned()) }
-}
-
-fn java(jars: &Path, class: &str) -> Command {
-    let mut command = Command::new("java");
-    command.args(["-Xmx512M", "-cp", &format!("{}/*", jars.display()), class]);
-    command
-}
-
-/// The folder of Kafka's jars, filled by Maven if it is not there yet.
-fn jars() -> Result<PathBuf, String> {
-    let home = std::env::var("HOME").map_err(|_| "HOME is not set: there is no place for Kafka's jars")?;
-    let cache = PathBuf::from(home).join(format!(".cache/ottla/kafka-{KAFKA}"));
-    let jars = cache.join("jars");
-    if cache.join("complete").exists() {
-        return Ok(jars);
-    }
-    let found = |tool: &str, flag: &str| {
-        Command::new(tool)
-            .arg(flag)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .status()
-            .is_ok_and(|s| s.success())
-    };
-    if !found("java", "-version") {
-        return Err("`java` is missing: install Java 17 (apt-get install openjdk-17-jre-headless)".into());
-    }
-    if !found("mvn", "-version") {
-        return Err("`mvn` is missing: install Maven (apt-get install maven)".into());
-    }
-    fs::create_dir_all(&cache).map_err(|e| format!("{}: {e}", cache.display()))?;
-    let artifact = |group: &str, name: &str, version: &str| {
-        format!(
-            "<dependency><groupId>{group}</groupId><artifactId>{name}</artifactId><version>{version}</version></dependency>"
-        )
-    };
-    let pom = format!(
-        "<project xmlns=\"http://maven.apache.org/POM/4.0.0\"><modelVersion>4.0.0</modelVersion>\
-         <groupId>twin</groupId><artifactId>twin</artifactId><version>1</version><dependencies>{}{}{}</dependencies></project>",
-        artifact("org.apache.kafka", "kafka_2.13", KAFKA),
-        artifact("org.apache.kafka", "kafka-tools", KAFKA),
-        artifact("org.apache.logging.log4j", "log4j-slf4j-impl", "2.25.1")
-    );
-    fs::write(cache.join("pom.xml"), pom).map_err(|e| e.to_string())?;
-    let fetched = Command::new("mvn")
-        .args(["-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
-        .current_dir(&cache)
-        .stdout(Stdio::null())
-        .status();
-    if !fetched.is_ok_and(|s| s.success()) {
-        return Err(format!(
-            "Maven cannot fetch Kafka {KAFKA}: try again, or look at {}/pom.xml",
-            cache.display()
-        ));
-    }
-    fs::write(cache.join("complete"), "").map_err(|e| e.to_string())?;
-    Ok(jars)
 }

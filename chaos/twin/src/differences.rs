@@ -13,7 +13,7 @@
 //! | a consumer-protocol member that changes its `group.instance.id` | may leave partitions without an owner | uses the last |
 //! | AlterConfigs with a resource twice | never answers some of them | answers 42 |
 
-use ottla_base::config;
+use ottla_core::config;
 
 use crate::{compare::Difference, value::Value};
 

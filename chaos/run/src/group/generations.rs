@@ -1,16 +1,12 @@
 //! The generations, or epochs, of the members' group in the log of its coordinators.
 
-use std::collections::BTreeMap;
-
+pub use ottla_chaos_check::group::Generations;
 use ottla_core::{
     group::{records::Record, stored::Change},
     record::{BatchView, batch::records, retain::plain},
 };
 
 use super::GROUP;
-
-/// The group's generations by the offsets where they were written: one partition has them all.
-pub type Generations = BTreeMap<i64, i32>;
 
 /// The generation that a record of `__consumer_offsets` begins in the members' group, if it begins one.
 ///

@@ -1,14 +1,13 @@
 //! Members of a consumer group in a run, and what they were told.
 
-pub mod check;
 pub mod generations;
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
+pub use ottla_chaos_check::group::{self as check, Told, is_stable};
 use ottla_client::{
     Client, ClientConfig,
     assignor::{Assignor, Partitions},
@@ -25,23 +24,6 @@ pub const GROUP: &str = "readers";
 pub const SESSION: Duration = Duration::from_secs(6);
 /// How long a member may take to join again.
 pub const REBALANCE: Duration = Duration::from_secs(4);
-
-/// An action of a member, or an answer that it received.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Told {
-    /// The member owns these partitions in a generation.
-    Owns(i32, Partitions),
-    /// The member no longer owns these partitions.
-    GaveUp(Partitions),
-    /// The member received the record at this offset of a partition.
-    Read((String, i32), i64),
-    /// The member asked to commit: the request's number, the generation and the offsets.
-    Commits(usize, i32, Offsets),
-    /// The member's commit of this number was acknowledged.
-    Committed(usize),
-    /// The member's partitions went to others before the member knew.
-    Lost,
-}
 
 /// The history of all members, in the order of the run: the member's number, and the action or answer.
 pub type GroupHistory = Arc<Mutex<Vec<(usize, Told)>>>;
@@ -166,39 +148,4 @@ fn in_words(partitions: &Partitions) -> String {
 pub(crate) fn read_of(history: &GroupHistory) -> u64 {
     let history = history.lock().expect(NO_PANIC);
     history.iter().filter(|(_, told)| matches!(told, Told::Read(..))).count() as u64
-}
-
-/// Whether the members that are up share all partitions, in one generation.
-pub fn is_stable(history: &[(usize, Told)], up: &[usize], topic: &str, partitions: i32) -> bool {
-    let mut owned: BTreeMap<usize, Option<(i32, Partitions)>> = BTreeMap::new();
-    for (member, told) in history {
-        match told {
-            Told::Owns(generation, partitions) => {
-                owned.insert(*member, Some((*generation, partitions.clone())));
-            }
-            Told::GaveUp(gone) => {
-                if let Some(Some((_, partitions))) = owned.get_mut(member) {
-                    for (topic, indexes) in gone {
-                        partitions.entry(topic.clone()).or_default().retain(|index| !indexes.contains(index));
-                    }
-                }
-            }
-            Told::Lost => {
-                owned.insert(*member, None);
-            }
-            Told::Read(..) | Told::Commits(..) | Told::Committed(_) => {}
-        }
-    }
-    // Members without partitions do not count: they may have given them up in a group that another has
-    // replaced since.
-    let owners = || {
-        let owned = up.iter().filter_map(|member| owned.get(member)?.as_ref());
-        owned.filter(|(_, partitions)| partitions.values().any(|indexes| !indexes.is_empty()))
-    };
-    let newest = owners().map(|(generation, _)| *generation).max().unwrap_or(-1);
-    let current = owners().filter(|(generation, _)| *generation == newest);
-    let mut indexes: Vec<i32> =
-        current.flat_map(|(_, partitions)| partitions.get(topic).cloned().unwrap_or_default()).collect();
-    indexes.sort_unstable();
-    indexes.into_iter().eq(0..partitions)
 }

@@ -1,6 +1,5 @@
 //! Clients that write transactions, and one that copies what they have committed.
 
-pub mod check;
 mod wire;
 pub(crate) mod zombie;
 
@@ -13,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+pub use ottla_chaos_check::transactions as check;
 use ottla_client::{
     Client, ClientConfig, ClientError,
     consumer::{Consumer, ConsumerConfig, Position},

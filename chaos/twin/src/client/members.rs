@@ -8,7 +8,6 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use ottla_base::env::{Env, until};
 use ottla_client::{
     Client, ClientError, ErrorCode,
     assignor::Assignor,
@@ -17,6 +16,7 @@ use ottla_client::{
     producer::ProducerConfig,
     transaction::TransactionalProducer,
 };
+use ottla_core::env::{Env, until};
 
 use super::{Name, WITHIN, committed, create, store, take};
 

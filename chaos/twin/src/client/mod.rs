@@ -9,13 +9,13 @@ mod tour;
 use std::{ops::Range, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
-use ottla_base::env::Env;
 use ottla_client::{
     Client,
     consumer::{Consumer, ConsumerConfig, Position},
     group::{GroupConsumer, Protocol},
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
+use ottla_core::env::Env;
 
 pub use self::{real::failures, tour::tour};
 

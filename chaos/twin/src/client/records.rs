@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use ottla_base::env::{Env, until};
 use ottla_client::{
     Client, ClientError, ErrorCode,
     consumer::{Consumer, ConsumerConfig, Position},
@@ -11,6 +10,7 @@ use ottla_client::{
     producer::{Producer, ProducerConfig, ProducerRecord},
     transaction::{TransactionError, TransactionalProducer},
 };
+use ottla_core::env::{Env, until};
 
 use super::{Name, WITHIN, committed, store, take};
 

@@ -1,0 +1,86 @@
+//! The figures of three nodes, with three replicas and `acks=all`.
+
+use std::{fs::File, io::Write, net::TcpStream, time::Instant};
+
+use ottla_harness::{ask, assert_accepted, batch, directory, load::send, produce};
+
+use crate::{Options, Part, deployment::Deployment, real_client, report::Report};
+
+pub(crate) fn load(options: &Options, all: Vec<Deployment>, lines: &[&[u8]], report: &mut Report) {
+    if options.has(Part::Replicate) {
+        let (request, count) = (produce(0, &batch(1_000, 1_000_000).0), 250);
+        let costs = options.in_rounds(&all, |deployment| {
+            let leader = deployment.create_topic(1, &[]);
+            let cost = deployment.cost(|| send(leader, &request, count, 1, 5));
+            deployment.delete_topic();
+            cost * 1e9 / (count as f64 * request.len() as f64)
+        });
+        report.row("three nodes: CPU s of all per GB produced", costs, Vec::new());
+    }
+    if options.has(Part::Lines) {
+        let costs = options.in_rounds(&all, |deployment| {
+            deployment.create_topic(real_client::PARTITIONS, &[]);
+            let cost = deployment.cost(|| real_client::carry(&deployment.bootstrap(), lines));
+            deployment.delete_topic();
+            cost
+        });
+        report.row(
+            &format!("three nodes: CPU s for {} lines in and out, librdkafka", lines.len()),
+            costs,
+            Vec::new(),
+        );
+    }
+    if options.has(Part::Latency) {
+        synced_latency(options, &all, report);
+    }
+    if options.has(Part::Failover) {
+        let longest = all.into_iter().map(|mut deployment| {
+            deployment.create_topic(real_client::PARTITIONS, &[]);
+            // Kafka waits for the same session timeout each time.
+            let kills = if deployment.is_kafka() { 2 } else { 10 };
+            let waits: Vec<f64> = (0..kills).map(|_| real_client::failover(&mut deployment)).collect();
+            eprintln!("longest wait after each kill, in seconds: {waits:.3?}");
+            vec![waits.into_iter().fold(0.0, f64::max)]
+        });
+        report.row("three nodes: longest wait in s after kill -9 of a leader", longest, Vec::new());
+    }
+}
+
+/// One record of 1 KB at a time, synced on every replica before its acknowledgement. The plain loop appends and syncs once.
+fn synced_latency(options: &Options, all: &[Deployment], report: &mut Report) {
+    let (request, dir, mut syncs) = (produce(0, &batch(1_000, 0).0), directory(), Vec::new());
+    let mut file = File::create(dir.path().join("synced")).expect("the directory is writable");
+    let results = options.in_rounds(all, |deployment| {
+        let leader = deployment.create_topic(1, &["--config", "flush.messages=1"]);
+        let mut stream = TcpStream::connect(&leader.address).expect("the leader listens");
+        stream.set_nodelay(true).expect("a socket");
+        let result = percentiles(|| assert_accepted(&ask(&mut stream, &request)));
+        deployment.delete_topic();
+        if !deployment.is_kafka() {
+            syncs.push(percentiles(|| {
+                file.write_all(&request).and_then(|()| file.sync_data()).expect("the disk works")
+            }));
+        }
+        result
+    });
+    for (at, name) in ["p50", "p99"].into_iter().enumerate() {
+        let of = |rounds: &Vec<[f64; 2]>| rounds.iter().map(|round| round[at]).collect();
+        report.row(
+            &format!("three nodes: {name} in ms of a synced write"),
+            results.iter().map(of),
+            of(&syncs),
+        );
+    }
+}
+
+/// The p50 and p99 of 500 calls, in milliseconds.
+fn percentiles(mut call: impl FnMut()) -> [f64; 2] {
+    let timed = |_| {
+        let began = Instant::now();
+        call();
+        began.elapsed()
+    };
+    let mut times: Vec<_> = (0..500).map(timed).collect();
+    times.sort();
+    [50, 99].map(|percent| times[times.len() * percent / 100].as_secs_f64() * 1e3)
+}

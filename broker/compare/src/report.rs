@@ -1,0 +1,46 @@
+//! The results as a Markdown table, printed row by row.
+
+use ottla_harness::{kafka::KAFKA, median};
+
+use crate::deployment::Product;
+
+pub(crate) struct Report {
+    has_kafka: bool,
+    /// Each figure's name, and Ottla's value divided by Kafka's.
+    pub(crate) ratios: Vec<(String, f64)>,
+}
+
+impl Report {
+    pub(crate) fn begin(products: &[Product]) -> Report {
+        let name = |product: &Product| match product {
+            Product::Kafka(_) => format!("Kafka {KAFKA}"),
+            Product::Ottla(program) => program.file_name().unwrap_or_default().display().to_string(),
+        };
+        let names: Vec<String> = products.iter().map(name).collect();
+        println!("| figure | {} | plain loop | ÷ Kafka | ÷ loop |", names.join(" | "));
+        println!("|---|{}", "---:|".repeat(names.len() + 3));
+        Report { has_kafka: matches!(products[0], Product::Kafka(_)), ratios: Vec::new() }
+    }
+
+    /// Prints the medians of each product's results and of the plain loop's, which may have none.
+    pub(crate) fn row(
+        &mut self,
+        name: &str,
+        results: impl IntoIterator<Item = Vec<f64>>,
+        mut plain: Vec<f64>,
+    ) {
+        let medians: Vec<f64> = results.into_iter().map(|mut values| median(&mut values)).collect();
+        let ottla = medians[medians.len() - 1];
+        let plain = (!plain.is_empty()).then(|| median(&mut plain));
+        let to_kafka = self.has_kafka.then(|| ottla / medians[0]);
+        let cells = medians.into_iter().map(Some).chain([plain, to_kafka, plain.map(|plain| ottla / plain)]);
+        let cells: Vec<String> = cells.map(|cell| cell.map(rounded).unwrap_or_default()).collect();
+        println!("| {name} | {} |", cells.join(" | "));
+        self.ratios.extend(to_kafka.map(|ratio| (name.to_owned(), ratio)));
+    }
+}
+
+pub(crate) fn rounded(value: f64) -> String {
+    let decimals = [100.0, 10.0, 0.1].into_iter().filter(|bound| value < *bound).count();
+    format!("{value:.decimals$}")
+}

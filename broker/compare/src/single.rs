@@ -1,0 +1,112 @@
+//! The figures of a single node.
+
+use std::{thread, time::Duration};
+
+use ottla_harness::{
+    Server, batch, fetch,
+    load::{CONNECTIONS, fetch_cost, send},
+    plain, produce,
+};
+
+use crate::{
+    Options, Part,
+    deployment::{Deployment, data_of},
+    report::Report,
+};
+
+/// The bytes that a round produces, and a quarter of those that it fetches.
+const ROUND_BYTES: usize = 500_000_000;
+const MEGABYTE: usize = 1_000_000;
+
+pub(crate) fn load(options: &Options, all: &[Deployment], report: &mut Report) {
+    if options.has(Part::Fetch) {
+        fetched(options, all, report);
+    }
+    if !options.has(Part::Produce) {
+        return;
+    }
+    for (name, record_bytes, batch_bytes) in [
+        ("1 MB requests", 1_000, MEGABYTE),
+        ("64 KiB requests", 1_000, 64 * 1024),
+        ("100-byte records", 100, MEGABYTE / 2),
+    ] {
+        let request = produce(0, &batch(record_bytes, batch_bytes).0);
+        let count = ROUND_BYTES / request.len() / CONNECTIONS;
+        let scale = 1e9 / (count * request.len() * CONNECTIONS) as f64;
+        let load = Produce { request, count, connections: CONNECTIONS, window: 5, scale };
+        load.measure(&format!("CPU s per GB produced, {name}"), options, all, report);
+    }
+    let (request, count, connections) = (produce(0, &batch(100, 0).0), 16_000, 8);
+    let load = Produce { request, count, connections, window: 64, scale: 1e6 / (count * connections) as f64 };
+    load.measure("CPU µs per request of one record, 8 pipelined connections", options, all, report);
+}
+
+/// One request, sent `count` times on each connection with at most `window` in flight.
+struct Produce {
+    request: Vec<u8>,
+    count: usize,
+    connections: usize,
+    window: usize,
+    /// Turns the CPU seconds of a round into the figure.
+    scale: f64,
+}
+
+impl Produce {
+    fn cost(&self, server: &Server) -> f64 {
+        let before = server.cpu();
+        send(server, &self.request, self.count as u64, self.connections, self.window);
+        (server.cpu() - before) * self.scale
+    }
+
+    fn measure(&self, name: &str, options: &Options, all: &[Deployment], report: &mut Report) {
+        let mut plains = Vec::new();
+        let costs = options.in_rounds(all, |deployment| {
+            let cost = self.cost(deployment.create_topic(self.connections as i32, &[]));
+            deployment.delete_topic();
+            if !deployment.is_kafka() {
+                plains.push(self.cost(&plain::writer(self.request.len())));
+            }
+            cost
+        });
+        report.row(name, costs, plains);
+    }
+}
+
+/// Each response has 16 batches from the page cache.
+fn fetched(options: &Options, all: &[Deployment], report: &mut Report) {
+    const BATCHES: usize = 16;
+    const POSITIONS: u64 = 100;
+    let (batch, records) = batch(1_000, MEGABYTE / BATCHES);
+    for deployment in all {
+        let leader = deployment.create_topic(CONNECTIONS as i32, &[]);
+        send(leader, &produce(0, &batch), POSITIONS * BATCHES as u64, CONNECTIONS, 5);
+    }
+    let (bytes, count) = (BATCHES * batch.len(), (4 * ROUND_BYTES / MEGABYTE / CONNECTIONS) as u64);
+    let request = |partition, n| {
+        fetch(partition, 1 + (n % POSITIONS) as i64 * (BATCHES * records) as i64, bytes as i32)
+    };
+    let mut plains = Vec::new();
+    let costs = options.in_rounds(all, |deployment| {
+        let node = &deployment.nodes[0];
+        if !deployment.is_kafka() {
+            let sender = plain::sender(bytes, bytes, &data_of(node));
+            plains.push(fetch_cost(&sender, &|_, _| vec![0; plain::REQUEST_BYTES], count));
+        }
+        fetch_cost(node, &request, count)
+    });
+    all.iter().for_each(Deployment::delete_topic);
+    report.row("CPU s per GB fetched, 1 MB responses", costs, plains);
+}
+
+pub(crate) fn idle(all: &[Deployment], report: &mut Report) {
+    let nodes: Vec<&Server> = all.iter().map(|deployment| deployment.create_topic(1_000, &[])).collect();
+    // Both products write a checkpoint within a minute after the last record.
+    thread::sleep(Duration::from_secs(70));
+    let before: Vec<u64> = nodes.iter().map(|node| node.switches()).collect();
+    thread::sleep(Duration::from_secs(60));
+    let switches =
+        nodes.iter().zip(before).map(|(node, before)| vec![node.switches().saturating_sub(before) as f64]);
+    report.row("context switches a minute, idle with 1,000 partitions", switches, Vec::new());
+    let memory = nodes.iter().map(|node| vec![node.resident_bytes() as f64 / 1e6]);
+    report.row("resident MB, idle with 1,000 partitions", memory, Vec::new());
+}

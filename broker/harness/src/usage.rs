@@ -1,0 +1,49 @@
+//! What a process has used, from `/proc`.
+
+use crate::Server;
+
+impl Server {
+    /// A file of the process in /proc.
+    pub fn proc(&self, file: &str) -> String {
+        std::fs::read_to_string(format!("/proc/{}/{file}", self.id())).expect("the process lives")
+    }
+
+    /// CPU seconds that the process has used, as the scheduler counts them for each thread: its figures in
+    /// `stat` are ticks of 10 ms.
+    pub fn cpu(&self) -> f64 {
+        self.cpu_of("")
+    }
+
+    /// The same for the threads whose names begin with `name`.
+    pub fn cpu_of(&self, name: &str) -> f64 {
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.id())).expect("the process lives");
+        let read = |task: &std::fs::DirEntry, file| {
+            std::fs::read_to_string(task.path().join(file)).unwrap_or_default()
+        };
+        let nanoseconds = tasks.flatten().filter(|task| read(task, "comm").starts_with(name)).map(|task| {
+            let line = read(&task, "schedstat");
+            line.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).unwrap_or_default()
+        });
+        nanoseconds.sum::<f64>() / 1e9
+    }
+
+    /// Context switches of all threads, voluntary or not.
+    pub fn switches(&self) -> u64 {
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.id())).expect("the process lives");
+        let statuses =
+            tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("status")).ok());
+        statuses
+            .map(|s| field(&s, "voluntary_ctxt_switches:") + field(&s, "nonvoluntary_ctxt_switches:"))
+            .sum()
+    }
+
+    /// The resident memory.
+    pub fn resident_bytes(&self) -> u64 {
+        field(&self.proc("status"), "VmRSS:") * 1024
+    }
+}
+
+fn field(status: &str, name: &str) -> u64 {
+    let line = status.lines().find_map(|l| l.strip_prefix(name));
+    line.and_then(|l| l.split_whitespace().next()?.parse().ok()).unwrap_or_default()
+}

@@ -1,0 +1,25 @@
+//! The `ottla` program as real processes. Only `counted` is a test program of its own, because it replaces the allocator.
+#![allow(clippy::disallowed_methods)]
+
+mod busy;
+mod commands;
+mod compaction;
+mod copies;
+mod damaged;
+mod directories;
+mod examples;
+mod exhausted;
+mod hostile;
+mod kill;
+mod lies;
+mod local_cluster;
+mod monitoring;
+mod producer;
+mod promises;
+mod readme;
+mod settings;
+mod start;
+mod stored;
+mod stress;
+mod transactions;
+mod unclean;

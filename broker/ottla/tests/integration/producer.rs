@@ -1,0 +1,116 @@
+//! The producer of `ottla-client` against a real broker: when `flush` returns, and what is stored then.
+
+use std::time::Duration;
+
+use ottla_client::{
+    Client, ClientConfig,
+    producer::{Producer, ProducerConfig, ProducerRecord},
+};
+use ottla_core::env::{Env, until};
+use ottla_harness::{Node, port};
+use ottla_net::env::TokioEnv;
+use rustix::process::{Pid, Signal, kill_process};
+
+const PARTITIONS: i32 = 3;
+
+/// Takes records of a kilobyte, without waiting for what becomes of them.
+async fn send(producer: &Producer<TokioEnv>, count: usize) {
+    for n in 0..count {
+        let (partition, value) = (Some(n as i32 % PARTITIONS), Some(vec![b'x'; 1_000].into()));
+        let record = ProducerRecord { topic: "facts".into(), partition, value, ..Default::default() };
+        assert_eq!(producer.post(record).await.refusal(), None);
+    }
+}
+
+async fn stored(client: &Client<TokioEnv>) -> i64 {
+    let mut stored = 0;
+    for partition in 0..PARTITIONS {
+        stored += client.list_offset("facts", partition, -1).await.expect("it is led");
+    }
+    stored
+}
+
+#[test]
+fn flush_returns_once_everything_is_stored() {
+    let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
+    let mut node = Node::start(&[
+        format!("log.dirs={}", dir.path().display()),
+        format!("listeners=PLAINTEXT://127.0.0.1:{at}"),
+    ]);
+    node.serves();
+    let pid = Pid::from_child(&node.0);
+    TokioEnv::run(1, async |env| {
+        let client = Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
+        client.create_topic("facts", PARTITIONS, 1, &[]).await.expect("it is made");
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
+        send(&producer, 5_000).await;
+        until(env.sleep(Duration::from_secs(60)), producer.flush()).await.expect("it returns");
+        assert_eq!(stored(&client).await, 5_000);
+
+        // With acks=0 flush waits until the records have left this process, however long the broker does not read.
+        let config = ProducerConfig { acks: 0, idempotent: false, ..ProducerConfig::default() };
+        let producer = Producer::create(client.clone(), config).expect("it can be");
+        send(&producer, 1).await;
+        producer.flush().await;
+        kill_process(pid, Signal::STOP).expect("it is there");
+        send(&producer, 20_000).await;
+        let early = until(env.sleep(Duration::from_millis(300)), producer.flush()).await;
+        kill_process(pid, Signal::CONT).expect("it is there");
+        assert!(early.is_none(), "20 MB are more than the kernel takes");
+        until(env.sleep(Duration::from_secs(60)), producer.flush()).await.expect("it returns");
+        let all = async {
+            while stored(&client).await < 25_001 {
+                env.sleep(Duration::from_millis(20)).await;
+            }
+        };
+        until(env.sleep(Duration::from_secs(60)), all).await.expect("they are stored");
+    });
+    node.stop();
+}
+
+/// How many files and sockets this process has open.
+fn open_files() -> usize {
+    std::fs::read_dir("/proc/self/fd").expect("it is there").count()
+}
+
+/// A call that was cut while it connected left its connection open, and each client left tasks behind.
+#[test]
+fn sockets_end_with_their_clients() {
+    let (dir, at) = (tempfile::tempdir().expect("a directory"), port());
+    let mut node = Node::start(&[
+        format!("log.dirs={}", dir.path().display()),
+        format!("listeners=PLAINTEXT://127.0.0.1:{at}"),
+    ]);
+    node.serves();
+    let pid = Pid::from_child(&node.0);
+    TokioEnv::run(1, async |env| {
+        let connect = || Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
+        connect().create_topic("facts", PARTITIONS, 1, &[]).await.expect("it is made");
+        let closes = async |before: usize| {
+            let closed = async {
+                while before < open_files()
+                    || 0 < tokio::runtime::Handle::current().metrics().num_alive_tasks()
+                {
+                    env.sleep(Duration::from_millis(20)).await;
+                }
+            };
+            until(env.sleep(Duration::from_secs(10)), closed).await.expect("they are closed");
+        };
+        env.sleep(Duration::from_millis(200)).await;
+        let before = open_files();
+        for _ in 0..1_000 {
+            let producer = Producer::create(connect(), ProducerConfig::default()).expect("it can be");
+            producer.deliver(ProducerRecord::new("facts", "x")).await.expect("it is stored");
+        }
+        closes(before).await;
+        kill_process(pid, Signal::STOP).expect("it is there");
+        for _ in 0..50 {
+            let client = connect();
+            let cut = until(env.sleep(Duration::from_millis(5)), client.topic("facts")).await;
+            assert!(cut.is_none(), "nobody answers");
+        }
+        kill_process(pid, Signal::CONT).expect("it is there");
+        closes(before).await;
+    });
+    node.stop();
+}

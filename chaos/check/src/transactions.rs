@@ -1,0 +1,128 @@
+//! The judge of transactions: each committed record is there once, no aborted one is, and the copy has the same.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::history::name;
+
+/// A transaction as its client saw it.
+#[derive(Clone, Debug, Default)]
+pub struct Written {
+    /// Partition and value of each record.
+    pub records: Vec<(i32, String)>,
+    /// The outcome; `None` if the client does not know it.
+    pub is_committed: Option<bool>,
+    /// A request that succeeded after another producer had taken the transactional id.
+    pub zombie: Option<String>,
+    /// A record that a reader of committed records got before the client ended the transaction.
+    pub read_early: Option<String>,
+    /// The unusual steps of the transaction, in words.
+    pub steps: Vec<&'static str>,
+}
+
+/// The committed records in the end, by partition: those that were written, and their copies.
+pub type Found = [BTreeMap<i32, Vec<String>>; 2];
+
+/// Compares what is there with what clients were told.
+///
+/// # Errors
+/// The first anomaly, with its name.
+pub fn check(transactions: &[Written], [written, copied]: &Found) -> Result<(), String> {
+    for transaction in transactions {
+        if let Some(request) = &transaction.zombie {
+            return Err(format!(
+                "ZOMBIE: {request} was accepted from a producer that had been replaced; its producer went on after another had taken its id"
+            ));
+        }
+        // A transaction that its client committed afterwards was open until then.
+        if let (Some(value), Some(true)) = (&transaction.read_early, transaction.is_committed) {
+            return Err(format!(
+                "READ OPEN: {value} was read as committed while its transaction was open; a reader fetched before the end"
+            ));
+        }
+    }
+    for (partition, values) in written {
+        let mut seen = BTreeSet::new();
+        if let Some(twice) = values.iter().find(|value| !seen.insert(*value)) {
+            return Err(format!("TWICE: partition {partition} has {twice} of a transaction twice"));
+        }
+    }
+    let is_there = |(partition, value): &(i32, String)| written[partition].contains(value);
+    for transaction in transactions {
+        let there = transaction.records.iter().find(|record| is_there(record)).map(|(_, value)| value);
+        let missing = transaction.records.iter().find(|record| !is_there(record)).map(|(_, value)| value);
+        let steps: String = transaction.steps.iter().flat_map(|step| ["; ", step]).collect();
+        match (transaction.is_committed, there, missing) {
+            (Some(true), _, Some(missing)) => {
+                return Err(format!(
+                    "LOST: {} was committed, and is missing{steps}",
+                    name(missing.as_bytes())
+                ));
+            }
+            (Some(false), Some(there), _) => {
+                return Err(format!(
+                    "ABORTED: {} is read, though to its client it was not committed{steps}",
+                    name(there.as_bytes())
+                ));
+            }
+            (None, Some(there), Some(missing)) => {
+                return Err(format!(
+                    "TORN: {there} is there, and {missing} of its transaction is not{steps}"
+                ));
+            }
+            _ => {}
+        }
+    }
+    for (partition, values) in written {
+        let copies = &copied[partition];
+        if values != copies {
+            let at = values.iter().zip(copies).take_while(|(value, copy)| value == copy).count();
+            let [value, copy] = [values, copies].map(|all| all.get(at).map_or("nothing", |value| value));
+            if copies[..at].iter().any(|earlier| earlier == copy) {
+                return Err(format!("COPIED: {copy} of partition {partition} was copied twice"));
+            }
+            return Err(format!(
+                "COPIED: at record {at} of partition {partition} is {value}, and in its copy {copy}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_anomaly_has_its_name() {
+        let transaction = |is_committed, values: &[&str]| Written {
+            records: values.iter().map(|value| (0, (*value).to_owned())).collect(),
+            is_committed,
+            ..Written::default()
+        };
+        let found = |written: &[&str], copied: &[&str]| {
+            [written, copied].map(|values| {
+                BTreeMap::from([(0, values.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>())])
+            })
+        };
+        let judged = |transactions: &[Written], written: &[&str], copied: &[&str]| {
+            let judged = check(transactions, &found(written, copied));
+            judged.map_or_else(|why| why.split(':').next().unwrap().to_owned(), |()| "holds".to_owned())
+        };
+        let all = [
+            transaction(Some(true), &["a", "b"]),
+            transaction(Some(false), &["c"]),
+            transaction(None, &["d", "e"]),
+        ];
+        assert_eq!(judged(&all, &["a", "b"], &["a", "b"]), "holds");
+        assert_eq!(judged(&all, &["a", "b", "d", "e"], &["a", "b", "d", "e"]), "holds");
+        assert_eq!(judged(&all, &["a"], &["a"]), "LOST");
+        assert_eq!(judged(&all, &["a", "b", "c"], &["a", "b", "c"]), "ABORTED");
+        assert_eq!(judged(&all, &["a", "b", "d"], &["a", "b", "d"]), "TORN");
+        assert_eq!(judged(&all, &["a", "b", "a"], &["a", "b", "a"]), "TWICE");
+        assert_eq!(judged(&all, &["a", "b"], &["a"]), "COPIED");
+        assert_eq!(judged(&all, &["a", "b"], &["a", "b", "b"]), "COPIED");
+        let early = |of: &Written| [Written { read_early: Some("a".into()), ..of.clone() }];
+        assert_eq!(judged(&early(&all[0]), &["a", "b"], &["a", "b"]), "READ OPEN");
+        assert_eq!(judged(&[Written { zombie: Some("c".into()), ..all[1].clone() }], &[], &[]), "ZOMBIE");
+    }
+}

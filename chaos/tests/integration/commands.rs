@@ -1,0 +1,302 @@
+//! The command `chaos`, as a developer with a seed, a job of CI and a researcher use it.
+
+use std::{
+    fs,
+    io::{BufRead, BufReader},
+    process::{Command, Stdio},
+};
+
+use ottla_chaos::Plan;
+use serde_json::Value;
+use tempfile::{TempDir, tempdir};
+
+/// The words of a command are those of a shell.
+fn command(dir: &TempDir, words: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.current_dir(dir).args(["-c", &format!("exec \"$0\" {words}"), env!("CARGO_BIN_EXE_chaos")]);
+    command
+}
+
+/// Runs a command that must end with `code`; returns its output and its errors.
+fn chaos(dir: &TempDir, words: &str, code: i32) -> [String; 2] {
+    let ended = command(dir, words).output().expect("it is built");
+    let said = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).expect("it is text"));
+    assert_eq!(ended.status.code(), Some(code), "{words}: {said:?}");
+    said
+}
+
+fn line<'a>(text: &'a str, start: &str) -> &'a str {
+    text.lines()
+        .find_map(|line| line.strip_prefix(start))
+        .unwrap_or_else(|| panic!("no '{start}' in {text}"))
+        .trim()
+}
+
+#[test]
+fn the_log_of_a_sweep_leads_to_the_cause_on_another_machine() {
+    let (ci, home) = (tempdir().unwrap(), tempdir().unwrap());
+    let [json, log] =
+        chaos(&ci, "hunt --json --seeds 1 --nodes one --set flush=PageCache --set oracle=Everything", 1);
+    let failure: Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
+    let again = failure["command"].as_str().unwrap();
+    assert!(
+        log.contains(again)
+            && failure["plan"].is_string()
+            && log.contains(failure["commit"].as_str().unwrap()),
+        "{log}"
+    );
+    assert!(
+        1 < failure["violations"].as_array().unwrap().len() && ci.path().join("target/chaos/1.html").exists()
+    );
+    let [told, _] = chaos(&home, &format!("{} --time 0s", again.strip_prefix("cargo chaos").unwrap()), 1);
+    assert!(
+        line(&told, "promised:").contains("record") && line(&told, "by:").contains("b1 loses power"),
+        "{told}"
+    );
+}
+
+#[test]
+fn a_sweep_goes_on_where_it_stopped_and_tells_its_summary() {
+    let dir = tempdir().unwrap();
+    let hunt = "hunt --nodes one --json --jobs 1 --state state --seeds";
+    let mut sweep = command(&dir, &format!("{hunt} 9999")).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(sweep.stdout.take().unwrap()).lines();
+    lines.next();
+    rustix::process::kill_process(rustix::process::Pid::from_child(&sweep), rustix::process::Signal::TERM)
+        .unwrap();
+    let summary: Value = serde_json::from_str(&lines.last().unwrap().unwrap()).unwrap();
+    assert!(sweep.wait().unwrap().success());
+    let [next, _] = chaos(&dir, &format!("{hunt} 1"), 0);
+    assert!(next.contains(&format!("\"seed\":{},", summary["seeds"].as_u64().unwrap() + 1)), "{next}");
+}
+
+#[test]
+fn a_failure_of_an_earlier_sweep_counts_until_its_seed_holds() {
+    let dir = tempdir().unwrap();
+    let hunt = "hunt --nodes one --state state --set oracle=Everything";
+    chaos(&dir, &format!("{hunt} --set flush=PageCache --seeds 1"), 1);
+    chaos(&dir, &format!("{hunt} --set flush=PageCache --seeds 0 --failures state/none"), 1);
+    // Other options mend nothing.
+    let [_, log] = chaos(&dir, "hunt --nodes one --state state --seeds 0", 1);
+    assert!(log.contains("explain target/chaos/1.ron"), "{log}");
+    // The state of an earlier release has no plans.
+    fs::write(dir.path().join("state"), r#"{"next":2,"runs":1,"failed":{"1":"LOST"}}"#).unwrap();
+    let [_, log] = chaos(&dir, "hunt --nodes one --state state --seeds 0", 0);
+    assert!(log.contains("seed 1 failed in an earlier sweep, and holds now"), "{log}");
+    let [_, why] = chaos(&dir, &format!("{hunt} --seeds 0"), 2);
+    assert!(why.contains("no seed would run"), "{why}");
+    chaos(&dir, "hunt --seeds 1 --state state/below-a-file", 2);
+}
+
+#[test]
+fn a_wrong_value_is_no_violation() {
+    let dir = tempdir().unwrap();
+    for set in ["rebalance_s=0", "message_bytes=99999999999", "events.for_ms=99999999999", "flush=never"] {
+        let [_, why] = chaos(&dir, &format!("run --seed 1 --set {set}"), 2);
+        assert!(why.contains(set.split('=').next().unwrap().trim_start_matches("events.")), "{why}");
+    }
+}
+
+#[test]
+fn repetition_is_counted_without_idempotence() {
+    let dir = tempdir().unwrap();
+    let ask = "ask --nodes 3 --min-in-sync 2 --fault 'pause follower' --fault 'crash leader @5' --set lag_ms=9000 --runs 2";
+    let [told, _] = chaos(&dir, &format!("{ask} --set clients.idempotent=false"), 1);
+    assert!(
+        line(&told, "repetition").starts_with("in ") && line(&told, "loss").starts_with("none"),
+        "{told}"
+    );
+    let [json, _] = chaos(&dir, &format!("{ask} --json"), 0);
+    let answers: Value = serde_json::from_str(&json).unwrap();
+    assert!(
+        answers["runs"] == 2
+            && answers["repetition"]["runs"] == 0
+            && answers["loss"]["chance_below"].is_f64(),
+        "{json}"
+    );
+    let [told, _] = chaos(&dir, "explain target/chaos/ask-repetition.ron", 0);
+    assert!(line(&told, "allowed:").ends_with(" too") && told.contains("sends a batch again"), "{told}");
+
+    // The leader's bar ends where its node is down, and the trace says why another leads.
+    let [trace, _] = chaos(&dir, "replay target/chaos/ask-repetition.ron --since 4", 0);
+    assert!(trace.lines().any(|line| line.contains(" is elected") && line.contains("because broker")));
+    chaos(&dir, "report target/chaos/ask-repetition.ron -o page", 0);
+    let page = fs::read_to_string(dir.path().join("page")).unwrap();
+    let drawn: Value = serde_json::from_str(line(&page, "const d =").trim_end_matches(';')).unwrap();
+    let [leaders, spans] = ["leaders", "spans"].map(|name| drawn[name].as_array().unwrap());
+    assert!(!leaders.is_empty() && drawn["life"].to_string().contains("because broker"));
+    assert!(trace.contains(".log offsets ") && trace.contains(": Produce version"));
+    for (led, down) in leaders.iter().flat_map(|led| spans.iter().map(move |span| (led, span))) {
+        let overlaps =
+            led[0] == down[0] && led[1].as_u64() < down[2].as_u64() && down[1].as_u64() < led[2].as_u64();
+        assert!(!overlaps || down[3] != "down", "{led} {down}");
+    }
+}
+
+#[test]
+fn a_partition_without_a_leader_is_no_loss_and_softened_faults_are_told() {
+    let dir = tempdir().unwrap();
+    // With this seed the disks happen to keep all records, which no broker can know.
+    let faults = "--fault 'crash followers @2 10s' --fault '2 power replicas @6' --from 20";
+    let [told, _] = chaos(&dir, &format!("ask --min-in-sync 2 --flush page-cache {faults} --runs 1"), 1);
+    assert!(
+        line(&told, "loss").starts_with("not known") && line(&told, "unavailability").starts_with("in 1"),
+        "{told}"
+    );
+    assert_eq!(line(&told, "silence"), "service does not return in any run");
+    let [told, _] =
+        chaos(&dir, "hunt --plan target/chaos/ask-unavailability.ron --set oracle=Promise --seeds 1", 0);
+    assert!(told.contains("did less harm than planned"), "{told}");
+    let [told, _] = chaos(&dir, "replay target/chaos/ask-unavailability.ron", 1);
+    assert!(told.lines().count() < 10 && told.contains("STUCK") && told.contains("UNREADABLE"), "{told}");
+}
+
+#[test]
+fn a_record_that_no_disk_has_is_lost() {
+    for question in [
+        // Records stay in the page cache for as long as on a broker.
+        "--nodes 1 --flush page-cache --fault 'isolate @2 9s' --fault 'power @8' --set partitions=5 --runs 4",
+        "--nodes 3 --fault 'all disk' --runs 1",
+        "--set partitions=1 --fault '3 disk replicas' --runs 2",
+        "--fault '2 crash followers @2 8s' --fault 'disk leader @6.5' --runs 1",
+        "--nodes 1 --flush page-cache --fault 'crash @2 3s' --fault 'power @3 1s' --runs 4",
+    ] {
+        let [told, _] = chaos(&tempdir().unwrap(), &format!("ask --shrink 0s {question}"), 1);
+        assert!(line(&told, "loss").starts_with("in "), "{told}");
+    }
+}
+
+#[test]
+fn a_table_has_only_the_columns_that_ran() {
+    let only = "acks=all min.insync=1 unclean=off flush=each power loss of one";
+    let [table, _] =
+        chaos(&tempdir().unwrap(), &format!("guarantees --transactions --seeds 1 --only '{only}'"), 0);
+    assert!(table.contains("| power loss of one |") && !table.contains("process crash"), "{table}");
+    let [part, _] = chaos(&tempdir().unwrap(), &format!("guarantees --seeds 1 --only '{only}'"), 0);
+    assert!(part.starts_with("1 of 120 cells") && !part.contains("every configuration"), "{part}");
+}
+
+#[test]
+fn a_power_loss_at_each_event_finds_the_page_cache_with_any_seed() {
+    let dir = tempdir().unwrap();
+    for seed in 1..=4 {
+        let plan = Plan { seed, ..Plan::short(1) }.with([("flush", "page-cache"), ("oracle", "Everything")]);
+        fs::write(dir.path().join("plan"), plan.unwrap().to_string()).unwrap();
+        let [told, _] = chaos(&dir, "exhaustive --plan plan --kinds power --every 20", 1);
+        assert!(told.contains("the node at event"), "{told}");
+    }
+    let late = "events=[(at_ms: 0, fault: AtEvent(event: 999999, harm: Power, for_ms: 100))]";
+    let [told, _] = chaos(&dir, &format!("hunt --plan plan --seeds 1 --set flush=each --set '{late}'"), 0);
+    assert!(told.contains("found nobody to hit"), "{told}");
+}
+
+#[test]
+fn a_fault_that_does_nothing_is_counted() {
+    let dir = tempdir().unwrap();
+    // As PowerShell saves it.
+    let wide: Vec<u8> =
+        format!("\u{feff}{}", Plan::short(3)).encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(dir.path().join("plan"), wide).unwrap();
+    for (fault, count) in [
+        ("At(who: Leader(0), harm: Power, for_ms: 9)", "faults_missed"),
+        ("Rot(node: 1, partition: 0)", "faults_missed"),
+        ("NoReads(for_ms: 9)", "faults_softened"),
+        ("SplitVote(for_ms: 9)", "faults_missed"),
+        ("StaleDisk(node: 1, age_ms: 1)", "faults_softened"),
+        ("SwapDisks(node: 1, other: 2, for_ms: 9)", "faults_softened"),
+    ] {
+        let [json, _] =
+            chaos(&dir, &format!("replay plan --json --set 'events=[(at_ms: 1, fault: {fault})]'"), 0);
+        assert_eq!(serde_json::from_str::<Value>(&json).unwrap()[count], 1, "{fault}");
+    }
+}
+
+#[test]
+fn a_trace_with_its_remarks_changes_no_hash() {
+    let dir = tempdir().unwrap();
+    let [[plain, _], [traced, _]] =
+        ["", "--since 0"].map(|flag| chaos(&dir, &format!("run --seed 7 {flag}"), 0));
+    assert!(
+        ["quorum", "batch", "state", "retry", "log"].iter().all(|of| traced.contains(&format!(" # {of}: ")))
+    );
+    assert_eq!(plain.lines().last(), traced.lines().last());
+}
+
+#[test]
+fn a_long_session_is_waited_for() {
+    chaos(&tempdir().unwrap(), "ask --nodes 3 --set session_ms=30000 --fault 'disk leader 1s' --runs 2", 0);
+}
+
+/// Runs a command with `--json`, and returns its last line.
+fn summary(dir: &TempDir, words: &str, code: i32) -> Value {
+    let [json, _] = chaos(dir, &format!("{words} --json"), code);
+    serde_json::from_str(json.lines().last().unwrap()).unwrap()
+}
+
+#[test]
+fn a_sweep_ends_at_enough_failures_and_keeps_those_of_another() {
+    let dir = tempdir().unwrap();
+    let hunt = "hunt --nodes one --jobs 1 --max-failures 1 --set flush=PageCache --set oracle=Everything";
+    for set in ["", "--set latency_ms=7"] {
+        assert_eq!(summary(&dir, &format!("{hunt} {set}"), 1)["runs"], 1);
+    }
+    assert_eq!(summary(&dir, "replay target/chaos/1.1.ron", 1)["file"], "target/chaos/1.1.ron");
+}
+
+#[test]
+fn seeds_that_a_value_does_not_fit_are_counted() {
+    let (dir, hunt) = (tempdir().unwrap(), "hunt --seeds 8 --set 'events=[]' --set seconds=1 --set");
+    let unfit = (1..=8).filter(|seed| Plan::from_seed(*seed).clients.len() < 3).count();
+    let told = summary(&dir, &format!("{hunt} clients.2.every_ms=50"), 0);
+    assert!(0 < unfit && told["skipped"] == unfit && told["runs"] == 8 - unfit, "{told}");
+    chaos(&dir, &format!("{hunt} clients.999.every_ms=50"), 2);
+}
+
+#[test]
+fn jobs_share_the_events_of_a_plan() {
+    let dir = tempdir().unwrap();
+    let runs =
+        |share| summary(&dir, &format!("exhaustive --kinds pause {share}"), 0)["runs"].as_u64().unwrap();
+    assert_eq!(runs("--every 100") + runs("--every 100 --from 51"), runs("--every 50"));
+    chaos(&dir, "exhaustive --from 9999999", 2);
+}
+
+#[test]
+fn an_answer_counts_lost_records_and_no_pause_of_a_producer() {
+    let dir = tempdir().unwrap();
+    let told = summary(&dir, "ask --nodes 3 --fault 'all disk' --runs 1", 1);
+    assert_eq!(told["records_lost"]["1"], summary(&dir, "replay target/chaos/ask.ron", 1)["acknowledged"]);
+    assert_eq!(format!("{:.3}", told["loss"]["chance_within"][0].as_f64().unwrap()), "0.207");
+    let told = summary(&dir, "ask --set clients.every_ms=2000 --fault 'pause follower @8 10ms' --runs 1", 0);
+    assert!(told["silences_seconds"][0].as_f64().unwrap() < 0.5, "{told}");
+}
+
+#[test]
+fn faults_hit_as_the_question_says() {
+    let dir = tempdir().unwrap();
+    let ask = |question, code| summary(&dir, &format!("ask --set clients.every_ms=200 {question}"), code);
+    for question in [
+        "--set partitions=5 --replicas 1 --fault disk --runs 8",
+        "--nodes 3 --set nodes=5 --set replicas=5 --fault 'all disk' --runs 1",
+    ] {
+        let told = ask(question, 1);
+        assert_eq!(told["loss"]["runs"], told["runs"], "{question}");
+    }
+    let told = ask("--nodes 3 --fault 'all pause @4 10s' --fault 'all pause @5 1s' --runs 1", 0);
+    assert!(9.0 < told["silences_seconds"][0].as_f64().unwrap(), "{told}");
+    let told = ask("--fault 'all crash replicas 100ms' --within 8s --from 4 --runs 1", 0);
+    assert_ne!(told["runs_left_out"], 0, "some runs find a node twice");
+}
+
+#[test]
+fn no_part_of_the_input_is_ignored() {
+    let dir = tempdir().unwrap();
+    fs::write(dir.path().join("two"), Plan::short(1).to_string().repeat(2)).unwrap();
+    for (words, culprit) in [
+        ("replay two", "several plans"),
+        ("ask --fault 'crash @4 @6'", "two times"),
+        ("ask --fault crash --set seed=3", "--from"),
+    ] {
+        assert!(chaos(&dir, words, 2)[1].contains(culprit), "{words}");
+    }
+}

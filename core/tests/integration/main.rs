@@ -1,0 +1,12 @@
+//! The state machines, driven by golden scripts and by generated schedules.
+
+mod classic;
+mod consumers;
+mod controller;
+mod golden;
+mod group;
+mod quorum;
+mod raft;
+mod replica;
+mod transaction;
+mod transitions;
