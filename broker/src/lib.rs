@@ -1,25 +1,26 @@
-//! The broker: drivers, handlers and wiring, generic over the environment.
+//! The Ottla broker. It is generic over the environment, so the same code runs in production and in the simulator.
 //!
-//! Each part uses only what stands below it:
+//! Each module uses only the modules below it in this table:
 //!
-//! | part | what it does |
+//! | Module | Responsibility |
 //! |---|---|
-//! | [`node`] | starts, registers, applies metadata, stops |
-//! | [`server`] | frames in, answers out |
-//! | [`handlers`] | a request in, an answer out |
-//! | [`broker`] | the parts below, put together |
-//! | [`coordinators`], [`replication`] | groups, transactions, producer ids; copies of partitions |
-//! | [`controller`] | what the active controller decides, and the channel to it |
-//! | [`quorum`] | who the controller is, and which metadata is committed |
-//! | [`storage`] | partitions, their logs, syncs, checkpoints |
-//! | [`common`] | errors, metadata, clocks, counters, addresses |
+//! | [`node`] | Starts and stops the node, registers it and applies metadata. |
+//! | [`server`] | Accepts connections, reads requests and writes responses. |
+//! | [`handlers`] | Turns each request into a response. |
+//! | [`broker`] | Holds the components below. |
+//! | [`coordinators`], [`replication`] | Manage groups, transactions and producer ids; replicate partitions. |
+//! | [`controller`] | Runs the active controller and the brokers' channel to it. |
+//! | [`quorum`] | Elects the active controller and commits metadata. |
+//! | [`storage`] | Manages partitions, their logs, syncs and checkpoints. |
+//! | [`common`] | Provides errors, settings, clocks, metrics and addresses. |
 //!
-//! The way of one record: [`server`] reads frames, `handlers/produce` checks batches in place and hands them to their
-//! partition in [`storage`], which appends them in one write. The flusher syncs, followers fetch ([`replication`]), the high
-//! watermark rises, the connection is told and answers.
+//! A produce request passes through them as follows. [`server`] reads the frame. `handlers/produce` validates the
+//! batches in place and passes them to their partition in [`storage`], which appends them in one write. The
+//! flusher syncs the log while followers fetch the records ([`replication`]). When the high watermark passes the
+//! batches, the partition notifies the connection, which sends the response.
 //!
-//! A connection belongs to one thread. No `std::sync::Mutex` is held across an await. A `tokio::sync::Mutex` guards work that
-//! awaits, and that one task at a time may do.
+//! Each connection runs on one thread. A `std::sync::Mutex` is never held across an await. Work that awaits and
+//! must be exclusive uses a `tokio::sync::Mutex`.
 
 mod broker;
 mod common;

@@ -1,8 +1,9 @@
-//! Followers fetch: one loop for each leader and kind of flush, one request under way in each.
+//! Replica fetchers. There is one fetcher per leader and sync policy, each with one request in flight.
 //!
-//! A response is appended partition by partition, then synced in one round, and only then is the next fetch sent: what
-//! it asks from is what this broker has on disk. So where a follower fetches is its acknowledgement. Partitions that
-//! leave durability to the page cache have loops of their own, which wait for no sync.
+//! A fetcher appends a response partition by partition, waits for one sync round, and only then sends the
+//! next fetch. Everything below the fetch offset is therefore on disk, and the offset serves as the
+//! follower's acknowledgement. Partitions that do not sync every write have separate fetchers, which do not
+//! wait for a sync.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -49,7 +50,7 @@ use crate::{
     },
 };
 
-/// The position of a partition, as the leader was told it in the session.
+/// A partition's position, as last sent to the leader in this fetch session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Told {
     from: Offset,
@@ -64,46 +65,47 @@ impl Told {
     }
 }
 
-/// One loop: a leader, and whether its partitions wait for the disk.
+/// The fetch loop for the partitions that share a leader and a sync policy.
 pub(crate) struct Fetcher<E: Env> {
     leader: NodeId,
     partitions: Mutex<BTreeMap<PartitionId, Arc<Partition<E>>>>,
-    /// Partitions that the leader may have to be told again: added, removed, or moved on.
+    /// Partitions that may need an update in the fetch session because they were added, removed or appended
+    /// to.
     dirty: Mutex<BTreeSet<PartitionId>>,
     wake: Notify,
     is_stopped: AtomicBool,
-    /// Partitions that failed, until they are fetched again.
+    /// Partitions whose last fetch failed.
     failing: Mutex<BTreeMap<PartitionId, Failing>>,
-    /// Partitions that catch up, and are left out while the throttle is exceeded.
+    /// Partitions that are catching up, and are omitted from fetches while the throttle is exceeded.
     throttled: Mutex<BTreeSet<PartitionId>>,
-    /// Partitions whose new start the leader is told later.
+    /// Partitions whose new log start offset will be reported to the leader once it is checkpointed.
     moved: Mutex<Moved>,
 }
 
-/// Partitions whose log starts later than the directory's checkpoint says.
+/// Partitions whose log start offset is ahead of the directory's checkpoint.
 #[derive(Default)]
 struct Moved {
     keys: BTreeSet<PartitionId>,
-    /// A task writes the starts down.
+    /// Whether a task is already checkpointing the offsets.
     has_task: bool,
 }
 
-/// A partition that could not be fetched, or whose records were refused here.
+/// The backoff state of a partition that could not be fetched, or whose records this follower rejected.
 #[derive(Default)]
 struct Failing {
-    /// How many times in a row.
+    /// The number of consecutive failures.
     times: u32,
     /// The partition is left out of fetches until then.
     paused_until: Option<Mono>,
 }
 
 impl Failing {
-    /// Notes another failure of the partition; returns for how long fetches leave it out, if they do.
+    /// Records another failure. Returns how long the partition is paused, or `None` if it is not.
     fn again(&mut self, code: ErrorCode, now: Mono) -> Option<Duration> {
         self.times = self.times.saturating_add(1);
         let (first, longest) = PARTITION_PAUSE;
         let pause = match code {
-            // Records that were refused once will be refused again.
+            // Back off exponentially, because records that were rejected once will be rejected again.
             ErrorCode::CorruptMessage => (first * (1 << (self.times - 1).min(10))).min(longest),
             _ if self.times <= FAILURES_EXPECTED => return None,
             _ => first,
@@ -113,14 +115,15 @@ impl Failing {
     }
 }
 
-/// The loops, by their leader and whether they wait for the disk.
+/// The fetchers, keyed by leader and by whether they wait for syncs.
 type ByLeader<E> = BTreeMap<(NodeId, bool), Arc<Fetcher<E>>>;
 
-/// Begins a damaged copy from scratch, if it still is to be fetched from this leader; says whether it did.
+/// A callback that replaces a damaged replica with an empty one, provided that it still follows the given
+/// leader. It returns whether it did so.
 type BeginAnew<E> =
     dyn Fn(Arc<Partition<E>>, NodeId) -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync;
 
-/// All loops of a broker.
+/// All replica fetchers of a broker.
 pub(crate) struct Fetchers<E: Env> {
     env: E,
     channel: Arc<Channel<E>>,
@@ -132,15 +135,17 @@ pub(crate) struct Fetchers<E: Env> {
     loops: Mutex<ByLeader<E>>,
     begin_anew: OnceLock<Box<BeginAnew<E>>>,
 }
-/// The pause after a leader could not be reached, or refused.
+/// The delay after a leader was unreachable or returned an error.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// The pause of a partition that goes on failing. After records that were refused here it doubles, up to the second.
+/// The initial and maximum backoff of a partition that keeps failing. The backoff doubles only for corrupt
+/// records.
 const PARTITION_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-/// So many failures in a row are no longer a leader and a follower that learn their roles at different times.
+/// The number of consecutive failures that is tolerated because leaders and followers learn their roles at
+/// different times.
 const FAILURES_EXPECTED: u32 = 20;
 
 impl<E: Env> Fetchers<E> {
-    /// No loops yet.
+    /// Creates an empty set. [`Fetchers::assign`] starts fetchers as they are needed.
     pub(crate) fn new(common: &Common<E>) -> Arc<Fetchers<E>> {
         let Common { env, channel, replicas, settings, stopping, .. } = common.clone();
         let (quorum, flusher) = (channel.quorum.clone(), replicas.flusher.clone());
@@ -153,7 +158,7 @@ impl<E: Env> Fetchers<E> {
         self.settings.latest().replication
     }
 
-    /// Sets the function that begins damaged copies from scratch.
+    /// Sets the callback that rebuilds damaged replicas.
     pub(crate) fn let_begin_anew(
         &self,
         begin_anew: impl Fn(Arc<Partition<E>>, NodeId) -> Pin<Box<dyn Future<Output = bool> + Send>>
@@ -164,7 +169,7 @@ impl<E: Env> Fetchers<E> {
         assert!(self.begin_anew.set(Box::new(begin_anew)).is_ok(), "it is told once");
     }
 
-    /// From now on a partition is fetched from `leader`, or from nobody.
+    /// Assigns a partition to the fetcher for `leader`, or stops fetching it if `leader` is `None`.
     pub(crate) fn assign(self: &Arc<Self>, partition: &Arc<Partition<E>>, leader: Option<NodeId>) {
         let key = partition.id();
         let syncs = partition.config().is_none_or(|config| config.sync_each());
@@ -194,7 +199,7 @@ impl<E: Env> Fetchers<E> {
         fetchers.retain(|_, fetcher| !fetcher.stop_if_idle());
     }
 
-    /// Ends all of them.
+    /// Stops all fetchers.
     pub(crate) fn stop(&self) {
         for fetcher in std::mem::take(&mut *self.loops.lock().expect(NO_PANIC)).into_values() {
             fetcher.is_stopped.store(true, Ordering::SeqCst);
@@ -234,7 +239,7 @@ impl<E: Env> Fetcher<E> {
         self.is_stopped.load(Ordering::SeqCst) || all.stopping.is_cancelled()
     }
 
-    /// Fetches for as long as there is something to fetch from this leader.
+    /// Fetches from the leader until this fetcher is stopped, and reconnects after errors.
     async fn run(self: Arc<Self>, all: Arc<Fetchers<E>>) {
         let mut outage = Outage::default();
         while !self.is_stopped(&all) {
@@ -269,7 +274,7 @@ impl<E: Env> Fetcher<E> {
         );
     }
 
-    /// Fetches over one connection, in one session, until it ends.
+    /// Opens a connection and fetches until it fails or the fetcher is stopped.
     async fn serve_connection(
         self: &Arc<Self>,
         all: &Arc<Fetchers<E>>,
@@ -304,7 +309,8 @@ impl<E: Env> Fetcher<E> {
                 match until(self.wake.notified(), answered.as_mut()).await {
                     Some(answer) => answer,
                     None => {
-                        // Another request behind it ends the wait of the first: what is new is told at once.
+                        // A second request on the connection ends the leader's long poll, so the change can
+                        // be sent without delay.
                         let nudge =
                             ottla_net::messages::generated::api_versions::ApiVersionsRequest::default();
                         connection.post(ApiKey::ApiVersions, 0, &nudge, false)?;
@@ -317,7 +323,7 @@ impl<E: Env> Fetcher<E> {
                 tracing::info!("broker {} is replicated again after {} s", self.leader, lasted.as_secs());
             }
             if answer.error_code != 0 {
-                // The leader has forgotten the session: begin another.
+                // If the leader has evicted the fetch session, start a new one.
                 ottla_client::check(answer.error_code, None).or_else(|e| {
                     let code = ErrorCode::from_code(answer.error_code);
                     let is_forgotten = matches!(
@@ -333,7 +339,7 @@ impl<E: Env> Fetcher<E> {
             session.answered(answer.session_id);
             self.take_answer(all, &session, &answer).await;
             if session.id == 0 {
-                // The leader keeps no session: everything is told each time.
+                // The leader did not create a session, so every request must list all partitions.
                 session.told.clear();
                 self.tell_all_anew();
             }
@@ -346,7 +352,7 @@ impl<E: Env> Fetcher<E> {
         self.dirty.lock().expect(NO_PANIC).extend(all);
     }
 
-    /// The next request of the session: what has changed since the last.
+    /// Builds the session's next request, which lists the changes since the previous one.
     fn request(&self, all: &Fetchers<E>, session: &mut Session) -> FetchRequest {
         let settings = all.settings();
         let mut dirty = std::mem::take(&mut *self.dirty.lock().expect(NO_PANIC));
@@ -357,7 +363,8 @@ impl<E: Env> Fetcher<E> {
         for key in dirty {
             let wanted = partitions.get(&key).filter(|_| !paused.contains(&key));
             let Some(at) = wanted.and_then(|partition| partition.follows(self.leader)) else {
-                // A throttle's pauses are many and short: each would cut the log at a transaction that is open.
+                // A throttled partition still counts as followed. Its pauses are short and frequent, and
+                // resuming after each would truncate the log at an open transaction.
                 if !self.throttled.lock().expect(NO_PANIC).contains(&key) {
                     session.followed.remove(&key);
                 }
@@ -402,7 +409,7 @@ impl<E: Env> Fetcher<E> {
         }
     }
 
-    /// The partitions that are left out for now; those whose pause is over are to be told again.
+    /// Returns the paused partitions, and adds those whose pause has ended to `dirty`.
     fn paused(&self, all: &Fetchers<E>, dirty: &mut BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
         let mut throttled = self.throttled.lock().expect(NO_PANIC);
         if !throttled.is_empty() && !all.throttle.is_exceeded() {
@@ -422,8 +429,8 @@ impl<E: Env> Fetcher<E> {
         paused
     }
 
-    /// Leaves a partition out for a while if its records were refused for want of room, and says whether they were. The broker
-    /// has logged once that its disk is full: the leader has no part in it.
+    /// Pauses a partition if its append failed because the disk is full, and returns whether it did. Nothing
+    /// is logged, because the broker has already reported the full disk and the leader is not at fault.
     fn wait_for_room(&self, all: &Fetchers<E>, key: PartitionId, code: ErrorCode) -> bool {
         let is_full = code == ErrorCode::KafkaStorageError && all.flusher.shared.room.is_full();
         if is_full {
@@ -433,7 +440,8 @@ impl<E: Env> Fetcher<E> {
         is_full
     }
 
-    /// A partition could not be fetched; returns whether it is left out for a while, since it is not worth asking at once.
+    /// Records a failed fetch. Returns whether the partition was paused because an immediate retry is
+    /// unlikely to help.
     fn note_failure(&self, partition: &Partition<E>, code: ErrorCode, now: Mono) -> bool {
         let mut failing = self.failing.lock().expect(NO_PANIC);
         let failing = failing.entry(partition.id()).or_default();
@@ -451,7 +459,7 @@ impl<E: Env> Fetcher<E> {
         true
     }
 
-    /// Appends what came, and waits until all of it is kept.
+    /// Appends the records of a response and waits until they are all persisted.
     async fn take_answer(
         self: &Arc<Self>,
         all: &Arc<Fetchers<E>>,
@@ -467,7 +475,7 @@ impl<E: Env> Fetcher<E> {
                     continue;
                 };
                 self.dirty.lock().expect(NO_PANIC).insert(key);
-                // Skip the answer if the partition has another position or epoch than the request said.
+                // Skip the partition if its position or epoch has changed since the request was sent.
                 let stands = partition.follows(self.leader).map(Told::of);
                 if stands.is_none() || stands.as_ref() != session.told.get(&key) {
                     continue;
@@ -479,7 +487,7 @@ impl<E: Env> Fetcher<E> {
                 let code = match taken {
                     Ok(end) => {
                         self.failing.lock().expect(NO_PANIC).remove(&key);
-                        // A replica in sync has all that is committed, and is never held back.
+                        // An in-sync replica has all committed records, so it is never throttled.
                         if end.is_some_and(|end| end.0 < data.high_watermark) && all.throttle.applies_to(key)
                         {
                             all.throttle
@@ -502,7 +510,8 @@ impl<E: Env> Fetcher<E> {
         }
         for (partition, end) in appended {
             planted!("fetcher/fetches-before-sync", continue;);
-            // One that failed is offline, and one that was cut or leads by now is fetched otherwise.
+            // Errors need no handling here. The partition is offline, or was truncated or became the leader,
+            // and the next request reflects that.
             let _ = partition.kept(end).await;
         }
         if must_pause {
@@ -511,8 +520,8 @@ impl<E: Env> Fetcher<E> {
         }
     }
 
-    /// Lets the directory's checkpoint say where a log starts now, and the leader know it then: a request that deletes records is answered
-    /// once no crash brings them back.
+    /// Checkpoints a partition's new log start offset in the background, then reports it to the leader. The
+    /// leader responds to `DeleteRecords` only when a crash can no longer bring the records back.
     fn keep_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: PartitionId) {
         let mut moved = self.moved.lock().expect(NO_PANIC);
         moved.keys.insert(key);
@@ -522,7 +531,7 @@ impl<E: Env> Fetcher<E> {
         let (fetcher, flusher) = (self.clone(), all.flusher.clone());
         all.env.spawn("keep-starts", async move {
             while let Some(keys) = fetcher.next_moved() {
-                // Where the disk fails, the next checkpoint has it.
+                // If this write fails, the next checkpoint includes the offsets.
                 flusher.checkpoint_starts().await;
                 fetcher.dirty.lock().expect(NO_PANIC).extend(keys);
                 fetcher.wake.notify_one();
@@ -530,7 +539,8 @@ impl<E: Env> Fetcher<E> {
         });
     }
 
-    /// The next partitions for the task that writes starts down; `None` ends the task.
+    /// Returns the next partitions whose log start offsets need a checkpoint. `None` ends the background
+    /// task.
     fn next_moved(&self) -> Option<BTreeSet<PartitionId>> {
         let mut moved = self.moved.lock().expect(NO_PANIC);
         let keys = std::mem::take(&mut moved.keys);
@@ -538,7 +548,7 @@ impl<E: Env> Fetcher<E> {
         moved.has_task.then_some(keys)
     }
 
-    /// Cuts a log back to what its leader has too.
+    /// Truncates a log to the prefix that it shares with the leader's.
     async fn cut_where_logs_differ(
         &self,
         all: &Fetchers<E>,
@@ -549,7 +559,7 @@ impl<E: Env> Fetcher<E> {
         let to = partition.divergence(LeaderEpoch(told.epoch), Offset(told.end_offset));
         let (topic, index, leader) = (&partition.topic, partition.index, self.leader);
         let high_watermark = partition.state().map_or(Offset(0), |state| state.high_watermark);
-        // An unclean election leaves nobody else in sync or eligible.
+        // After an unclean election, no replica other than the leader is in sync or eligible.
         let is_clean = |known: &PartitionImage| {
             let node = all.channel.node.0;
             known.leader_epoch == at.epoch
@@ -573,7 +583,7 @@ impl<E: Env> Fetcher<E> {
         all.flusher.cut(partition, at.epoch, to, false).await
     }
 
-    /// Takes what was fetched of one partition; returns where its log ends if something was appended.
+    /// Processes one partition of a fetch response. Returns the new log end offset if records were appended.
     async fn take_partition(
         &self,
         all: &Arc<Fetchers<E>>,
@@ -582,15 +592,15 @@ impl<E: Env> Fetcher<E> {
     ) -> Result<Option<Offset>, ErrorCode> {
         let Some(at) = partition.follows(self.leader) else { return Ok(None) };
         match ErrorCode::from_code(data.error_code) {
-            // Give up the rest of a damaged copy only now: the answer shows that the leader is there.
+            // Discard a damaged replica only now that the response proves that the leader is available.
             ErrorCode::OffsetOutOfRange if partition.is_damaged() => {
                 let begin_anew = all.begin_anew.get().expect("it was told before anything is fetched");
                 let has_begun = begin_anew(partition.clone(), self.leader).await;
                 return if has_begun { Ok(None) } else { Err(ErrorCode::OffsetOutOfRange) };
             }
             ErrorCode::None => {}
-            // The leader has deleted the records before this log's end; or this log is empty, and begins
-            // behind the leader's log.
+            // Either the leader has deleted all records up to this log's end, or this log is empty and starts
+            // past the end of the leader's.
             ErrorCode::OffsetOutOfRange if at.end.0 <= data.log_start_offset || at.last_epoch.0 < 0 => {
                 let to = Offset(data.log_start_offset.max(0));
                 tracing::info!("{}-{} restarts at offset {to}", partition.topic, partition.index);
@@ -608,7 +618,8 @@ impl<E: Env> Fetcher<E> {
         let high_watermark = Offset(data.high_watermark);
         all.env.race("fetched, and not appended").await;
         if let Some(base) = partition.begins_within(&records) {
-            // The records before the log's start come with the batch; who asked for the base would be refused.
+            // Use the batch at hand, which includes the records before the leader's log start offset. A fetch
+            // at its base offset would be rejected.
             tracing::info!("{}-{} restarts at offset {base}", partition.topic, partition.index);
             all.flusher.cut(partition, at.epoch, base, true).await?;
         }
@@ -620,7 +631,7 @@ impl<E: Env> Fetcher<E> {
             return all.flusher.cut(partition, at.epoch, open, false).await.map(|()| None);
         }
         let appended = partition.append_fetched(at.epoch, &records, high_watermark, all.env.wall());
-        // Where there was no room, what the leader has deleted makes some.
+        // Adopt the leader's log start offset even if the disk is full, because that frees space.
         if matches!(appended, Ok(_) | Err(ErrorCode::KafkaStorageError)) {
             partition.follow_log_start(Offset(data.log_start_offset));
         }
@@ -629,13 +640,13 @@ impl<E: Env> Fetcher<E> {
     }
 }
 
-/// A fetch session, as its client has it (KIP-227).
+/// The client side of a fetch session (KIP-227).
 #[derive(Default)]
 struct Session {
     id: i32,
     epoch: i32,
     told: BTreeMap<PartitionId, Told>,
-    /// The partitions that have been fetched all the time since the connection was made.
+    /// The partitions that have been fetched without interruption on this connection.
     followed: BTreeSet<PartitionId>,
 }
 
@@ -650,19 +661,19 @@ impl Session {
     }
 }
 
-/// A time in which nothing is fetched from a leader.
+/// A period in which fetches from a leader fail.
 #[derive(Default)]
 struct Outage {
     since: Option<Mono>,
-    /// How long it must last to be logged again.
+    /// The duration at which the outage is next logged.
     next_log: Duration,
 }
 
 impl Outage {
-    /// The first log, and what comes between two of them at most.
+    /// The delay before the first warning, and the maximum interval between warnings.
     const LOGGED_AFTER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(60));
 
-    /// Another try has failed; returns how long it lasts, if it is time to log it.
+    /// Records another failed attempt. Returns the outage's duration if a warning is due.
     fn goes_on(&mut self, now: Mono) -> Option<Duration> {
         let lasts = now.since(*self.since.get_or_insert(now));
         let (first, longest) = Self::LOGGED_AFTER;
@@ -673,7 +684,7 @@ impl Outage {
         Some(lasts)
     }
 
-    /// Ends the outage, as records were fetched; returns how long it took, if it was logged.
+    /// Ends the outage after a successful fetch. Returns its duration if it was logged.
     fn ends(&mut self, now: Mono) -> Option<Duration> {
         let Outage { since, next_log } = std::mem::take(self);
         since.filter(|_| !next_log.is_zero()).map(|since| now.since(since))
@@ -692,7 +703,7 @@ mod tests {
         let mut pause = |code| refused.again(code, Mono(0)).map(|pause| pause.as_secs());
         let pauses = [0; 7].map(|_| pause(ErrorCode::CorruptMessage));
         assert_eq!(pauses, [1, 2, 4, 8, 16, 30, 30].map(Some));
-        // A leader that has not heard of its part yet is asked again at once.
+        // A leader that has not learned its role yet is retried without pausing the partition.
         let mut early = Failing::default();
         let mut pause = || early.again(ErrorCode::NotLeaderOrFollower, Mono(0)).map(|pause| pause.as_secs());
         assert!((0..FAILURES_EXPECTED).all(|_| pause().is_none()));

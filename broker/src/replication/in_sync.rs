@@ -1,5 +1,7 @@
-//! Tells the controller who should be in sync (AlterPartition): all partitions that have something to propose go in
-//! one request, and one request is under way. What was not answered is asked again, for it may have been agreed.
+//! Proposes changes of in-sync sets to the controller with `AlterPartition`.
+//!
+//! All pending proposals go in one request, and only one request is in flight. A proposal that gets no
+//! response is resent, because the controller may have accepted it.
 
 use std::{
     collections::BTreeSet,
@@ -24,7 +26,7 @@ use crate::{
     storage::{partition::Partition, replicas::ReplicaManager},
 };
 
-/// Partitions that have proposed something that was not answered.
+/// Tracks and sends the proposals that the controller has not responded to.
 pub(crate) struct InSync<E: Env> {
     env: E,
     channel: Arc<Channel<E>>,
@@ -32,19 +34,20 @@ pub(crate) struct InSync<E: Env> {
     replicas: Arc<ReplicaManager<E>>,
     settings: Arc<Published<Settings>>,
     stopping: CancellationToken,
-    /// By id: a log that is opened again gets another [`Partition`], which takes the proposal over.
+    /// The partitions with a pending proposal. They are held by id because a reopened log gets a new
+    /// [`Partition`], which inherits the proposal.
     waiting: Mutex<BTreeSet<PartitionId>>,
     wake: Notify,
 }
 
-/// A partition whose proposal the controller is being asked about, with the epochs that the proposal uses.
+/// The partition and epochs of a proposal that is in flight.
 struct Asked {
     id: PartitionId,
     leader_epoch: LeaderEpoch,
     partition_epoch: PartitionEpoch,
 }
 
-/// The pause after a question that nobody answered, or that was refused.
+/// The delay after a request that failed or was rejected.
 const BACKOFF: Duration = Duration::from_millis(50);
 
 impl<E: Env> InSync<E> {
@@ -55,12 +58,12 @@ impl<E: Env> InSync<E> {
         Arc::new(InSync { env, channel, quorum, replicas, settings, stopping, waiting, wake })
     }
 
-    /// A follower that has not had all of the log for so long is not in sync.
+    /// Returns how long a follower may go without catching up before it leaves the in-sync set.
     fn lag_max(&self) -> Duration {
         self.settings.latest().replication.lag_max
     }
 
-    /// Lets a partition propose, if it has reason to.
+    /// Proposes a change of the partition's in-sync set, if one is due.
     pub(crate) fn propose(&self, partition: &Arc<Partition<E>>) {
         let image = self.quorum.image();
         let is_eligible = |node: NodeId, epoch: BrokerEpoch| {
@@ -76,7 +79,7 @@ impl<E: Env> InSync<E> {
         }
     }
 
-    /// Has the controller asked about a partition's proposal, if there is one.
+    /// Queues the partition's pending proposal for the controller, if it has one.
     pub(crate) fn ask(&self, partition: &Partition<E>) {
         if partition.proposal().is_some() {
             self.waiting.lock().expect(NO_PANIC).insert(partition.id());
@@ -88,7 +91,7 @@ impl<E: Env> InSync<E> {
         self.replicas.find_by_id(id.topic, id.index)
     }
 
-    /// Looks for followers that are late, and for some that caught up unnoticed.
+    /// Checks periodically for lagging followers, and for followers that caught up unnoticed.
     pub(crate) async fn watch_followers(self: Arc<Self>) {
         loop {
             self.env.sleep(self.lag_max() / 2).await;
@@ -96,7 +99,7 @@ impl<E: Env> InSync<E> {
         }
     }
 
-    /// Asks the controller for as long as the broker serves.
+    /// Sends proposals to the controller until the broker stops.
     pub(crate) async fn run(self: Arc<Self>) {
         while !self.stopping.is_cancelled() {
             let (proposals, asked) = self.next_proposals();
@@ -120,7 +123,7 @@ impl<E: Env> InSync<E> {
         let (mut proposals, mut asked) = (Vec::new(), Vec::new());
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         waiting.retain(|&id| {
-            // A proposal that was decided meanwhile needs no answer.
+            // Drop proposals that have been decided meanwhile.
             let Some(partition) = self.find(id) else { return false };
             let Some(proposal) = partition.proposal() else { return false };
             let nodes = std::fmt::from_fn(|f| {
@@ -145,12 +148,13 @@ impl<E: Env> InSync<E> {
         (proposals, asked)
     }
 
-    /// Applies what the controller has decided; says whether nothing need be asked again at once. What it agreed to
-    /// comes with the metadata, in the order in which it was decided.
+    /// Applies the controller's response, and returns `true` if nothing has to be resent. Accepted changes
+    /// are not applied here. They arrive through the metadata log, in the order in which they were decided.
     fn take_decisions(&self, codes: &[ErrorCode], asked: &[Asked]) -> bool {
         let mut is_settled = true;
         for (code, asked) in codes.iter().zip(asked) {
-            // The controller that was asked knows less than this broker: another is elected, or will be.
+            // This controller's metadata is older than the broker's, so another controller has been or will
+            // be elected.
             if *code == ErrorCode::NotController {
                 is_settled = false;
                 continue;
@@ -158,8 +162,8 @@ impl<E: Env> InSync<E> {
             is_settled &= self.is_answered(asked);
             match code {
                 ErrorCode::None => {}
-                // Another change was decided, perhaps this very proposal, asked twice. The metadata brings
-                // the decision; until then the proposed replicas count as in sync.
+                // Another change was accepted first, possibly an earlier send of this proposal. The proposed
+                // replicas count as in sync until the decision arrives in the metadata.
                 ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch => {}
                 code => {
                     let Some(partition) = self.find(asked.id) else { continue };
@@ -171,12 +175,14 @@ impl<E: Env> InSync<E> {
         is_settled
     }
 
-    /// Drops a partition whose proposal was answered; returns whether it proposes nothing else by now. The
-    /// partition is looked at and taken out under one lock, and before a refusal is told: a later proposal
-    /// goes in again.
+    /// Dequeues a partition after the response to its proposal, unless it has a newer proposal. Returns
+    /// whether it was dequeued.
+    ///
+    /// The check and the removal happen under one lock, and before the partition learns of a rejection, so
+    /// that a later proposal is always queued again.
     fn is_answered(&self, Asked { id, leader_epoch, partition_epoch }: &Asked) -> bool {
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
-        // A proposal by other epochs was not asked yet.
+        // A proposal with different epochs has not been sent yet.
         let is_asked = self.find(*id).and_then(|partition| partition.proposal()).is_none_or(|proposal| {
             (proposal.leader_epoch, proposal.partition_epoch) == (*leader_epoch, *partition_epoch)
         });

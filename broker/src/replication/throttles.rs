@@ -1,4 +1,5 @@
-//! The throttles of reassignments: one for what this broker sends to replicas that catch up, one for what it fetches itself.
+//! Reassignment throttles. One limits what this broker sends to replicas that are catching up, and the other
+//! limits what it fetches.
 
 use std::sync::{Arc, Mutex};
 
@@ -17,24 +18,24 @@ use crate::{
     controller::{Channel, Common},
 };
 
-/// The throttle of one side of replication.
+/// The replication throttle of the leader side or the follower side.
 pub(crate) struct ReplicaThrottle<E: Env> {
     env: E,
     channel: Arc<Channel<E>>,
     settings: Arc<Published<Settings>>,
-    /// The topic's setting that lists the throttled replicas.
+    /// The name of the topic setting that lists the throttled replicas.
     list: &'static str,
     rate: fn(&ReplicationSettings) -> Option<u64>,
     passed: Mutex<Throttle>,
 }
 
 impl<E: Env> ReplicaThrottle<E> {
-    /// The throttle of what this broker sends as a leader.
+    /// Creates the throttle for the bytes that this broker sends as a leader.
     pub(crate) fn of_leader(common: &Common<E>) -> ReplicaThrottle<E> {
         Self::new(common, "leader.replication.throttled.replicas", |settings| settings.leader_bytes_per_s)
     }
 
-    /// The throttle of what this broker fetches as a follower.
+    /// Creates the throttle for the bytes that this broker fetches as a follower.
     pub(crate) fn of_follower(common: &Common<E>) -> ReplicaThrottle<E> {
         Self::new(common, "follower.replication.throttled.replicas", |settings| settings.follower_bytes_per_s)
     }

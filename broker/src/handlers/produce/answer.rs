@@ -1,4 +1,4 @@
-//! The answer to a produce request.
+//! Encoding of produce responses.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ impl<E: Env> Pending<E> {
         let v = self.version;
         let mut w = Writer::new(out, false);
         encode_response_header(&mut w, ApiKey::Produce, v, self.correlation_id);
-        // A topic of which no partition was named is not answered.
+        // A topic that was sent without partitions is omitted from the response.
         let topics = self.topics.iter().filter(|t| 0 < t.parts);
         w.array_length(Some(topics.clone().count()));
         let mut parts = self.parts.iter();
@@ -57,7 +57,7 @@ impl<E: Env> Pending<E> {
     }
 }
 
-/// Ends an answer with where the leaders that it names are reached (KIP-951).
+/// Ends a response with the endpoints of the leaders that it names (KIP-951).
 pub(crate) fn encode_endpoints<'a>(
     w: &mut Writer<'_>,
     leaders: impl Iterator<Item = &'a i32>,
@@ -86,7 +86,7 @@ pub(crate) fn encode_endpoints<'a>(
 impl<E: Env> Part<E> {
     /// Returns the leader and its epoch if the batch was refused because another broker leads the partition.
     fn other_leader(&self, topic: &Topic, known: &Known<'_, E>) -> Option<OtherLeader> {
-        // One that is deposed would name itself.
+        // A deposed broker has stale metadata, and would name itself as the leader.
         if known.is_deposed || !matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..)) {
             return None;
         }

@@ -1,9 +1,10 @@
-//! Batches that were sent behind a refused one.
+//! Protection against sequence gaps after a rejected batch.
 //!
-//! A producer that a partition does not know may begin at any sequence number (KIP-360). If its first batch is refused for a
-//! moment and the next one is taken, the log has a gap that no check finds. librdkafka concludes from the second answer that
-//! the first batch is stored too, and reports it as delivered (KAFKA-14312, KAFKA-14920). Both batches come on one connection.
-//! So the connection refuses the later ones until the producer has gone back.
+//! A producer that is unknown to a partition may start at any sequence number (KIP-360). If its first batch
+//! gets a retriable error and the next one is accepted, the log has a gap that no sequence check detects.
+//! librdkafka concludes from the second response that the first batch was stored too, and reports it as
+//! delivered (KAFKA-14312, KAFKA-14920). Both batches arrive on the same connection, so the connection
+//! rejects later batches until the producer resends the earlier one.
 
 use std::{
     collections::BTreeMap,
@@ -16,22 +17,23 @@ use ottla_core::{
     types::{PartitionIndex, ProducerId},
 };
 
-/// The most gaps that a connection remembers. A client can name any number of producers and partitions.
+/// The maximum number of gaps that a connection tracks. A limit is needed because a client can name any
+/// number of producers and partitions.
 const GAPS_MAX: usize = 16 * 1024;
 /// Sequence numbers wrap around at 2^31. One that is less than half of that ahead counts as later.
 const AHEAD_MAX: i32 = 1 << 30;
 
-/// The batches of one producer's epoch for one partition.
+/// Identifies the batches that one producer sends to one partition in one producer epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Series {
     producer: ProducerId,
     epoch: i16,
-    /// The hash of the topic as the request names it: this broker may not know the topic yet.
+    /// A hash of the topic name or id in the request, because this broker may not know the topic yet.
     topic: u64,
     index: PartitionIndex,
 }
 
-/// The place of a batch in its series.
+/// A batch's series and base sequence number.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Numbered {
     series: Series,
@@ -39,7 +41,7 @@ pub(super) struct Numbered {
 }
 
 impl Numbered {
-    /// The place of a batch; `None` if its producer is not idempotent.
+    /// Returns the sequence position of a batch, or `None` if its producer is not idempotent.
     pub(super) fn of(batch: &BatchView<'_>, topic: impl Hash, index: PartitionIndex) -> Option<Numbered> {
         let producer = batch.producer_id().filter(|_| 0 <= batch.base_sequence())?;
         let topic = BuildHasherDefault::<DefaultHasher>::default().hash_one(topic);
@@ -61,7 +63,8 @@ impl Numbered {
 pub(super) struct Gaps(BTreeMap<Series, i32>);
 
 impl Gaps {
-    /// Notes a refusal, if the producer will send the batch again. The header of a corrupt batch tells nothing.
+    /// Records a rejection if the producer will retry the batch. Corrupt batches are ignored because their
+    /// headers cannot be trusted.
     pub(super) fn refused(&mut self, batch: Numbered, code: ErrorCode) {
         if !code.is_retriable() || code == ErrorCode::CorruptMessage {
             return;
@@ -75,8 +78,8 @@ impl Gaps {
         }
     }
 
-    /// Whether a batch lies behind a refused one. Any other batch shows that the producer has received the refusal and has
-    /// gone back. Either way the gap is forgotten, unless this batch is refused too.
+    /// Whether a batch comes after a rejected one. Any other batch shows that the producer has seen the error
+    /// and is resending. In both cases the gap is forgotten, unless this batch is rejected too.
     pub(super) fn is_behind(&mut self, batch: Numbered) -> bool {
         self.0.remove(&batch.series).is_some_and(|latest| batch.is_after(latest))
     }

@@ -1,8 +1,10 @@
-//! Produce: requests are read in place, their batches checked in place, and appended partition by
-//! partition: one write serves all requests of a drain. Answers wait in the order of the requests until
-//! what they confirm is kept.
+//! The Produce handler.
 //!
-//! Once a connection is warm, its requests allocate nothing: lists are taken from and returned to spare ones.
+//! Requests are decoded and their batches validated in place. The batches of all buffered requests are
+//! grouped by partition in the *drain*, and each partition gets one write. Responses are sent in request
+//! order, once their batches can be acknowledged.
+//!
+//! A connection reuses the vectors of completed requests, so it allocates nothing once it is warm.
 
 pub(super) mod answer;
 mod gaps;
@@ -41,14 +43,14 @@ use crate::{
     },
 };
 
-/// How long a producer's answer waits for the disk of this broker, whatever time-out the request has: that one is for the
-/// other replicas, as Kafka's is. Kafka writes to the page cache before it begins to wait.
+/// The minimum time that a request waits for the local disk, however short its own timeout is. As in Kafka,
+/// the request's timeout is meant for replication: Kafka writes to the page cache before it starts to wait.
 const SYNC_STALL: Duration = Duration::from_secs(30);
 
-/// How often a request that waits for other replicas looks whether this broker still leads.
+/// The interval at which a waiting request checks whether this broker has been deposed.
 const DEPOSED_LOOK: Duration = Duration::from_secs(1);
 
-/// The answer for one partition of a request.
+/// The state of one partition of a request.
 struct Part<E: Env> {
     topic: usize,
     index: PartitionIndex,
@@ -58,7 +60,7 @@ struct Part<E: Env> {
 }
 
 impl<E: Env> Part<E> {
-    /// Notes the gap that the batch leaves if it was refused.
+    /// Records the sequence gap that the batch leaves if it was rejected.
     fn note_gap(&self, gaps: &mut Gaps) {
         if let (State::Refused(code, ..), Some(numbered)) = (&self.state, self.numbered) {
             gaps.refused(numbered, *code);
@@ -67,25 +69,26 @@ impl<E: Env> Part<E> {
 }
 
 enum State {
-    /// The records were read, and not judged yet.
+    /// The records have been decoded but not validated.
     Read(Option<BytesMut>),
-    /// The batch is in the drain.
+    /// The batch is waiting to be appended.
     Staged,
-    /// The batch was appended, and is not kept yet.
+    /// The batch has been appended but cannot be acknowledged yet.
     Waiting(Appended),
-    /// The batch is kept, and can be acknowledged.
+    /// The batch is persisted on the replicas that `acks` requires, and can be acknowledged.
     Kept(Appended),
-    /// The batch was refused: the code, the broken rule, and the log's start if the log refused it.
+    /// The batch was rejected. The fields are the error code, the validation error, and the log start offset
+    /// if the log rejected it.
     Refused(ErrorCode, Option<Box<BatchError>>, i64),
 }
 
-/// A topic of a request: how the answer names it.
+/// A topic of a request, with the name or id to repeat in the response.
 struct Topic {
-    /// The name, until it is judged, and afterwards where no partition knows it.
+    /// The topic's name. It is released after validation if a local partition can supply it.
     name: BytesMut,
     id: Uuid,
     parts: usize,
-    /// The first topic of the request that is the same.
+    /// The index of the request's first entry for the same topic.
     same_as: usize,
 }
 
@@ -95,16 +98,16 @@ impl Topic {
     }
 }
 
-/// A request that was not answered yet.
+/// A request whose response has not been written yet.
 struct Pending<E: Env> {
     correlation_id: i32,
     version: i16,
     acks: i16,
     throttle_ms: i32,
     began: Mono,
-    /// The end of the request's own time-out.
+    /// The time at which the request's own timeout expires.
     deadline: Mono,
-    /// Until when it waits for this broker's disk.
+    /// The time at which the request stops waiting for the local disk.
     sync_deadline: Mono,
     topics: Vec<Topic>,
     parts: Vec<Part<E>>,
@@ -119,18 +122,18 @@ struct Staged<E: Env> {
 /// The produce requests of one connection.
 pub(crate) struct Produce<E: Env> {
     pending: VecDeque<Pending<E>>,
-    /// How many requests were answered: the number of the first pending one.
+    /// The number of completed requests, which is also the number of the first pending one.
     answered: usize,
     drain: Vec<Staged<E>>,
     drained: usize,
     spare: Vec<Pending<E>>,
-    /// Batches that were refused and not counted yet.
+    /// Rejected batches that the metrics do not include yet.
     refused: Option<Refused>,
-    /// Reused to look for what stands twice in a request.
+    /// Scratch space for finding duplicate topics and partitions in a request.
     order: Vec<usize>,
-    /// Batches that wait until the coordinator of their transaction has let them in.
+    /// Batches that wait for the coordinator to verify their transaction.
     unverified: Vec<Unverified<E>>,
-    /// By topic and partition, the last append with acks=0 that was not kept yet when its request was done.
+    /// For each partition, the last `acks=0` append that was not yet persisted when its request completed.
     unkept: BTreeMap<PartitionId, Unkept<E>>,
     gaps: Gaps,
 }
@@ -143,7 +146,7 @@ struct Unverified<E: Env> {
     version: i16,
 }
 
-/// An append that nobody waits for, unless something else is asked behind it.
+/// An `acks=0` append. The connection waits for it only if another kind of request follows.
 struct Unkept<E: Env> {
     partition: Arc<Partition<E>>,
     appended: Appended,
@@ -153,11 +156,11 @@ struct Unkept<E: Env> {
 /// The next step of a connection for its produce requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Settled {
-    /// No request waits.
+    /// No requests are pending.
     All,
-    /// Answers wait for the disk until then.
+    /// Responses are waiting for the disk or for replication. Check again by this time.
     Until(Mono),
-    /// A request with acks=0 failed: closing is the only way to tell.
+    /// A request with `acks=0` failed. Closing the connection is the only way to report that.
     Close,
 }
 
@@ -169,13 +172,13 @@ struct Head {
     is_deposed: bool,
 }
 
-/// The broker's state when requests are taken and answered.
+/// The broker state that is needed to handle produce requests.
 pub(crate) struct Known<'a, E: Env> {
     pub(crate) replicas: &'a ReplicaManager<E>,
     pub(crate) requests: &'a Requests,
-    /// The listener that the client uses: leaders are named by their addresses there (KIP-951).
+    /// The client's listener. Responses give the addresses of leaders on this listener (KIP-951).
     pub(crate) listener: &'a str,
-    /// Others lead what this broker leads as far as its metadata says.
+    /// Whether other brokers have taken over the partitions that this broker's stale metadata says it leads.
     pub(crate) is_deposed: bool,
 }
 
@@ -195,22 +198,23 @@ impl<E: Env> Produce<E> {
         }
     }
 
-    /// The batches that were refused since the last call.
+    /// Returns the batches that were rejected since the last call.
     pub(crate) fn take_refused(&mut self) -> Option<Refused> {
         self.refused.take()
     }
 
-    /// How many requests were answered.
+    /// Returns the number of completed requests.
     pub(crate) fn answered(&self) -> usize {
         self.answered
     }
 
-    /// How many requests wait for their answers.
+    /// Returns the number of requests that are waiting for a response.
     pub(crate) fn in_flight(&self) -> usize {
         self.pending.len()
     }
 
-    /// Reads a request and checks its batches: what can be refused at once is, the rest goes into the drain.
+    /// Decodes a request and validates its batches. Invalid batches are rejected immediately, and the rest
+    /// are staged.
     ///
     /// # Errors
     /// The frame is not a produce request.
@@ -264,7 +268,7 @@ impl<E: Env> Produce<E> {
         read
     }
 
-    /// Checks what was read: what is not refused goes into the drain.
+    /// Validates a decoded request and stages the batches that pass.
     fn check(
         &mut self,
         head: &Head,
@@ -296,7 +300,8 @@ impl<E: Env> Produce<E> {
             part.state = match partition.as_ref() {
                 None if 13 <= head.version => refuse(replicas.absence_by_id(topic.id, part.index)),
                 None => refuse(replicas.absence(name, part.index)),
-                // The numbers of a known producer show the gap themselves. At this code every client sends the batch again.
+                // For a known producer, the log's sequence check finds the gap. Every client retries on
+                // `NOT_ENOUGH_REPLICAS`.
                 Some(partition) if behind_gap.is_some_and(|batch| !partition.knows(batch.producer())) => {
                     refuse(ErrorCode::NotEnoughReplicas)
                 }
@@ -308,13 +313,13 @@ impl<E: Env> Produce<E> {
             part.note_gap(&mut self.gaps);
         }
         for part in pending.parts.iter().filter(|p| p.partition.is_some()) {
-            // The frame is let go of: the partition knows its name.
+            // Release the reference to the request frame. The partition can supply the topic name.
             pending.topics[part.topic].name = BytesMut::new();
         }
     }
 
-    /// Entries of the same topic become one, and of the same partition too, with its last records: Kafka keeps
-    /// them in a map.
+    /// Merges duplicate topic and partition entries. The last records for a partition win, because Kafka
+    /// stores the entries in a map.
     fn merge(&mut self, pending: &mut Pending<E>) {
         let Pending { topics, parts, .. } = pending;
         if parts.len() < 2 {
@@ -408,7 +413,8 @@ impl<E: Env> Produce<E> {
         };
         match partition.guard(producer, epoch) {
             None => self.stage(partition, incoming),
-            // With an epoch for each transaction, its first batch is the first of all.
+            // Each transaction has its own producer epoch in these versions, so its first batch must have
+            // sequence 0.
             guard if IMPLICIT_FROM <= head.version && sequence != 0 && !partition.knows(producer) => {
                 partition.release(producer, epoch, guard);
                 return refuse(ErrorCode::OutOfOrderSequenceNumber);
@@ -422,8 +428,9 @@ impl<E: Env> Produce<E> {
         State::Staged
     }
 
-    /// The transaction whose coordinator is to be asked before the last request goes on, with the partitions that it begins to
-    /// write to, and whether they are added to it by that.
+    /// Returns the transaction that the coordinator must verify before the last request can proceed: its
+    /// producer, the partitions that it starts writing to, and whether verification also adds them to the
+    /// transaction.
     pub(crate) fn asks(&self) -> Option<(Speaker, Partitions, bool)> {
         let first = self.unverified.first()?;
         let mut partitions = Partitions::new();
@@ -433,7 +440,7 @@ impl<E: Env> Produce<E> {
         Some((first.speaker.clone(), partitions, IMPLICIT_FROM <= first.version))
     }
 
-    /// Applies what the coordinator has answered: the partitions that do not belong to the transaction.
+    /// Applies the coordinator's response, which lists the partitions that are not part of the transaction.
     pub(crate) fn admitted(&mut self, answer: &Result<Partitions, ErrorCode>) {
         for Unverified { partition, incoming, speaker, version } in std::mem::take(&mut self.unverified) {
             let is_missing = |missing: &Partitions| {
@@ -472,7 +479,8 @@ impl<E: Env> Produce<E> {
         self.drained += 1;
     }
 
-    /// Appends the drain: one write for each partition. `signal` is told when waiting has an end.
+    /// Appends the staged batches with one write per partition. Notifies `signal` when a waiting batch has an
+    /// outcome.
     pub(crate) fn append(&mut self, wall: Timestamp, signal: &Arc<Notify>) {
         for staged in &mut self.drain[..self.drained] {
             staged.partition.append(&mut staged.batches, wall, signal);
@@ -481,7 +489,8 @@ impl<E: Env> Produce<E> {
                 let part = &mut self.pending[request - self.answered].parts[part];
                 part.state = match incoming.result {
                     Ok(appended) => State::Waiting(appended),
-                    // The transaction has ended, or this broker leads again, since the coordinator was asked: it is asked again.
+                    // The transaction ended or the leader epoch changed after verification. A retriable error
+                    // makes the client resend the batch, which is then verified again.
                     Err(ErrorCode::InvalidTxnState) if incoming.guard.is_some() => {
                         refuse(ErrorCode::NotEnoughReplicas)
                     }
@@ -493,7 +502,7 @@ impl<E: Env> Produce<E> {
         self.drained = 0;
     }
 
-    /// Writes the answers of all requests at the front that are done.
+    /// Writes the responses of the completed requests at the front of the queue.
     pub(crate) fn acknowledge(
         &mut self,
         now: Mono,
@@ -503,12 +512,12 @@ impl<E: Env> Produce<E> {
     ) -> Settled {
         while let Some(pending) = self.pending.front_mut() {
             if let Some(deadline) = pending.waits_until(now, known.is_deposed, signal) {
-                // A broker that is deposed meanwhile wakes nobody.
+                // Waiters are not notified when the broker is deposed, so poll for that.
                 return Settled::Until(deadline.min(now + DEPOSED_LOOK));
             }
             let mut pending = self.pending.pop_front().expect("it is there");
             self.answered += 1;
-            // A batch that was appended may have been cut off since.
+            // An appended batch may have been truncated since, which also leaves a gap.
             pending.parts.iter().for_each(|part| part.note_gap(&mut self.gaps));
             known.requests.answered(ApiKey::Produce, now.since(pending.began));
             if pending.acks == 0 {
@@ -526,10 +535,10 @@ impl<E: Env> Produce<E> {
         Settled::All
     }
 
-    /// Until when to wait for what was sent with acks=0, if it is not kept yet: a later request on
-    /// the same connection finds it, as in Kafka.
+    /// Returns the deadline for `acks=0` appends that are not yet persisted, or `None` if there are none. The
+    /// connection waits for them so that its next request sees the records, as in Kafka.
     pub(crate) fn wait_for_unkept(&mut self, now: Mono, signal: &Arc<Notify>) -> Option<Mono> {
-        // Told again of each step: what `kept` asks for may have changed since the append.
+        // Register for every advance, because the partition's sync policy may have changed since the append.
         self.unkept.values().for_each(|unkept| unkept.partition.wait_for_kept(signal));
         self.unkept.retain(|_, Unkept { partition, appended, deadline }| {
             now < *deadline && partition.outcome(appended, false).is_none()
@@ -541,13 +550,13 @@ impl<E: Env> Produce<E> {
 /// The first version whose writes add their partitions to the transaction themselves (KIP-890).
 const IMPLICIT_FROM: i16 = 12;
 
-/// The code for a producer whose transaction was not let in: one that its version knows, and at which it does what helps.
+/// Maps a verification error to a code that clients of this Produce version know and react to correctly.
 fn of_transaction(code: ErrorCode, version: i16) -> ErrorCode {
     match code {
         ErrorCode::InvalidTxnState if 11 <= version => ErrorCode::TransactionAbortable,
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::ConcurrentTransactions if IMPLICIT_FROM <= version => code,
-        // At this code every client sends the batch again.
+        // Every client retries the batch on `NOT_ENOUGH_REPLICAS`.
         ErrorCode::ConcurrentTransactions
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable
@@ -559,7 +568,7 @@ fn of_transaction(code: ErrorCode, version: i16) -> ErrorCode {
 /// Marks an entry that a later one of the same request replaced.
 const REPLACED: usize = usize::MAX;
 
-/// Reads the topics of a request, and judges nothing.
+/// Decodes the topics of a request without validating their batches.
 fn read_topics<E: Env>(walk: &mut Walk, head: &Head, pending: &mut Pending<E>) -> Result<(), DecodeError> {
     for at in 0..walk.count()? {
         let mut topic = Topic { name: BytesMut::new(), id: Uuid::ZERO, parts: 0, same_as: at };
@@ -592,8 +601,11 @@ fn read_topics<E: Env>(walk: &mut Walk, head: &Head, pending: &mut Pending<E>) -
     walk.skip_tags()
 }
 
-/// Why a request is refused as a whole: Kafka looks at the first batch of each partition, whether it belongs to
-/// a transaction, and one that it cannot read, or that nobody may write, is the end of all. So are two producers.
+/// Returns the error that fails the whole request, if any.
+///
+/// Kafka inspects the first batch of each partition to see whether the request is transactional. The whole
+/// request fails if such a batch is unreadable, if it is transactional but the request has no transactional
+/// id, or if transactional batches name different producers.
 fn refusal<E: Env>(head: &Head, pending: &Pending<E>) -> Option<(ErrorCode, Option<BatchError>)> {
     let (mut has_transaction, mut first) = (false, None);
     for part in &pending.parts {
@@ -621,10 +633,10 @@ fn refuse<E: Into<ErrorCode>>(code: E) -> State {
     State::Refused(code.into(), None, -1)
 }
 
-/// Batches that broke a rule.
+/// A summary of batches that failed validation.
 pub(crate) struct Refused {
     pub(crate) count: u64,
-    /// The partition and the mistake of the first, for the log.
+    /// The partition and error of the first batch, for the log message.
     pub(crate) first: String,
 }
 
@@ -638,7 +650,7 @@ fn describe<E: Env>(e: &BatchError, partition: &Partition<E>) -> String {
     format!("{}-{}: {e} [{}]", partition.topic, partition.index, e.code())
 }
 
-/// Refuses a batch that breaks a rule, and counts it.
+/// Rejects and counts a batch that failed validation.
 fn refuse_batch<E: Env>(e: BatchError, partition: &Partition<E>, refused: &mut Option<Refused>) -> State {
     Refused::note(refused, || describe(&e, partition));
     let by_log = !matches!(e, BatchError::TooLarge | BatchError::Corrupt);
@@ -651,8 +663,9 @@ fn log_start<E: Env>(partition: &Partition<E>) -> i64 {
 }
 
 impl<E: Env> Pending<E> {
-    /// Until when it waits; `None` if it can be answered. `signal` is told when this broker has on disk what a request
-    /// whose own time-out is over waits for.
+    /// Returns the deadline of the request's current wait, or `None` if it can be completed. If the request
+    /// is past its own timeout and still waits for the local disk, `signal` is notified when more is
+    /// persisted.
     fn waits_until(&mut self, now: Mono, is_deposed: bool, signal: &Arc<Notify>) -> Option<Mono> {
         let (is_late, is_stalled, for_all) =
             (self.deadline <= now, self.sync_deadline <= now, self.acks == -1);
@@ -683,7 +696,7 @@ impl<E: Env> Pending<E> {
         deadline
     }
 
-    /// Returns the appended batches that are not kept yet.
+    /// Returns the appended batches that are not yet persisted.
     fn unkept(&self) -> impl Iterator<Item = (PartitionId, Unkept<E>)> {
         self.parts.iter().filter_map(|part| match (&part.state, &part.partition) {
             (State::Waiting(appended), Some(partition)) => {

@@ -1,4 +1,4 @@
-//! The fields of a produce request, read in place.
+//! In-place decoding of the fields of a produce request.
 
 use bytes::{Buf, BytesMut};
 use ottla_core::limits::{STRING_LENGTH_MAX_BYTES, TAGGED_FIELDS_MAX};
@@ -8,7 +8,7 @@ use ottla_net::wire::DecodeError;
 pub(super) struct Walk {
     /// The bytes that were not read yet.
     pub(super) frame: BytesMut,
-    /// Lengths are compact, and structures end with tagged fields.
+    /// Whether this is a flexible version, with compact lengths and tagged fields.
     pub(super) flexible: bool,
 }
 
@@ -42,7 +42,7 @@ impl Walk {
     pub(super) fn length(&mut self, short: bool, compact: bool) -> Result<Option<usize>, DecodeError> {
         if compact {
             return match (self.uvarint()? as usize).checked_sub(1) {
-                // No answer could repeat such a string.
+                // A string of this length could not be encoded in the response.
                 Some(length) if short && STRING_LENGTH_MAX_BYTES < length => {
                     Err(DecodeError::Length(length as i64))
                 }
@@ -87,7 +87,7 @@ impl Walk {
 mod tests {
     use super::*;
 
-    /// The name of a topic was taken, and writing it into the answer ended the broker.
+    /// An overlong topic name must be rejected, because encoding it in the response would crash the broker.
     #[test]
     fn a_compact_string_is_no_longer_than_any_other() {
         let length = |first, short| {

@@ -1,4 +1,5 @@
-//! A partition's part in syncs and checkpoints: what they are to cover, and what the directory's files say of it since.
+//! Syncs and checkpoints of a partition: which files they must cover, and which offsets have been
+//! checkpointed.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use ottla_core::{
 use super::{Inner, Partition, is_exhausted};
 
 impl<E: Env> Partition<E> {
-    /// For the directory's checkpoints: recovery point and log start.
+    /// Returns the recovery point and the log start offset for the directory's checkpoints.
     pub(crate) fn checkpoint_offsets(&self) -> (Offset, Offset) {
         let inner = self.lock();
         match &inner.log {
@@ -20,12 +21,12 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// The last high watermark, also of a log that is offline.
+    /// Returns the last known high watermark, even if the log is offline.
     pub(crate) fn last_high_watermark(&self) -> Offset {
         self.lock().high_watermark
     }
 
-    /// For the checkpoint of high watermarks: never beyond what is durable here.
+    /// Returns the high watermark to checkpoint, which is capped at the locally durable offset.
     pub(crate) fn durable_high_watermark(&self) -> Offset {
         let mut inner = self.lock();
         let now = inner.log.as_ref().map_or(Offset(0), |log| inner.high_watermark.min(log.durable_end()));
@@ -33,7 +34,7 @@ impl<E: Env> Partition<E> {
         inner.ever_committed.unwrap_or(now)
     }
 
-    /// Keeps the durable high watermark from ever falling, and begins with that of the last process.
+    /// Prevents the durable high watermark from decreasing, starting from its value before the restart.
     pub(crate) fn remember_committed(&self, before: Offset) {
         self.lock().ever_committed = Some(before);
     }
@@ -43,13 +44,14 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().is_ok_and(|log| log.recovery_point() == log.log_end())
     }
 
-    /// Begins a round of the flusher.
+    /// Returns the files to sync in this round of the flusher.
     pub(crate) fn sync_set(self: &Arc<Self>) -> Option<SyncSet<E::Disk>> {
         self.queued.clear();
         let mut inner = self.lock();
         let set = inner.log.as_mut().ok()?.sync_set();
         if is_exhausted(&set) {
-            // Logs that wait for a sync may hold all descriptors, and each may need one more.
+            // Close this log's files, because the logs waiting for a sync may hold all descriptors while each
+            // needs one more.
             if self.shared.room.is_short()
                 && let Ok(log) = &inner.log
             {
@@ -61,7 +63,7 @@ impl<E: Env> Partition<E> {
         inner.disk_result("opening files to sync", set).ok()
     }
 
-    /// Begins a checkpoint.
+    /// Begins a checkpoint and returns the files that it must sync.
     pub(crate) fn checkpoint_set(self: &Arc<Self>) -> Option<SyncSet<E::Disk>> {
         self.touched.clear();
         let mut inner = self.lock();
@@ -73,7 +75,7 @@ impl<E: Env> Partition<E> {
         inner.disk_result("writing indexes and snapshots", set).ok()
     }
 
-    /// Ends a round of the flusher or a checkpoint.
+    /// Records that `set` has been synced, by a flusher round or a checkpoint.
     pub(crate) fn synced(self: &Arc<Self>, set: &SyncSet<E::Disk>) {
         let mut inner = self.lock();
         let Ok(log) = &mut inner.log else { return };
@@ -88,48 +90,49 @@ impl<E: Env> Partition<E> {
         self.written(&inner);
     }
 
-    /// Removes snapshots that the checkpoint made needless.
+    /// Removes the producer snapshots that the checkpoint has made obsolete.
     pub(crate) fn drop_snapshots(&self) {
         if let Ok(log) = &mut self.lock().log {
             log.drop_snapshots();
         }
     }
 
-    /// The directory's checkpoint says that the log starts there.
+    /// Records the log start offset that was written to the directory's checkpoint.
     pub(crate) fn start_kept(&self, start: Offset) {
         self.lock().kept_start = start;
     }
 
-    /// Whether a crash could bring records back that are deleted.
+    /// Whether the log start offset is ahead of its checkpoint, so that a crash could bring deleted records
+    /// back.
     pub(crate) fn has_unkept_start(&self) -> bool {
         let inner = self.lock();
         inner.log.as_ref().is_ok_and(|log| inner.kept_start < log.log_start())
     }
 
-    /// Whether the log starts behind what the directory's checkpoint knows to be durable.
+    /// Whether the log start offset is past the checkpointed recovery point.
     pub(crate) fn starts_beyond_checkpoint(&self) -> bool {
         self.lock().starts_beyond_checkpoint()
     }
 
-    /// Where the directory's checkpoint may say that the log starts. Behind the recovery point that it has, an emptied file would
-    /// pass for what a power loss has left.
+    /// Returns the log start offset that is safe to checkpoint. It must not advance past the checkpointed
+    /// recovery point, or recovery would mistake an emptied file for the result of a power loss.
     pub(crate) fn start_to_keep(&self) -> Offset {
         let (_, start) = self.checkpoint_offsets();
         let inner = self.lock();
         if inner.starts_beyond_checkpoint() { start.min(inner.kept_start) } else { start }
     }
 
-    /// Whether no crash brings records back that were deleted below `start`.
+    /// Whether the records below `start` will stay deleted after a crash.
     pub(crate) fn has_kept_start(&self, start: Offset) -> bool {
         start <= self.lock().kept_start
     }
 
-    /// The directory's checkpoint says that recovery begins there.
+    /// Records the recovery point that was written to the directory's checkpoint.
     pub(crate) fn recovery_point_kept(&self, point: Offset) {
         self.lock().kept_recovery_point = point;
     }
 
-    /// A first checkpoint was tried. If it failed, the partition is noted again.
+    /// Ends an attempt at the partition's first checkpoint. If it failed, the partition is queued again.
     pub(crate) fn tried_to_name(self: &Arc<Self>) {
         self.young.clear();
         self.written(&self.lock());

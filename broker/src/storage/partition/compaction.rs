@@ -1,4 +1,4 @@
-//! A partition whose log is compacted while it is written and read.
+//! Compaction of a partition's log, which runs concurrently with reads and writes.
 
 use std::io;
 
@@ -16,8 +16,9 @@ use ottla_core::{
 use super::{Inner, Partition};
 
 impl<E: Env> Inner<E> {
-    /// Up to where the log may be compacted: what is committed and decided, and what a start after a crash believes. It reads
-    /// the rest again, and would take a compacted segment for one that goes too far.
+    /// Returns the offset up to which the log may be compacted: the last stable offset or the checkpointed
+    /// recovery point, whichever is lower. Crash recovery rereads the log past the recovery point, and would
+    /// mistake a compacted segment there for one that extends too far.
     fn compactable_to(&self, log: &Log<E::Disk>) -> Offset {
         let (stable, kept) = (log.last_stable(self.high_watermark), self.kept_recovery_point);
         planted!("compaction/passes-what-is-open": stable = self.high_watermark);
@@ -27,21 +28,21 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// How much could be compacted; `None` if nothing can be.
+    /// Returns how much of the log could be compacted, or `None` if nothing can.
     pub(crate) fn dirt(&self, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         log.dirt(inner.compactable_to(log), now, expiry)
     }
 
-    /// How much could be compacted after a checkpoint.
+    /// Returns how much of the log could be compacted after a checkpoint.
     pub(crate) fn dirt_after_checkpoint(&self, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         log.dirt_after_checkpoint(log.last_stable(inner.high_watermark), now, expiry)
     }
 
-    /// Begins to compact the log, unless its settings have changed since it was found due.
+    /// Starts to compact the log, unless a change of settings has made it ineligible since it was selected.
     pub(crate) fn compact(&self, rules: &CompactionRules) -> Option<Compaction<E::Disk>> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
@@ -49,7 +50,8 @@ impl<E: Env> Partition<E> {
         log.dirt(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
     }
 
-    /// Puts a compacted segment in its place; returns the log's directory, and what is to be retired once that is synced.
+    /// Swaps in a compacted segment. Returns the log's directory, and the segments to retire once that
+    /// directory is synced.
     pub(crate) fn replace(&self, new: Replacement<E::Disk>) -> Option<(String, Replaced)> {
         let mut inner = self.lock();
         let log = inner.log.as_mut().ok()?;
@@ -58,8 +60,8 @@ impl<E: Env> Partition<E> {
         Some((dir, replaced))
     }
 
-    /// Renames the files of replaced segments; returns the new names, to be removed. A partition that is gone has none:
-    /// another one may have the directory's name.
+    /// Renames the files of replaced segments and returns the new names for deletion. Does nothing if the
+    /// partition is offline or deleted, because another partition may be using the directory name.
     pub(crate) fn retire(&self, replaced: &Replaced) -> Vec<String> {
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return Vec::new() };
@@ -67,7 +69,7 @@ impl<E: Env> Partition<E> {
         inner.disk_result("renaming replaced segments", retired).unwrap_or_default()
     }
 
-    /// Notes up to where the log was compacted, unless it was cut since that began.
+    /// Records the offset up to which the log is compacted, unless it was truncated during the compaction.
     pub(crate) fn compacted(&self, to: Offset, generation: u64) {
         if let Ok(log) = &mut self.lock().log
             && log.generation() == generation
@@ -76,17 +78,18 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Whether the log was cut since it had this generation.
+    /// Whether the log has been truncated since `generation`.
     pub(crate) fn was_cut(&self, generation: u64) -> bool {
         self.lock().log.as_ref().is_ok_and(|log| log.generation() != generation)
     }
 
-    /// Up to where the log was compacted.
+    /// Returns the offset up to which the log is compacted.
     pub(crate) fn compacted_to(&self) -> Offset {
         self.lock().log.as_ref().map_or(Offset(0), |log| log.compacted_to())
     }
 
-    /// Notes that the log cannot be compacted: damage is damage to its readers, too.
+    /// Handles a compaction error. Corruption is treated like a failed read, because it affects consumers
+    /// too.
     pub(crate) fn cannot_compact(&self, from: Offset, e: &io::Error) {
         if Trouble::of(e) == Trouble::Damaged {
             self.lock().cannot_read(from, e);

@@ -1,4 +1,5 @@
-//! Trouble that the metadata log outlasts. A damaged place is noted until a snapshot replaces it. A write without room waits.
+//! Storage errors that leave the metadata log online. A corrupt offset is remembered until a snapshot
+//! replaces it, and a write to a full disk waits for space.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::{env::Env, errors::ErrorCode, log::lookup::Slice, record::batch::batches, types::Offset};
@@ -6,20 +7,21 @@ use ottla_core::{env::Env, errors::ErrorCode, log::lookup::Slice, record::batch:
 use super::{Inner, Partition};
 
 impl<E: Env> Partition<E> {
-    /// The last offset of the metadata log that could not be read, for as long as its segment is there.
+    /// Returns the highest unreadable offset of the metadata log, as long as its segment exists.
     pub(crate) fn flaw(&self) -> Option<Offset> {
         let inner = self.lock();
         inner.troubles.flaw.filter(|flaw| inner.log.as_ref().is_ok_and(|log| log.first_base() <= *flaw))
     }
 
-    /// Reads what was found in the metadata log from `from` on for another node, which asks for a damaged batch again and again.
+    /// Reads a slice of the metadata log, starting at `from`, for another node. Verifies the first batch,
+    /// because that node would otherwise keep fetching a corrupt one.
     ///
     /// # Errors
-    /// The first batch is damaged, or the disk cannot read.
+    /// The first batch is damaged, or a disk read fails.
     pub(crate) fn read_own(&self, from: Offset, slice: &Slice<E::Disk>) -> Result<Bytes, ErrorCode> {
         let mut bytes = BytesMut::new();
         if let Err(e) = slice.read_into(&mut bytes) {
-            // The log may have been cut meanwhile, so this is no verdict on it.
+            // The log may have been truncated meanwhile, so this error does not take it offline.
             self.lock().note_flaw(from, &format!("reading from offset {from} on failed: {e}"));
             return Err(ErrorCode::KafkaStorageError);
         }
@@ -30,14 +32,14 @@ impl<E: Env> Partition<E> {
         Ok(bytes.freeze())
     }
 
-    /// Whether a write of the metadata log had no room, and waits for some.
+    /// Whether a write to the metadata log is waiting for disk space.
     pub(crate) fn lacks_room(&self) -> bool {
         self.lock().lacks_room()
     }
 }
 
 impl<E: Env> Inner<E> {
-    /// Notes a place in the metadata log that a snapshot is to replace.
+    /// Records an unreadable offset of the metadata log, so that a snapshot will replace it.
     pub(super) fn note_flaw(&mut self, at: Offset, why: &str) {
         self.troubles.flaw = self.troubles.flaw.max(Some(at));
         let what = format!("{}: {why}", self.dir());

@@ -1,8 +1,12 @@
-//! One partition: its log behind a short lock, its part in replication, and who waits for it.
+//! A partition on this broker: its log, its replication role and the tasks that wait on it.
 //!
-//! The lock is never held across an await. Appending, reading and completing happen under it; syncs happen
-//! in the directory's flusher, which finds the partition in a queue of [`shared`]. What a leader does for its followers, and a follower with
-//! what it fetched, is in [`replication`].
+//! One lock guards this state, and is never held across an await. Appends, reads and write completions run
+//! under the lock. Syncs run in the log directory's flusher, which takes the partition from a queue in
+//! [`shared`]. The leader and follower operations are in [`replication`].
+//!
+//! A record is *persisted* once this replica may acknowledge it. By default that is when it has been synced.
+//! If the topic does not sync every write, and the directory lists the partition as unsynced, a completed
+//! write is enough.
 
 mod checkpoints;
 mod compaction;
@@ -56,11 +60,11 @@ use crate::{common::error::ROOM_PAUSE, storage::backlog::Mark};
 
 /// A partition of a topic, as this broker serves it.
 pub(crate) struct Partition<E: Env> {
-    /// The topic.
+    /// The topic's name.
     pub topic: TopicName,
     /// The topic's id.
     pub topic_id: Uuid,
-    /// The partition's number.
+    /// The partition's index in its topic.
     pub index: PartitionIndex,
     env: E,
     shared: Arc<Shared<E>>,
@@ -72,74 +76,79 @@ pub(crate) struct Partition<E: Env> {
     young: Mark,
     /// Set while the partition waits for a sync that is due after `flush.ms`.
     aging: Mark,
-    /// How often it was read.
+    /// The number of reads so far, used to sample checksums.
     reads: AtomicU32,
-    /// How many of the next reads look at every byte, because the disk could not read one.
+    /// The number of upcoming reads that must check that every byte is readable. It is set after a disk read
+    /// error.
     careful: AtomicU32,
     pub(crate) traffic: Traffic,
     inner: Mutex<Inner<E>>,
 }
 
 struct Inner<E: Env> {
-    /// The log, unless the disk failed it.
+    /// The log, or the reason why it is offline.
     log: Result<Log<E::Disk>, Offline>,
     epoch: LeaderEpoch,
-    /// The first of the epochs in which this broker has led without an end: what it appended since is in the log.
+    /// The first epoch of this broker's uninterrupted leadership. Everything it has appended since is still
+    /// in the log.
     leads_since: LeaderEpoch,
     role: Role,
     high_watermark: Offset,
-    /// Of the metadata log, whose high watermark begins at 0 in each process: the highest one that was durable here.
+    /// The highest high watermark that has been durable here. Only the metadata log tracks it, because that
+    /// log's high watermark starts at 0 in each process.
     ever_committed: Option<Offset>,
     waiters: Waiters,
-    /// A task completes writes that are in flight.
+    /// Set while a background task completes the writes in flight.
     completing: bool,
-    /// Counts writes round and round: one in sixteen is timed.
+    /// A wrapping count of writes, used to time one write in sixteen.
     writes: u8,
-    /// The role is about to change: no record is appended meanwhile.
+    /// Set while a role change is pending. Appends are rejected meanwhile.
     is_changing: bool,
-    /// The log is being cut: its role changes only after that.
+    /// Set while the log is being truncated. A role change waits for the truncation to finish.
     is_cutting: bool,
-    /// The directory's checkpoint may name a later recovery point than the log's.
+    /// Set while the directory's checkpoint may hold a later recovery point than the log's own.
     is_above_checkpoint: bool,
-    /// The node stops: no further record is appended, since the last checkpoint would not cover it.
+    /// Set during shutdown. Appends are rejected because the final checkpoint would not cover them.
     is_finished: bool,
-    /// Where the log is about to begin from scratch.
+    /// The log start offset to checkpoint while the log is about to be emptied and restarted.
     begins_at: Option<Offset>,
-    /// The directory says that this partition acknowledges what no sync has covered.
+    /// Whether the directory lists this partition as one that acknowledges unsynced records.
     is_noted: bool,
-    /// Where the log starts by the directory's checkpoint: a crash takes nothing of that back.
+    /// The log start offset in the directory's checkpoint. Records below it stay deleted after a crash.
     kept_start: Offset,
-    /// The recovery point as the directory's checkpoint has it.
+    /// The recovery point in the directory's checkpoint.
     kept_recovery_point: Offset,
     verified: Verified,
     troubles: Troubles,
 }
 
-/// A producer's batch on its way into the log.
+/// A producer's batch that is waiting to be appended.
 pub(crate) struct Incoming {
-    /// The batch, checked.
+    /// The validated batch.
     pub(crate) batch: BytesMut,
     pub(crate) slot: Slot,
     /// Whether all in-sync replicas must have the batch before it is acknowledged, or only this one.
     pub(crate) for_all: bool,
-    /// Proves that the batch begins a transaction that its coordinator knows.
+    /// The verification guard, which proves that the coordinator knows the transaction that this batch
+    /// begins.
     pub(crate) guard: Option<u64>,
     /// The result of the append.
     pub(crate) result: Result<Appended, ErrorCode>,
 }
 
-/// Where a batch lies, or lay already.
+/// The position of an appended batch. For a duplicate, this is the position of the original.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Appended {
     /// The batch's first offset.
     pub(crate) base: Offset,
     /// The offset that the high watermark must reach.
     pub(crate) end: Offset,
-    /// The epoch it was appended in.
+    /// The leader epoch at the time of the append.
     pub(crate) epoch: LeaderEpoch,
-    /// The log's start at that time.
+    /// The log start offset at the time of the append.
     pub(crate) log_start: Offset,
-    /// The time of the append where the topic stamps its records with it, otherwise -1.
+    /// The append time if the topic uses `LogAppendTime`, otherwise -1. A duplicate has the original's
+    /// timestamp.
     pub(crate) append_time: i64,
 }
 
@@ -150,20 +159,20 @@ pub(crate) struct Read<E: Env> {
     pub(crate) aborted: Vec<Aborted>,
 }
 
-/// The positions that a reader sees, all of one moment.
+/// A consistent snapshot of the offsets that a reader sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Positions {
     pub(crate) log_start: Offset,
     pub(crate) high_watermark: Offset,
-    /// Up to where every transaction has ended.
+    /// The last stable offset. Every transaction below it has ended.
     pub(crate) last_stable: Offset,
     pub(crate) epoch: LeaderEpoch,
-    /// The high watermark has reached the epoch in which this node leads: it is no earlier than any that was told
-    /// before (KIP-207).
+    /// Whether the high watermark has reached the start of this leader's epoch. If so, it is at least as high
+    /// as any that an earlier leader reported (KIP-207).
     pub(crate) is_current: bool,
 }
 
-/// The place of a batch among the requests of its connection.
+/// The position of a batch among the requests of its connection.
 #[derive(Clone, Copy)]
 pub(crate) struct Slot {
     /// The number of the request.
@@ -177,7 +186,8 @@ impl<E: Env> Partition<E> {
         PartitionId { topic: self.topic_id, index: self.index }
     }
 
-    /// A partition that follows nobody yet, with its log opened and synced; `high_watermark` as far as it is known.
+    /// Creates a partition that has no leader yet, from a log that has been opened and synced.
+    /// `high_watermark` is the last known value.
     pub(crate) fn new(
         env: E,
         shared: Arc<Shared<E>>,
@@ -227,7 +237,7 @@ impl<E: Env> Partition<E> {
             traffic: Traffic::default(),
             inner: Mutex::new(inner),
         });
-        // Let the next checkpoint cover the records that recovery has read again.
+        // Make the next checkpoint cover the records that recovery has replayed.
         partition.written(&partition.lock());
         partition
     }
@@ -236,13 +246,16 @@ impl<E: Env> Partition<E> {
         self.inner.lock().expect("a panic under a partition's lock ends the process")
     }
 
-    /// The topic's settings for the log; `None` while the log is offline.
+    /// Returns the topic's log settings, or `None` while the log is offline.
     pub(crate) fn config(&self) -> Option<Arc<LogConfig>> {
         self.lock().log.as_ref().ok().map(|log| log.config().clone())
     }
 
-    /// Appends batches in one write, and tells `signal` once what was not yet kept is. Each batch's result
-    /// is left in it.
+    /// Appends `batches` in one write and stores each outcome in its `result`.
+    ///
+    /// If a batch cannot be acknowledged yet, `signal` is notified when it can. For `acks=1` that is after
+    /// the local write and, by default, its sync. For `acks=all` it is when the high watermark has passed the
+    /// batch.
     pub(crate) fn append(self: &Arc<Self>, batches: &mut [Incoming], now: Timestamp, signal: &Arc<Notify>) {
         let bytes = batches.iter().map(|incoming| incoming.batch.len() as u64).sum();
         let mut room = self.shared.room.check(bytes);
@@ -254,7 +267,8 @@ impl<E: Env> Partition<E> {
             let size = batch.len() as u64;
             let may_append = inner.may_append(incoming.for_all).and(room);
             incoming.result = may_append.and_then(|()| inner.stage(batch, epoch, now, incoming.guard));
-            // A smaller batch may fit where this one needs a new segment, and must not pass it.
+            // Reject the remaining batches too. A smaller one might fit where this one needed a new segment,
+            // and would overtake it.
             if incoming.result == Err(ErrorCode::KafkaStorageError) {
                 room = Err(ErrorCode::KafkaStorageError);
             }
@@ -279,30 +293,30 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Counts written bytes towards the next checkpoint. Those that no producer wants to be synced count for a quarter: each sync
-    /// takes the disk from others.
+    /// Counts written bytes towards the next checkpoint. Topics that do not sync every write count for a
+    /// quarter, because each sync takes disk time from other partitions.
     fn count(&self, inner: &Inner<E>, bytes: u64) {
         let is_synced = inner.log.as_ref().is_ok_and(|log| log.config().sync_each());
         self.shared.queues.count(if is_synced { bytes } else { bytes / 4 });
     }
 
-    /// Whether something of our own could be appended in an epoch.
+    /// Checks that the broker could append a batch of its own in `epoch`.
     ///
     /// # Errors
-    /// Another broker leads, the epoch is over, or the log is offline; or, as `NotEnoughReplicas`, too few
-    /// replicas are in sync, or the disk is full.
+    /// Fails if another broker leads, the epoch is over or the log is offline. Returns `NotEnoughReplicas` if
+    /// too few replicas are in sync or the disk is full.
     pub(crate) fn check_append(&self, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
         let inner = self.lock();
         if inner.epoch != epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         inner.may_append(true)?;
-        // Without room nothing is appended, and what the coordinator knows can be read.
+        // A full disk only blocks appends. The coordinator's state can still be read.
         if self.shared.room.has_room_for_coordinators() { Ok(()) } else { Err(ErrorCode::NotEnoughReplicas) }
     }
 
-    /// Appends one batch of our own in an epoch that this broker leads, with offsets and checksum still to be set;
-    /// returns where it ends.
+    /// Appends a batch that the broker built itself, as the leader of `epoch`, and returns its position. The
+    /// append sets the batch's offsets and checksum.
     pub(crate) fn append_own(
         self: &Arc<Self>,
         batch: BytesMut,
@@ -320,7 +334,8 @@ impl<E: Env> Partition<E> {
         appended
     }
 
-    /// Raises the high watermark to what is committed. Where others have a copy, a checkpoint is to tell how far.
+    /// Advances the high watermark. If the partition has followers, also schedules a checkpoint of the new
+    /// value.
     fn advance(&self, inner: &mut Inner<E>) {
         let before = inner.high_watermark;
         inner.advance();
@@ -332,7 +347,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Writes what was staged; completes it at once if the disk did, and tells the flusher.
+    /// Submits the staged batches to the disk and notifies the flusher. A write that does not finish
+    /// immediately is completed by a background task.
     fn submit(self: &Arc<Self>, inner: &mut Inner<E>) {
         let began = (inner.writes == 0).then(|| self.env.now());
         inner.writes = (inner.writes + 1) % 16;
@@ -375,16 +391,16 @@ impl<E: Env> Partition<E> {
             }
             self.env.sleep(ROOM_PAUSE).await;
             if let Ok(log) = &mut self.lock().log {
-                // Without a descriptor it still waits.
+                // If no file descriptor is available, the write waits for the next attempt.
                 let _ = log.write_again();
             }
         }
     }
 
-    /// Queues for the flusher and the next checkpoint if there is reason to.
+    /// Queues the partition for a sync and for the next checkpoint, if it needs them.
     fn written(self: &Arc<Self>, inner: &Inner<E>) {
         let Ok(log) = &inner.log else { return };
-        // Writes that wait for room are not there to be synced.
+        // Writes that are waiting for disk space cannot be synced yet.
         let end = if log.lacks_room() { log.completed_end() } else { log.log_end() };
         let unsynced = (end - log.durable_end()) as u64;
         let is_due =
@@ -398,27 +414,28 @@ impl<E: Env> Partition<E> {
         }
         if log.recovery_point() < log.log_end() {
             self.shared.queues.touch(&self.touched, self);
-            // Without a line that says that it has records, a log whose files are gone or empty would pass for a new one.
+            // Until a checkpoint shows that the log has records, recovery would mistake missing or empty
+            // files for a new log.
             if log.log_start() < log.log_end() && inner.kept_recovery_point <= log.log_start() {
                 self.shared.queues.begins(&self.young, self);
             }
         }
     }
 
-    /// Returns the result of an append. `None` means that the batch is not kept yet: here or, if it is
-    /// `for_all`, on all in-sync replicas.
+    /// Returns the result of an append, or `None` while the batch is not yet persisted locally or, with
+    /// `acks_all`, on all in-sync replicas.
     pub(crate) fn outcome(&self, appended: &Appended, for_all: bool) -> Option<ErrorCode> {
         self.lock().outcome(appended, for_all)
     }
 
-    /// Tells `signal` once the high watermark has passed where it stands now, or the partition fails.
+    /// Notifies `signal` when the high watermark advances or the partition fails.
     pub(crate) fn wait_for_data(&self, signal: &Arc<Notify>) {
         let mut inner = self.lock();
         let at = inner.high_watermark + 1;
         inner.waiters.wait(Reached::Committed, at, signal);
     }
 
-    /// The log's end, as something of our own that is appended up to there.
+    /// Describes the whole log as one append, so that the caller can wait for all of it to be committed.
     ///
     /// # Errors
     /// The log is offline.
@@ -448,7 +465,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// The positions of this moment.
+    /// Returns the partition's current offsets.
     ///
     /// # Errors
     /// The log is offline, or another broker leads.
@@ -456,11 +473,11 @@ impl<E: Env> Partition<E> {
         self.lock().led()
     }
 
-    /// Reads from `from` up to the high watermark, as the leader; or up to the last stable offset, and then the aborted
-    /// transactions that have records in what was read.
+    /// Reads from `from` up to the high watermark, as the leader. With `is_stable`, reads only up to the last
+    /// stable offset and also returns the aborted transactions that overlap the result.
     ///
     /// # Errors
-    /// The log is offline, another broker leads, `from` lies outside of the log, or the disk cannot read.
+    /// The log is offline, another broker leads, `from` lies outside of the log, or a disk read fails.
     pub(crate) fn read(
         &self,
         from: Offset,
@@ -471,10 +488,11 @@ impl<E: Env> Partition<E> {
         self.read_by(Inner::led, from, max_bytes, at_least_one, is_stable)
     }
 
-    /// Reads as [`Partition::read`] does, also while this broker follows.
+    /// Reads like [`Partition::read`], but also works on a follower.
     ///
     /// # Errors
-    /// The log is offline, or lacks the offset: only the leader knows whether that is out of range.
+    /// The log is offline or does not contain the offset. The latter is reported as `NotLeaderOrFollower`,
+    /// because only the leader knows whether an offset is out of range.
     pub(crate) fn read_copy(
         &self,
         from: Offset,
@@ -500,7 +518,8 @@ impl<E: Env> Partition<E> {
         let positions = positions(&inner)?;
         let limit = if is_stable { positions.last_stable } else { positions.high_watermark };
         let mut slice = inner.read_to(limit, from, max_bytes, at_least_one)?;
-        // Kafka leaves gaps where Ottla has empty batches. Some clients never get past a response that has only those.
+        // Skip leading empty batches. Kafka leaves gaps instead, and some clients never get past a response
+        // that contains only empty batches.
         if slice.as_ref().is_some_and(|slice| slice.begins_empty) {
             let behind = inner.log.as_ref().expect("it has positions").behind_empty(from, limit);
             from = behind.map_err(|e| inner.cannot_read(from, &e))?;
@@ -519,7 +538,7 @@ impl<E: Env> Partition<E> {
         Ok(Read { positions, slice, aborted })
     }
 
-    /// A partition that was read gives its descriptor back at once where there are fewer than partitions.
+    /// Releases the file descriptor right after a read if there are fewer descriptors than partitions.
     fn close_read(&self, inner: &Inner<E>) {
         if self.shared.room.is_short()
             && let Ok(log) = &inner.log
@@ -528,15 +547,15 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// The latest timestamp of the batch that has an offset, if it can be read.
+    /// Returns the largest timestamp of the batch that contains `offset`, if the batch can be read.
     pub(crate) fn time_at(&self, offset: i64) -> Option<i64> {
         self.lock().log.as_ref().ok()?.time_at(Offset(offset)).ok().flatten().filter(|time| 0 <= *time)
     }
 
-    /// Looks from `from` on for the first record at or after `timestamp` that consumers may see.
+    /// Searches for the first committed record at or after `timestamp`, starting at offset `from`.
     ///
     /// # Errors
-    /// The log is offline, another broker leads, or the disk cannot read.
+    /// The log is offline, another broker leads, or a disk read fails.
     pub(crate) fn search_time(
         &self,
         timestamp: i64,
@@ -549,10 +568,10 @@ impl<E: Env> Partition<E> {
         searched.map_err(|e| inner.cannot_read(from, &e))
     }
 
-    /// The batch with the largest timestamp.
+    /// Finds the batch with the largest timestamp.
     ///
     /// # Errors
-    /// As [`Partition::search_time`].
+    /// Fails like [`Partition::search_time`].
     pub(crate) fn search_latest(&self) -> Result<Option<Candidate<E::Disk>>, ErrorCode> {
         let mut inner = self.lock();
         let positions = inner.led()?;
@@ -560,24 +579,25 @@ impl<E: Env> Partition<E> {
         searched.map_err(|e| inner.cannot_read(positions.log_start, &e))
     }
 
-    /// Returns the record that was found in a batch searched without the lock.
+    /// Finishes a timestamp lookup whose batch was searched without holding the lock.
     ///
     /// # Errors
-    /// As [`Partition::search_time`], or nobody can decompress the batch.
+    /// Fails like [`Partition::search_time`], or if the batch cannot be decompressed.
     pub(crate) fn searched(
         &self,
         found: Result<Option<FoundRecord>, LookupError>,
     ) -> Result<Option<FoundRecord>, ErrorCode> {
         let mut inner = self.lock();
-        // A log that is no longer led here may have been cut meanwhile: that is not a failure of the disk.
+        // If this broker has lost leadership, the log may have been truncated during the search. That must
+        // not be treated as a disk failure.
         inner.led()?;
         inner.looked_up(found)
     }
 
-    /// Where the largest epoch at most `epoch` ends.
+    /// Returns the latest leader epoch that is not after `epoch`, and its end offset.
     ///
     /// # Errors
-    /// The log is offline.
+    /// The log is offline, or another broker leads.
     pub(crate) fn end_of_epoch(
         &self,
         epoch: LeaderEpoch,
@@ -588,7 +608,7 @@ impl<E: Env> Partition<E> {
         Ok(log.epochs().end_of(epoch, log.log_end()))
     }
 
-    /// Ends the appends for good: the next checkpoint is the last.
+    /// Stops appends permanently, so that the next checkpoint is the final one.
     pub(crate) fn finish(self: &Arc<Self>) {
         let mut inner = self.lock();
         inner.is_finished = true;
@@ -599,36 +619,36 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// The leader epoch in which this copy has its part.
+    /// Returns the leader epoch of this replica's current role.
     pub(crate) fn epoch(&self) -> LeaderEpoch {
         self.lock().epoch
     }
 
-    /// Where this copy ends, and the epoch of its last record; `None` if it is offline.
+    /// Returns this replica's latest leader epoch and log end offset, or `None` if it is offline.
     pub(crate) fn copy_end(&self) -> Option<(LeaderEpoch, Offset)> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         Some((log.epochs().latest().unwrap_or(LeaderEpoch(-1)), log.log_end()))
     }
 
-    /// The epoch of the record at `offset`.
+    /// Returns the leader epoch of the record at `offset`.
     pub(crate) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.lock().log.as_ref().ok()?.epochs().epoch_at(offset)
     }
 
-    /// The batches of the log up to the high watermark, one after the other. For logs of our own.
+    /// Visits the batches of an internal log in order, up to the high watermark.
     ///
     /// # Errors
-    /// The log is offline, or the disk cannot read.
+    /// The log is offline, or a disk read fails.
     pub(crate) fn read_all(&self, visit: impl FnMut(&Bytes)) -> Result<(), ErrorCode> {
         let positions = self.lock().positions()?;
         self.read_between(positions.log_start, positions.high_watermark, visit)
     }
 
-    /// The batches between two offsets, one after the other; they lie there, whichever node leads. For logs of our own.
+    /// Visits the batches of an internal log between two offsets, in order. This node need not be the leader.
     ///
     /// # Errors
-    /// The log is offline or lacks them, or the disk cannot read.
+    /// The log is offline or does not contain the range, or a disk read fails.
     pub(crate) fn read_between(
         &self,
         mut from: Offset,
@@ -641,10 +661,11 @@ impl<E: Env> Partition<E> {
         Ok(())
     }
 
-    /// The same for so many bytes at most, but one batch at least; returns the offset behind them.
+    /// Works like [`Partition::read_between`], but reads at most `max_bytes`, and always at least one batch.
+    /// Returns the offset after the last batch.
     ///
     /// # Errors
-    /// As [`Partition::read_between`].
+    /// Fails like [`Partition::read_between`].
     pub(crate) fn read_some(
         &self,
         mut from: Offset,
@@ -657,7 +678,7 @@ impl<E: Env> Partition<E> {
         }
         let slice = {
             let mut inner = self.lock();
-            // Committed records may still be on their way to the disk here.
+            // The local write of committed records may still be in flight.
             let written = inner.log.as_ref().map_or(from, Log::completed_end);
             let slice = inner.read_to(to.min(written), from, max_bytes, true)?;
             self.close_read(&inner);
@@ -676,7 +697,8 @@ impl<E: Env> Partition<E> {
     }
 }
 
-/// Whether only a descriptor, memory or room was missing: the same succeeds later.
+/// Whether an operation failed only for lack of file descriptors, memory or disk space, so that a retry can
+/// succeed.
 fn is_exhausted<T>(result: &io::Result<T>) -> bool {
     result.as_ref().is_err_and(|e| matches!(Trouble::of(e), Trouble::Exhausted | Trouble::Full))
 }
@@ -704,20 +726,21 @@ impl<E: Env> Inner<E> {
         Ok(Positions { log_start, high_watermark, last_stable, epoch, is_current })
     }
 
-    /// The positions, if this broker leads.
+    /// Returns the current offsets if this broker is the leader.
     fn led(&self) -> Result<Positions, ErrorCode> {
         let positions = self.positions()?;
         if self.leads() { Ok(positions) } else { Err(ErrorCode::NotLeaderOrFollower) }
     }
 
-    /// The positions of a copy that has written all that it knows to be committed.
+    /// Returns the current offsets of a leader or follower, provided that it has written everything below its
+    /// high watermark and no role change is pending.
     fn copied(&self) -> Result<Positions, ErrorCode> {
         let is_written = self.log.as_ref().is_ok_and(|log| self.high_watermark <= log.completed_end());
         if is_written && !self.is_changing { self.positions() } else { Err(ErrorCode::NotLeaderOrFollower) }
     }
 
-    /// Returns the end of the records that are kept here. Records are kept once they are synced. If the topic
-    /// wants no sync and the directory notes that, they are kept once they are written.
+    /// Returns the end offset of the persisted records. That is normally the synced end. It is the written
+    /// end if the topic does not sync every write and the directory lists the partition as unsynced.
     fn kept(&self) -> Offset {
         self.or_planted(match &self.log {
             Ok(log) if self.is_noted && !log.config().sync_each() => log.completed_end(),
@@ -741,7 +764,7 @@ impl<E: Env> Inner<E> {
         slice.map_err(|e| self.cannot_read(from, &e))
     }
 
-    /// Judges a batch's sequence and reserves its offsets.
+    /// Validates a batch's sequence number and reserves its offsets.
     fn stage(
         &mut self,
         batch: BytesMut,
@@ -759,7 +782,7 @@ impl<E: Env> Inner<E> {
                 Err(ErrorCode::InvalidTxnState)
             }
             Verdict::Duplicate(known) => {
-                // Kafka tells a duplicate's time whatever the topic's timestamps are.
+                // Kafka returns the timestamp of a duplicate regardless of the topic's timestamp type.
                 let append_time = known.timestamp;
                 Ok(Appended {
                     base: known.base_offset(),
@@ -778,7 +801,7 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Completes writes; the high watermark follows.
+    /// Polls the writes in flight, then advances the high watermark.
     fn complete(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let Ok(log) = &mut self.log else { return Poll::Ready(()) };
         let done = match log.poll_writes(cx) {
@@ -798,7 +821,7 @@ impl<E: Env> Inner<E> {
         done
     }
 
-    /// Raises the high watermark to what is committed, and tells who waits.
+    /// Advances the high watermark to the committed offset and notifies the waiting tasks.
     fn advance(&mut self) {
         let Ok(log) = &self.log else { return };
         let (kept, completed) = (self.kept(), log.completed_end());

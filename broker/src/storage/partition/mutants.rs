@@ -1,4 +1,4 @@
-//! Wrong rules of a partition, which tests plant.
+//! Bugs that tests can inject into a partition.
 
 use ottla_core::{
     controller::PartitionImage,
@@ -11,7 +11,8 @@ use ottla_core::{
 use super::{Inner, Partition, replication::Role};
 
 impl<E: Env> Inner<E> {
-    /// Returns `kept`, unless a bug is planted in its place.
+    /// Returns `persisted`, or the written end offset if the bug that acknowledges before the sync is
+    /// injected.
     pub(super) fn or_planted(&self, kept: Offset) -> Offset {
         planted!("partition/acknowledges-before-sync": kept = self.log.as_ref().map_or(Offset(0), Log::completed_end));
         kept
@@ -19,8 +20,8 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// Gives up the role before it follows in another, and returns its epoch and high watermark: followers truncated there before
-    /// KIP-101. Only tests plant that.
+    /// Resigns the current role before following a new leader, and returns the epoch and the high watermark.
+    /// Only an injected bug uses this, to truncate to the high watermark as followers did before KIP-101.
     pub(in crate::storage) async fn planted_resign(
         &self,
         me: NodeId,

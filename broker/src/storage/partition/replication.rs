@@ -1,4 +1,5 @@
-//! A partition's part in replication: what its leader does for followers, and a follower with what it fetched.
+//! Replication of one partition: role changes, serving fetches as the leader, and appending and truncating as
+//! a follower.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -18,58 +19,58 @@ use tokio::sync::Notify;
 
 use super::{Inner, Partition, Positions, waiters::Reached};
 
-/// Where a follower fetches from whose copy is damaged: no log ends there.
+/// The fetch offset with which a follower reports a damaged replica. No real log ends at this offset.
 const DAMAGED: Offset = Offset(i64::MAX);
 
 /// The role of a broker for a partition.
 pub(super) enum Role {
-    /// The broker leads.
+    /// This broker is the leader.
     Leader(Box<Leader>),
-    /// The broker follows that node, or waits until the partition has a leader.
+    /// This broker follows the given node, or waits for the partition to get a leader.
     Follower(Option<NodeId>),
-    /// The log of the quorum: what is committed is the quorum's to say.
+    /// The partition is the metadata log, so the quorum decides what is committed.
     Quorum {
         /// Whether this node leads the quorum.
         leads: bool,
     },
 }
 
-/// A fetch of a follower.
+/// A follower's fetch request for one partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FollowerFetch {
-    /// The broker that fetches.
+    /// The follower's node id.
     pub(crate) node: NodeId,
-    /// The broker epoch that it is in.
+    /// The follower's broker epoch.
     pub(crate) broker_epoch: BrokerEpoch,
-    /// Whether that is the epoch in which the controller has let the broker in, as far as is known here. Only
-    /// then does the fetch offset prove what the follower has.
+    /// Whether `broker_epoch` matches the follower's registration in this broker's metadata. Only then does
+    /// the fetch offset prove which records the follower has.
     pub(crate) counts: bool,
-    /// Where its log ends.
+    /// The fetch offset, which is the follower's log end offset.
     pub(crate) from: Offset,
-    /// The epoch of its last record, -1 for none.
+    /// The leader epoch of the follower's last record, or -1 if it has none.
     pub(crate) last_epoch: LeaderEpoch,
-    /// Where its log starts.
+    /// The follower's log start offset.
     pub(crate) log_start: Offset,
 }
 
-/// The answer to a follower's fetch.
+/// The result of a follower's fetch.
 pub(crate) enum Fetched<S> {
     /// The records from the fetch offset on.
     Records(Positions, Option<S>),
-    /// The follower's log differs from this one, at the latest from the end of this epoch on (KIP-595).
+    /// The follower's log diverges from this one, at or before the end offset of the given epoch (KIP-595).
     Diverges(Positions, LeaderEpoch, Offset),
 }
 
-/// Where a follower stands.
+/// The position from which a follower fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FollowerPosition {
-    /// The epoch that it follows in.
+    /// The current leader epoch, as the follower knows it.
     pub(crate) epoch: LeaderEpoch,
-    /// Where its log ends.
+    /// The log end offset.
     pub(crate) end: Offset,
-    /// The epoch of its last record, -1 for none.
+    /// The leader epoch of the last record, or -1 if the log is empty.
     pub(crate) last_epoch: LeaderEpoch,
-    /// Where its log starts.
+    /// The log start offset.
     pub(crate) log_start: Offset,
 }
 
@@ -78,7 +79,7 @@ impl<E: Env> Inner<E> {
         matches!(self.role, Role::Leader(_) | Role::Quorum { leads: true })
     }
 
-    /// Whether a batch can be appended here and now.
+    /// Checks that this replica can currently accept an append as the leader.
     pub(super) fn may_append(&self, for_all: bool) -> Result<(), ErrorCode> {
         if self.log.is_err() {
             return Err(ErrorCode::KafkaStorageError);
@@ -94,7 +95,7 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Whether it has the part already that the controller has decided.
+    /// Whether this replica already has the role that `image` assigns to it.
     pub(super) fn has_role(&self, image: &PartitionImage) -> bool {
         self.epoch == image.leader_epoch
             && match &self.role {
@@ -104,8 +105,8 @@ impl<E: Env> Inner<E> {
             }
     }
 
-    /// Whether this broker leads, and goes on leading by what the controller has decided: the partition has another epoch
-    /// then, and the log goes on.
+    /// Whether this broker is the leader and remains so in `image`. Appends then continue across the epoch
+    /// change.
     fn leads_on(&self, me: NodeId, image: &PartitionImage) -> bool {
         matches!(self.role, Role::Leader(_)) && image.leader == Some(me)
     }
@@ -116,15 +117,15 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// Stops appends if the role that the controller has decided is another one. Where many partitions
-    /// change, all are told before the first is waited for: one sync covers them then.
+    /// Stops appends if `image` assigns a different role. When many partitions change, call this on all of
+    /// them before waiting for any, so that one sync covers them all.
     pub(crate) fn expect_role(&self, me: NodeId, image: &PartitionImage) {
         let mut inner = self.lock();
         inner.is_changing |= !inner.has_role(image) && !inner.leads_on(me, image);
     }
 
-    /// Stops appends, and waits until the appended records are kept: its role is about to change, and where a
-    /// follower fetches from it says that it has everything below on disk.
+    /// Stops appends before a role change and waits until the whole log is persisted. This is needed because
+    /// a follower's fetch offset promises that it has persisted everything below that offset.
     pub(super) async fn quiesce(&self) {
         let signal = Arc::new(Notify::new());
         loop {
@@ -136,16 +137,17 @@ impl<E: Env> Partition<E> {
                 if !log.is_writing() && end <= inner.kept() && !inner.is_cutting {
                     return;
                 }
-                // The end of a cut is told to all.
+                // The end of a truncation also wakes this task, because it notifies all waiters.
                 inner.waiters.wait(Reached::Kept, end, &signal);
             }
             signal.notified().await;
         }
     }
 
-    /// Takes the part that the controller has decided: `me` leads, or follows. Older decisions than what is known
-    /// count for nothing.
-    /// `unanswered` is the proposal of the partition whose place this one takes.
+    /// Makes node `me` the leader or a follower, as `image` specifies. The leader epoch must not go
+    /// backwards.
+    ///
+    /// `pending_proposal` is the in-sync set proposal inherited from the `Partition` that this one replaces.
     pub(crate) async fn take_role(
         self: &Arc<Self>,
         me: NodeId,
@@ -207,12 +209,12 @@ impl<E: Env> Partition<E> {
         self.written(&inner);
     }
 
-    /// Makes it the log of the quorum.
+    /// Marks this partition as the quorum's metadata log.
     pub(crate) fn serve_quorum(&self) {
         self.lock().role = Role::Quorum { leads: false };
     }
 
-    /// Leads the quorum in a later epoch from the log's end on, or does not lead.
+    /// Moves the metadata log to `epoch`. If this node `leads`, the epoch starts at the log end offset.
     pub(crate) fn lead_quorum(&self, epoch: LeaderEpoch, leads: bool) {
         let mut inner = self.lock();
         assert!(inner.epoch <= epoch, "REPL-1: the quorum goes from epoch {} to {epoch}", inner.epoch);
@@ -228,13 +230,13 @@ impl<E: Env> Partition<E> {
         inner.waiters.tell_all();
     }
 
-    /// The quorum has committed what lies below.
+    /// Raises the high watermark to the offset that the quorum has committed.
     pub(crate) fn quorum_committed(&self, high_watermark: Offset) {
         let mut inner = self.lock();
         inner.raise_high_watermark(high_watermark);
     }
 
-    /// Lets the log begin at `to`, which is committed; says whether that is further than it did.
+    /// Advances the log start offset to `to`, if that offset is committed. Returns whether the start moved.
     pub(crate) fn advance_start(&self, to: Offset) -> bool {
         let mut inner = self.lock();
         let is_committed = to <= inner.high_watermark;
@@ -246,7 +248,7 @@ impl<E: Env> Partition<E> {
         is_further
     }
 
-    /// How many bytes its log has.
+    /// Returns the size of the log in bytes, or 0 if it is offline.
     pub(crate) fn size_bytes(&self) -> u64 {
         self.lock().log.as_ref().map_or(0, |log| log.size_bytes())
     }
@@ -257,21 +259,21 @@ impl<E: Env> Partition<E> {
         (inner.leads() && inner.log.is_ok()).then_some(inner.epoch)
     }
 
-    /// Where written records and what is kept of them end.
+    /// Returns the log end offset and the end offset of the persisted records.
     pub(crate) fn ends(&self) -> Result<(Offset, Offset), ErrorCode> {
         let inner = self.lock();
         let log = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?;
         Ok((log.log_end(), inner.kept()))
     }
 
-    /// Tells `signal` once more is kept than now.
+    /// Notifies `signal` when more records have been persisted.
     pub(crate) fn wait_for_kept(&self, signal: &Arc<Notify>) {
         let mut inner = self.lock();
         let at = inner.kept() + 1;
         inner.waiters.wait(Reached::Kept, at, signal);
     }
 
-    /// Tells `signal` once there is more to fetch for a follower, or something to tell it.
+    /// Notifies `signal` when a follower has more records to fetch, or when the role or the log changes.
     pub(crate) fn wait_for_written(&self, signal: &Arc<Notify>) {
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return };
@@ -279,10 +281,10 @@ impl<E: Env> Partition<E> {
         inner.waiters.wait(Reached::Written, at, signal);
     }
 
-    /// A follower fetches: what it asks from it has on disk.
+    /// Serves a follower's fetch. The fetch offset acknowledges all records below it.
     ///
     /// # Errors
-    /// This broker does not lead, the follower holds no replica, or it asks for what is not there.
+    /// This broker is not the leader, the follower is not a replica, or the offset is out of range.
     #[allow(clippy::type_complexity)]
     pub(crate) fn follower_fetch(
         &self,
@@ -300,18 +302,19 @@ impl<E: Env> Partition<E> {
             && let Role::Leader(leader) = &mut inner.role
             && !leader.may_begin(fetch.node)
         {
-            // The metadata that says so is on its way.
+            // The metadata that marks the follower's replica as damaged has not arrived yet.
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
         if begins_anew {
-            // No damaged copy is given up for one that lacks the same, or more.
+            // The follower must not discard its damaged replica if this log has lost records too.
             inner.read_to(readable, log_start, 0, true)?;
             if inner.lacks_records() && !inner.has_found_records() {
                 return Err(ErrorCode::CorruptMessage);
             }
         }
         let log = inner.log.as_ref().expect("it has positions");
-        // Before anything else: a follower whose log is longer has another one from where its last epoch ends here.
+        // Check for divergence before the offset range. A follower with a longer log diverges where its last
+        // epoch ends in this log.
         let may_diverge = LeaderEpoch(0) <= fetch.last_epoch && log_start < fetch.from;
         planted!("replica/sees-no-divergence": may_diverge = false);
         if may_diverge {
@@ -361,7 +364,7 @@ impl<E: Env> Partition<E> {
         Ok(Fetched::Records(positions, self.checked(fetch.from, slice)?))
     }
 
-    /// Whether all followers that count have deleted everything below `to`.
+    /// Whether every follower selected by `counts` has deleted all records below `to`.
     ///
     /// # Errors
     /// This broker no longer leads.
@@ -376,7 +379,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Returns the change of the in-sync replicas that the controller should decide, if one is due.
+    /// Returns a change of the in-sync set to propose to the controller, if one is due.
     pub(crate) fn propose(
         &self,
         lag_max: Duration,
@@ -388,7 +391,7 @@ impl<E: Env> Partition<E> {
         leader.propose(now, high_watermark, end, lag_max, is_eligible)
     }
 
-    /// Whether a follower of this leader is not in sync, so that it may be time to add it.
+    /// Whether this broker leads and `node` is outside the in-sync set, so that it may be time to add it.
     pub(crate) fn is_out_of_sync(&self, node: NodeId) -> bool {
         match &self.lock().role {
             Role::Leader(leader) => !leader.in_sync().contains(&node.0),
@@ -396,7 +399,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Returns the [witnesses](Leader::witnesses) that this broker still leads in `epoch`, if there are any to be had.
+    /// Returns the [followers](Leader::witnesses) that can confirm that this broker still leads in `epoch`,
+    /// if there are any.
     pub(crate) fn witnesses(&self, epoch: LeaderEpoch) -> Option<Vec<NodeId>> {
         match &self.lock().role {
             Role::Leader(leader) if leader.epoch() == epoch => leader.witnesses(),
@@ -404,7 +408,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Returns the proposal that the controller has not answered yet.
+    /// Returns the pending proposal to change the in-sync set.
     pub(crate) fn proposal(&self) -> Option<Proposal> {
         match &self.lock().role {
             Role::Leader(leader) => leader.proposal(),
@@ -412,7 +416,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// The controller has refused what was proposed when the partition's epoch was this.
+    /// Handles the controller's rejection of the proposal that was made in the given epochs.
     pub(crate) fn refused(&self, leader_epoch: LeaderEpoch, partition_epoch: PartitionEpoch) {
         let mut inner = self.lock();
         if let Role::Leader(leader) = &mut inner.role
@@ -424,8 +428,10 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Where this follower stands; `None` if it does not follow `leader`. A damaged copy stands where no log ends: its
-    /// leader refuses that, so that the leader sees the follower and counts none of its records.
+    /// Returns this follower's fetch position, or `None` if it does not follow `leader`.
+    ///
+    /// A damaged replica fetches from [`DAMAGED`]. The leader rejects that offset, so it hears from the
+    /// follower without counting any of its records.
     pub(crate) fn follows(&self, leader: NodeId) -> Option<FollowerPosition> {
         let inner = self.lock();
         let is_following = matches!(inner.role, Role::Follower(Some(node)) if node == leader);
@@ -435,7 +441,8 @@ impl<E: Env> Partition<E> {
         match &inner.log {
             Ok(log) => {
                 let at = position(&inner, log);
-                // The leader counts on what is deleted here: a crash must not bring it back.
+                // Report only a checkpointed log start offset. The leader relies on deleted records staying
+                // deleted after a crash.
                 Some(FollowerPosition { log_start: at.log_start.min(inner.kept_start), ..at })
             }
             Err(offline) if offline.trouble != Trouble::Damaged => None,
@@ -448,15 +455,15 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Where the quorum's log stands here, if it is not led here.
+    /// Returns the position from which this node fetches the metadata log as a follower.
     pub(crate) fn follower_position(&self) -> Option<FollowerPosition> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         Some(position(&inner, log))
     }
 
-    /// Where this log must begin so that what was fetched fits: it is empty, and records were deleted there up to the
-    /// middle of a batch.
+    /// Returns the offset at which an empty log must restart so that `records` fit. This is needed when the
+    /// leader's log start offset falls in the middle of a batch.
     pub(crate) fn begins_within(&self, records: &Bytes) -> Option<Offset> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok().filter(|log| log.log_start() == log.log_end())?;
@@ -465,19 +472,22 @@ impl<E: Env> Partition<E> {
             .then(|| first.base_offset())
     }
 
-    /// Begins to follow again, after a while in which the leader may have compacted further.
+    /// Resumes following after a pause, during which the leader's compaction may have removed transaction
+    /// markers.
     pub(crate) fn resume_following(&self) {
         if let Ok(log) = &mut self.lock().log {
             log.resume_following();
         }
     }
 
-    /// Whether compaction has removed ends of transactions that are open here from what was fetched.
+    /// Returns the offset to truncate to if compaction may have removed from `records` the marker of a
+    /// transaction that is still open here.
     pub(crate) fn misses_markers(&self, records: &Bytes) -> Option<Offset> {
         self.lock().log.as_mut().ok()?.misses_markers(records)
     }
 
-    /// Takes what was fetched in `epoch`; the leader told its high watermark. Returns where the log ends then.
+    /// Appends records that were fetched in `epoch` and applies the leader's high watermark. Returns the new
+    /// log end offset.
     ///
     /// # Errors
     /// This broker no longer follows in that epoch, a batch does not fit, or the disk fails.
@@ -538,7 +548,8 @@ impl<E: Env> Partition<E> {
         self.submit(&mut inner);
         self.count(&inner, records.len() as u64);
         let end = inner.end()?;
-        // Batches that fit count. If none fits, return the error: the same batches would come again at once.
+        // Partial progress counts as success. If nothing was appended, return the error, or the fetcher would
+        // request the same batches again without a backoff.
         if let Some(code) = refused.filter(|_| end == before) {
             return Err(code);
         }
@@ -552,10 +563,10 @@ impl<E: Env> Partition<E> {
         Ok(end)
     }
 
-    /// Waits until everything up to `at` is kept here.
+    /// Waits until all records below `at` are persisted.
     ///
     /// # Errors
-    /// The log failed, or was cut below.
+    /// The log went offline or was truncated below `at`.
     pub(crate) async fn kept(&self, at: Offset) -> Result<(), ErrorCode> {
         let signal = Arc::new(Notify::new());
         loop {
@@ -573,15 +584,16 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Where this log must be cut so that it agrees with a leader whose `epoch` ends at `end`: at the end of the
-    /// largest epoch of its own that is no later (KIP-101, KIP-279).
+    /// Returns the offset to truncate to in order to match a leader whose `epoch` ends at `end`. It is the
+    /// end of the latest local epoch that is not after `epoch`, or `end` if that is lower (KIP-101, KIP-279).
     pub(crate) fn divergence(&self, epoch: LeaderEpoch, end: Offset) -> Offset {
         let inner = self.lock();
         let Ok(log) = &inner.log else { return end };
         log.epochs().end_of(epoch, log.log_end()).map_or(log.log_end(), |(_, own_end)| own_end).min(end)
     }
 
-    /// Begins to cut the log at `to`, following in `epoch`. Says whether the checkpoint must be written first.
+    /// Prepares to truncate the log to `to`, as a follower in `epoch`. Returns whether the checkpoint must be
+    /// written first.
     ///
     /// # Errors
     /// This broker no longer follows in that epoch, or the log is offline.
@@ -592,21 +604,21 @@ impl<E: Env> Partition<E> {
         }
         let is_quorum = matches!(inner.role, Role::Quorum { .. });
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
-        // The quorum's log begins from scratch behind a snapshot only where it does not go further already.
+        // The metadata log restarts at the end of a snapshot only if it does not already extend past it.
         if is_quorum && anew && to < log.log_end() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         let is_anew = anew || to < log.log_start();
         let is_above = log.lower_recovery_point(to);
-        // The checkpoint is true of the log before the cut, and of the one after it.
+        // The checkpoint must be valid for the log both before and after the truncation.
         inner.begins_at = is_anew.then_some(to.max(log.log_start()));
         inner.is_cutting = true;
         inner.is_above_checkpoint |= is_above;
         Ok(inner.is_above_checkpoint || is_anew)
     }
 
-    /// Notes whether the checkpoint was written that a cut needs. Without room for it nothing is cut, and the copy is as
-    /// good as before.
+    /// Handles the result of the checkpoint write that precedes a truncation. If the disk was full, nothing
+    /// is truncated and the replica stays usable.
     ///
     /// # Errors
     /// The checkpoint was not written.
@@ -617,10 +629,11 @@ impl<E: Env> Partition<E> {
         Ok(())
     }
 
-    /// Cuts the log at `to`, or begins it from scratch there; returns what must be synced before anything is appended.
+    /// Truncates the log to `to`. With `reset`, or if `to` is below the log start offset, empties the log and
+    /// restarts it there. Returns the files that must be synced before the next append.
     ///
     /// # Errors
-    /// As [`Partition::begin_cut`], or the disk fails.
+    /// Fails like [`Partition::begin_truncation`], or if the disk fails.
     pub(crate) fn cut(
         &self,
         epoch: LeaderEpoch,
@@ -635,7 +648,7 @@ impl<E: Env> Partition<E> {
         let is_quorum = matches!(inner.role, Role::Quorum { .. });
         let high_watermark = inner.high_watermark;
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
-        // The quorum's log may have grown since the cut was begun.
+        // The metadata log may have grown since `begin_truncation`.
         if is_quorum && anew && to < log.log_end() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
@@ -656,7 +669,7 @@ impl<E: Env> Partition<E> {
         Ok(set)
     }
 
-    /// The cut is on disk, or was given up.
+    /// Ends a truncation that has been synced or abandoned, and notifies all waiters.
     pub(crate) fn end_cut(&self) {
         let mut inner = self.lock();
         inner.is_cutting = false;

@@ -1,5 +1,5 @@
-//! Where a partition begins: records that are deleted, by a client or by retention. The leader decides, and its followers
-//! let their logs start where its log starts.
+//! Deletion of records, by retention or at a client's request. The leader advances its log start offset, and
+//! the followers adopt it.
 
 use ottla_core::{
     env::Env,
@@ -15,11 +15,11 @@ use ottla_core::{
 use super::Partition;
 
 impl<E: Env> Partition<E> {
-    /// Moves the log's start to `to`, or to the high watermark where `to` is -1. The caller makes it
-    /// durable. Returns the log's start.
+    /// Advances the log start offset to `to`, or to the high watermark if `to` is -1, and returns the new
+    /// value. The caller must make it durable.
     ///
     /// # Errors
-    /// The log is offline, or `to` lies beyond the high watermark.
+    /// The log is offline, another broker leads, or `to` is below -1 or past the high watermark.
     pub(crate) fn delete_records(&self, to: i64) -> Result<Offset, ErrorCode> {
         let mut inner = self.lock();
         let positions = inner.led()?;
@@ -33,15 +33,15 @@ impl<E: Env> Partition<E> {
         Ok(log.log_start())
     }
 
-    /// The log's size in bytes, and how many committed records are not here yet; `None` if it is offline.
+    /// Returns the log's size in bytes and its lag behind the high watermark, or `None` if it is offline.
     pub(crate) fn size_and_lag(&self) -> Option<(u64, i64)> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         Some((log.size_bytes(), (inner.high_watermark - log.log_end()).max(0)))
     }
 
-    /// Removes what retention lets go, if this broker leads, and producers that were silent for too long; nothing is removed by
-    /// time where no `time` is given. Returns whether segments lie below the log's start now.
+    /// Expires idle producers and, on the leader, applies retention. Nothing expires by age if `time` is
+    /// `None`. Returns whether any segments now lie below the log start offset.
     pub(crate) fn retain(&self, time: Option<RetentionTime>, producer_expiration_ms: i64) -> bool {
         let mut inner = self.lock();
         let (leads, high_watermark) = (inner.leads(), inner.high_watermark);
@@ -60,7 +60,7 @@ impl<E: Env> Partition<E> {
         log.has_segments_below_start()
     }
 
-    /// Follows the log's start of the leader, as far as this log is committed.
+    /// Adopts the leader's log start offset, capped at the local high watermark.
     pub(crate) fn follow_log_start(&self, start: Offset) {
         let mut inner = self.lock();
         let to = start.min(inner.high_watermark);
@@ -77,7 +77,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Takes segments below the durable start out of the log; returns the files to remove later.
+    /// Removes the segments below the durable log start offset from the log, and returns their files for
+    /// later deletion.
     pub(crate) fn delete_segments(&self, durable_start: Offset, now: Timestamp) -> Vec<String> {
         let mut inner = self.lock();
         let durable_start = durable_start.min(inner.kept_start);

@@ -1,5 +1,5 @@
-//! The state that all partitions of a directory share: its room, their traffic, and the queues in which they wait for its
-//! flusher. Partitions enter the queues, and the flusher takes them out.
+//! The state that all partitions of a log directory share: free disk space, traffic counters and the
+//! flusher's queues. Partitions add themselves to the queues, and the flusher drains them.
 
 use std::{
     sync::{
@@ -29,11 +29,11 @@ pub(crate) struct Shared<E: Env> {
     pub(crate) room: Room<E>,
     pub(crate) times: DiskTimes,
     pub(crate) queues: Queues<E>,
-    /// Told when a copy turns out to be damaged while it is served.
+    /// Notified when a replica needs a retry or a repair while the broker is running.
     pub(crate) damaged: Arc<Notify>,
     /// The traffic of all partitions together.
     pub(crate) traffic: Traffic,
-    /// The same by topic, as of the last look at it.
+    /// The traffic of each topic, as of the last metrics scrape.
     pub(crate) topic_traffic: Mutex<TopicTraffic>,
 }
 
@@ -56,20 +56,20 @@ pub(crate) struct Queues<E: Env> {
     /// Partitions that wait for a sync.
     pub(in crate::storage) dirty: Backlog<Arc<Partition<E>>>,
     pub(in crate::storage) wake: Notify,
-    /// A partition could not open what is to be synced.
+    /// Set when a partition lacked the resources to open the files that it needs to sync.
     pub(in crate::storage) is_exhausted: AtomicBool,
     /// Partitions that the last checkpoint does not cover.
     pub(in crate::storage) touched: Backlog<Arc<Partition<E>>>,
     pub(in crate::storage) wake_checkpoint: Notify,
-    /// Records synced since the last checkpoint, in bytes.
+    /// The bytes appended since the last checkpoint, as weighted by `Partition::count`.
     pub(in crate::storage) synced_bytes: AtomicU64,
-    /// Partitions that have records, and of which no checkpoint says so.
+    /// Partitions whose first records are not covered by any checkpoint yet.
     pub(in crate::storage) young: Backlog<Arc<Partition<E>>>,
     pub(in crate::storage) wake_young: Notify,
-    /// Partitions that are to be synced by then.
+    /// Partitions that wait for a `flush.ms` sync, each with its deadline.
     pub(in crate::storage) aging: Backlog<(Mono, Arc<Partition<E>>)>,
     pub(in crate::storage) wake_aging: Notify,
-    /// A high watermark has risen that the log alone does not tell.
+    /// Set when a high watermark has advanced that recovery could not derive from the local log.
     pub(in crate::storage) has_risen: AtomicBool,
     pub(in crate::storage) wake_risen: Notify,
 }
@@ -93,41 +93,41 @@ impl<E: Env> Queues<E> {
         }
     }
 
-    /// Queues a partition for the next round, unless its mark says that it waits already.
+    /// Queues a partition for the next sync round, unless it is already queued.
     pub(super) fn enqueue(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
         if 0 < self.dirty.enter(mark, || partition.clone()) {
             self.wake.notify_one();
         }
     }
 
-    /// The same, after a pause: the process has no descriptor for what is to be synced.
+    /// Queues a partition for a sync after a pause, because the process has run out of file descriptors.
     pub(super) fn enqueue_later(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
         self.is_exhausted.store(true, Ordering::Relaxed);
         self.enqueue(mark, partition);
     }
 
-    /// Lets a partition be synced after a while, unless its mark says that it will be.
+    /// Schedules a sync of the partition after the given delay, unless one is already scheduled.
     pub(super) fn ages(&self, mark: &Mark, partition: &Arc<Partition<E>>, after: Duration) {
         if 0 < self.aging.enter(mark, || (self.env.now() + after, partition.clone())) {
             self.wake_aging.notify_one();
         }
     }
 
-    /// Notes a partition for the next checkpoint, unless its mark says that it is noted already.
+    /// Queues a partition for the next checkpoint, unless it is already queued.
     pub(super) fn touch(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
         if self.touched.enter(mark, || partition.clone()) == 1 {
             self.wake_checkpoint.notify_one();
         }
     }
 
-    /// Notes a partition that has its first records, unless its mark says that it is noted already.
+    /// Queues a partition for its first checkpoint, unless it is already queued.
     pub(super) fn begins(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
         if 0 < self.young.enter(mark, || partition.clone()) {
             self.wake_young.notify_one();
         }
     }
 
-    /// The high watermark of a partition with several replicas has risen.
+    /// Notifies the flusher that the high watermark of a replicated partition has advanced.
     pub(super) fn rises(&self) {
         if !self.has_risen.load(Ordering::Relaxed) && !self.has_risen.swap(true, Ordering::Relaxed) {
             self.wake_risen.notify_one();
@@ -142,7 +142,8 @@ impl<E: Env> Queues<E> {
         }
     }
 
-    /// Drops the queued partitions, and takes no more: they hold the queues, and the queues hold them.
+    /// Empties and closes the queues. This breaks the reference cycle between the queues and their
+    /// partitions.
     pub(in crate::storage) fn close(&self) {
         drop((self.dirty.close(), self.touched.close(), self.young.close(), self.aging.close()));
     }

@@ -1,4 +1,4 @@
-//! How a replica stands at one moment, for the checks of the simulation.
+//! A snapshot of a replica's state, for the simulator's checkers.
 
 use ottla_core::{
     env::Env,
@@ -7,36 +7,37 @@ use ottla_core::{
 
 use super::{Partition, replication::Role};
 
-/// A replica at one moment.
+/// A snapshot of a replica's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaState {
     /// The topic's id.
     pub topic_id: Uuid,
     /// The topic's name.
     pub topic: TopicName,
-    /// The partition's number.
+    /// The partition's index in its topic.
     pub index: PartitionIndex,
-    /// The leader epoch that it knows.
+    /// The latest leader epoch that the replica knows.
     pub epoch: LeaderEpoch,
-    /// Whether it leads.
+    /// Whether the replica is the leader.
     pub leads: bool,
-    /// How often its log was cut since it was opened.
+    /// The number of truncations since the log was opened.
     pub cuts: u64,
-    /// Where its log starts.
+    /// The log start offset.
     pub log_start: Offset,
-    /// Where its log ends.
+    /// The log end offset.
     pub log_end: Offset,
-    /// Where what can be read of it ends.
+    /// The end offset of the completed writes, which can be read.
     pub readable_end: Offset,
-    /// Where what is kept of it ends.
+    /// The end offset of the records that the replica may acknowledge. They are synced or, if the topic does
+    /// not sync every write, at least written.
     pub kept_end: Offset,
     /// The replica's high watermark.
     pub high_watermark: Offset,
-    /// Of a leader: who counts as in sync.
+    /// On a leader, the in-sync replicas together with any proposed additions.
     pub maximal_in_sync: Vec<i32>,
-    /// Of a leader: the replicas of its unanswered proposal, each with the broker epoch that it means.
+    /// On a leader, the replicas in its pending proposal, each with its broker epoch.
     pub proposed: Vec<(i32, BrokerEpoch)>,
-    /// Of a leader: the partition's epoch that it uses, which may be older than what its node has replayed.
+    /// On a leader, the partition epoch in use. It may be older than the one in the node's replayed metadata.
     pub partition_epoch: Option<i32>,
 }
 

@@ -1,4 +1,4 @@
-//! How much clients write to a partition and read from it.
+//! Counters of the produce and fetch traffic of partitions and topics.
 
 use std::{
     collections::BTreeMap,
@@ -7,7 +7,7 @@ use std::{
 
 use ottla_core::types::PartitionId;
 
-/// Counts since the broker began to hold the partition.
+/// The traffic since the broker began to host the partition.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     /// Records that were appended, and the size of their batches.
@@ -19,7 +19,7 @@ pub(crate) struct Traffic {
     reads: [AtomicU64; 2],
 }
 
-/// The counts at one moment.
+/// A snapshot of the traffic counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TrafficCounts {
     pub(crate) records: u64,
@@ -44,7 +44,8 @@ impl std::ops::AddAssign for TrafficCounts {
 }
 
 impl TrafficCounts {
-    /// The counts since `before`; all of them if the broker holds the partition again.
+    /// Returns the increase since `before`. If the counters were reset because the partition left this broker
+    /// and came back, returns their full values.
     fn since(self, before: TrafficCounts) -> TrafficCounts {
         let rest = |now: u64, before: u64| now.checked_sub(before);
         let since = || {
@@ -62,8 +63,8 @@ impl TrafficCounts {
     }
 }
 
-/// The traffic of each topic. It never falls, though partitions go to other brokers: a counter that falls counts as one that began
-/// again, with all that is left of it.
+/// The traffic of each topic. The totals never decrease when a partition is reassigned, because monitoring
+/// systems treat a decrease as a counter reset and would count the remainder twice.
 #[derive(Debug, Default)]
 pub(crate) struct TopicTraffic {
     seen: BTreeMap<PartitionId, TrafficCounts>,
@@ -71,7 +72,7 @@ pub(crate) struct TopicTraffic {
 }
 
 impl TopicTraffic {
-    /// Adds the counts of a partition.
+    /// Adds a partition's traffic since the previous call to its topic's totals.
     pub(crate) fn take_in(&mut self, topic: &str, partition: PartitionId, counts: TrafficCounts) {
         let before = self.seen.insert(partition, counts).unwrap_or_default();
         if !self.topics.contains_key(topic) {
@@ -95,7 +96,7 @@ fn add(counter: &AtomicU64, count: u64) {
     counter.fetch_add(count, Ordering::Relaxed);
 }
 
-/// The records of a batch that was appended.
+/// The record count and size of an appended batch.
 #[derive(Clone, Copy)]
 pub(super) struct Written {
     pub(super) records: u64,
@@ -103,7 +104,7 @@ pub(super) struct Written {
 }
 
 impl Traffic {
-    /// A request has written so many records and bytes; `None` if it was refused.
+    /// Counts a produce request. `appended` is `None` if the batch was rejected.
     pub(super) fn wrote(&self, appended: Option<Written>) {
         add(&self.writes[0], 1);
         match appended {
@@ -138,7 +139,7 @@ impl Traffic {
 }
 
 impl<E: ottla_core::env::Env> super::Partition<E> {
-    /// A consumer's fetch has got so many bytes of this partition; `None` if it was refused.
+    /// Counts a consumer's fetch of this partition. `bytes` is `None` if the fetch was rejected.
     pub(crate) fn was_read(&self, bytes: Option<u64>) {
         self.traffic.read(bytes);
         self.shared.traffic.read(bytes);
@@ -164,7 +165,7 @@ mod tests {
             [0, 1].map(|index| PartitionId { topic: Default::default(), index: PartitionIndex(index) });
         traffic.take_in("t", first, all(10));
         traffic.take_in("t", second, all(5));
-        // One goes to another broker, and comes back with counts that begin from scratch.
+        // The first partition is reassigned to another broker, and comes back with its counters reset.
         traffic.keep(|_| true, |partition| *partition == second);
         traffic.take_in("t", second, all(7));
         traffic.take_in("t", first, all(1));

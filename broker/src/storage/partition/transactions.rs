@@ -1,4 +1,4 @@
-//! The transactions that write to a partition: which of them their coordinators have let in, and how each ends.
+//! Transactions on a partition: verifying them with their coordinators, and appending their markers.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,16 +17,19 @@ use super::{Appended, Partition};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ending {
     pub(crate) producer: ProducerId,
-    /// The producer's epoch; from version 2 on a later one than that of its records.
+    /// The producer epoch. From transaction version 2 on, it is later than the epoch of the transaction's
+    /// records.
     pub(crate) epoch: i16,
     pub(crate) marker: Marker,
-    /// The version of the protocol.
+    /// The transaction protocol version.
     pub(crate) version: i8,
 }
 
-/// Producers whose transactions are being verified with their coordinators, or were and have written nothing yet, by id and
-/// epoch. The marker of a transaction takes its guard away: a batch that comes behind it would begin a transaction that nobody
-/// ends.
+/// Verification guards, by producer id and epoch, for transactions that are being verified with their
+/// coordinators or have been verified.
+///
+/// A transaction's marker removes its guard. A batch that arrived after the marker would otherwise begin a
+/// hanging transaction.
 #[derive(Default)]
 pub(crate) struct Verified {
     guards: BTreeMap<(ProducerId, i16), Guard>,
@@ -35,17 +38,18 @@ pub(crate) struct Verified {
 
 struct Guard {
     number: u64,
-    /// The requests that took the guard and were not refused.
+    /// The number of requests that took the guard and were not rejected.
     holders: usize,
 }
 
 impl Verified {
-    /// The partition has another leader, or another epoch: markers may come that this broker does not see.
+    /// Drops all guards when the leader or its epoch changes, because markers may then be written that this
+    /// broker does not see.
     pub(super) fn forget(&mut self) {
         self.guards.clear();
     }
 
-    /// Returns the producer's guard. Requests that are on their way at the same time share it.
+    /// Returns the producer's guard. Concurrent requests share it.
     fn take(&mut self, producer: ProducerId, epoch: i16) -> u64 {
         self.count += 1;
         let guard = self.guards.entry((producer, epoch)).or_insert(Guard { number: self.count, holders: 0 });
@@ -62,8 +66,9 @@ impl Verified {
         }
     }
 
-    /// A marker ends the transactions of a producer up to its epoch. From version 2 on that is the epoch of the next one, which
-    /// may have been asked for already.
+    /// Removes the producer's guards up to the marker's epoch. From transaction version 2 on, the marker
+    /// carries the epoch of the next transaction. That epoch's guard stays, because its verification may have
+    /// begun already.
     fn end(&mut self, ending: &Ending) {
         let last = if 2 <= ending.version { ending.epoch.saturating_sub(1) } else { ending.epoch };
         let ended = (ending.producer, i16::MIN)..=(ending.producer, last);
@@ -72,8 +77,8 @@ impl Verified {
         }
     }
 
-    /// Whether a batch belongs to a transaction that is open, or whose coordinator was asked; one outside of any transaction
-    /// cannot come while one is open.
+    /// Whether a batch may be appended. A transactional batch needs an open transaction or a valid guard. A
+    /// non-transactional batch is rejected while its producer has an open transaction.
     pub(super) fn may_append(
         &self,
         batch: &BatchView<'_>,
@@ -94,7 +99,8 @@ impl Verified {
 }
 
 impl<E: Env> Partition<E> {
-    /// A guard for a producer whose coordinator is to be asked before it writes; `None` if its transaction is open here.
+    /// Returns a guard for a producer whose transaction must be verified with its coordinator, or `None` if
+    /// the transaction is already open here.
     pub(crate) fn guard(&self, producer: ProducerId, epoch: i16) -> Option<u64> {
         let mut inner = self.lock();
         if inner.log.as_ref().is_ok_and(|log| log.producers().is_open_in(producer, epoch)) {
@@ -103,20 +109,22 @@ impl<E: Env> Partition<E> {
         Some(inner.verified.take(producer, epoch))
     }
 
-    /// Gives back the guard of a request that was refused: no marker would take it away.
+    /// Releases the guard of a rejected request, because no marker would ever remove it.
     pub(crate) fn release(&self, producer: ProducerId, epoch: i16, guard: Option<u64>) {
         self.lock().verified.release(producer, epoch, guard);
     }
 
-    /// Whether a producer has written here, as far as that is known.
+    /// Whether the log has producer state for `producer`.
     pub(crate) fn knows(&self, producer: ProducerId) -> bool {
         self.lock().log.as_ref().is_ok_and(|log| log.producers().is_known(producer))
     }
 
-    /// Ends a producer's transaction; returns the marker's place, or the log's end if the marker came before.
+    /// Appends the marker that ends a producer's transaction, unless it is a duplicate. Returns the log end
+    /// in either case.
     ///
     /// # Errors
-    /// Another broker leads, or does in `led_in`; too few replicas are in sync; or the marker is out of date.
+    /// Another broker leads, the leader epoch is not `led_in`, too few replicas are in sync, or the marker is
+    /// stale.
     pub(crate) fn append_marker(
         self: &Arc<Self>,
         ending: &Ending,
@@ -145,7 +153,7 @@ impl<E: Env> Partition<E> {
         Ok(Appended { base: end, end, epoch: leader_epoch, log_start, append_time: -1 })
     }
 
-    /// The producers that have written here, as tools describe them. Followers answer too (KIP-664).
+    /// Returns the active producers for `DescribeProducers`, which followers also serve (KIP-664).
     ///
     /// # Errors
     /// The log is offline.

@@ -1,12 +1,17 @@
-//! How a partition handles trouble: whether its log can be used, and who is told.
+//! Storage error handling: when a partition goes offline, and what its clients see.
 //!
-//! A read that gives what cannot be concerns one copy. Where others have the records this copy goes offline as *damaged*:
-//! the controller lets another replica lead, and the copy is fetched again. The only copy stays, and its reader is told.
-//! A read that fails is tried again for some seconds first: a disk behind a network fails for a moment, and then for all
-//! copies at once. A write that fails concerns the disk: the partition goes offline as *failing*, and the broker leads
-//! nothing until it is started again. Where somebody has removed the files of one log, only that copy is gone. A full disk, or
-//! a lack of descriptors, is not a verdict on either: a log that could not be made, opened or written for that reason is opened
-//! once it can be.
+//! A read that returns corrupt data affects only this replica. If another broker has the records, the replica
+//! goes offline as *damaged*, the controller elects another leader, and the replica is rebuilt. A sole
+//! replica stays online and returns an error to the reader.
+//!
+//! A read that fails is first retried for a few seconds, because network storage can fail briefly for all
+//! replicas at once.
+//!
+//! A failed write counts against the whole disk. The partition goes offline as *failing*, and the broker
+//! leads no partitions until it restarts. If the files of one log were removed, only that replica is lost.
+//!
+//! A full disk or a shortage of file descriptors does not mean that the disk or the replica is bad. A log
+//! that could not be created, opened or written for such a reason is reopened when the shortage ends.
 
 use std::{
     io,
@@ -29,21 +34,21 @@ use tokio::sync::Notify;
 
 use super::{Inner, Partition, replication::Role};
 
-/// The troubles that a partition has met and is still online with.
+/// The storage errors that a partition has had without going offline.
 pub(super) struct Troubles {
-    /// Told when a copy is to be looked after while it is served.
+    /// Notified when a replica needs a retry or a repair while the broker is running.
     damaged: Arc<Notify>,
-    /// How often it was logged, or would have been.
+    /// The number of errors, including those that were not logged.
     count: u32,
-    /// Where a read has failed that is tried again, and how often it was.
+    /// The offset of a failed read that is being retried, and the number of retries so far.
     unread: Option<(Offset, u32)>,
-    /// An offset that the disk cannot read, however often it is tried, and no other broker has.
+    /// An offset that is permanently unreadable here and that no other in-sync replica has.
     lost: Option<Offset>,
-    /// The last offset of the metadata log that could not be read.
+    /// The highest offset of the metadata log that could not be read.
     pub(super) flaw: Option<Offset>,
-    /// The segment that was last found emptied.
+    /// The offset at which the active segment was last found to have been emptied.
     hole: Option<Offset>,
-    /// A leader lacked acknowledged records that this copy has.
+    /// Set once this replica has refused to truncate acknowledged records that its leader lacked.
     has_rescued: bool,
 }
 
@@ -52,7 +57,7 @@ impl Troubles {
         Troubles { damaged, count: 0, unread: None, lost: None, flaw: None, hole: None, has_rescued: false }
     }
 
-    /// Logs the first, the second, the fourth, the eighth and so on: a client may ask again and again.
+    /// Logs only the first, second, fourth, eighth error and so on, because a client may retry indefinitely.
     pub(super) fn log(&mut self, what: &str) {
         self.count = self.count.saturating_add(1);
         if self.count.is_power_of_two() {
@@ -61,43 +66,47 @@ impl Troubles {
     }
 }
 
-/// The pause before a read that has failed is tried again.
+/// The delay before a failed read is retried.
 pub(crate) const READ_PAUSE: Duration = Duration::from_secs(1);
-/// After how many reads one has its first checksum checked. A reader that meets a wrong one asks for the same batch again and again,
-/// and is helped before the next scrub.
+/// One read in this many verifies the checksum of its first batch. A consumer that gets a bad checksum keeps
+/// fetching the same batch, so sampling detects the corruption before the next scrub.
 const SUMS_EVERY: u32 = 50;
-/// How often a read that failed is tried again before the copy is given up.
+/// The number of times a failed read is retried before the replica is abandoned.
 const READS_AGAIN: u32 = 5;
-/// How often opening a log is tried again before the copy is given up: a disk behind a network may take a moment.
+/// The number of times opening a log is retried before the replica is abandoned. Network storage may need
+/// time to recover.
 const OPENS_AGAIN: u32 = 10;
-/// How many reads look at every byte after one could not be sent: they read twice.
+/// The number of reads that check every byte after a send has hit a read error. It is limited because they
+/// read the data twice.
 const CAREFUL_READS: u32 = 1_000;
 
-/// A partition whose log cannot be used; its checkpoints keep what they said of it.
+/// The state of a partition whose log cannot be used. Its checkpoint entries keep their last values.
 #[derive(Clone, Debug)]
 pub(crate) struct Offline {
-    /// The failure, in words.
+    /// A description of the failure.
     pub(crate) why: String,
     /// The last recovery point.
     pub(crate) recovery_point: Offset,
-    /// The last log start.
+    /// The last log start offset.
     pub(crate) log_start: Offset,
-    /// Why the log cannot be used: a disk that fails will fail others, and where something was missing the log is opened
-    /// again.
+    /// The kind of error. A failing disk affects other partitions too, whereas after a resource shortage the
+    /// log is reopened.
     pub(crate) trouble: Trouble,
-    /// The partition was never made here: a directory of its name is another's.
+    /// Whether the partition was never created here. A directory with its name then belongs to another
+    /// partition.
     pub(crate) is_unmade: bool,
-    /// The disk failed when the log was made, opened or cut, and not since: that is tried again.
+    /// Whether the disk failed only while creating, opening or truncating the log. Opening it is then
+    /// retried.
     pub(crate) may_open: bool,
-    /// How often it was.
+    /// The number of failed attempts to reopen the log.
     pub(crate) tries: u32,
-    /// File permissions keep the log from being opened. The disk itself may be sound.
+    /// Whether file permissions prevent opening the log. The disk itself may be healthy.
     pub(crate) is_forbidden: bool,
-    /// The advice to an operator, if no other broker has the partition.
+    /// Advice for the operator, in case no other broker has the partition.
     pub(crate) way_out: &'static str,
 }
 
-/// The lines of a log in the directory's checkpoints.
+/// A log's entries in the directory's checkpoint files.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Checkpointed {
     pub(crate) recovery_point: Offset,
@@ -105,7 +114,7 @@ pub(crate) struct Checkpointed {
 }
 
 impl Offline {
-    /// A log that was in use.
+    /// Creates the state for a log that failed while in use.
     pub(crate) fn new(why: impl Into<String>, trouble: Trouble, known: Checkpointed) -> Offline {
         let Checkpointed { recovery_point, log_start } = known;
         Offline {
@@ -121,32 +130,36 @@ impl Offline {
         }
     }
 
-    /// Whether file permissions have refused all tries to open the log.
+    /// Whether every attempt to open the log has failed because of file permissions.
     pub(crate) fn stays_forbidden(&self) -> bool {
         self.is_forbidden && OPENS_AGAIN <= self.tries
     }
 
-    /// A log that could not be opened.
+    /// Creates the state for a log that could not be opened.
     pub(crate) fn unopened(why: impl Into<String>, trouble: Trouble, known: Checkpointed) -> Offline {
         Offline { may_open: trouble == Trouble::Failing, ..Offline::new(why, trouble, known) }
     }
 }
 
 impl<E: Env> Partition<E> {
-    /// Takes the partition offline: its disk failed.
+    /// Takes the partition offline after a disk failure.
     pub(crate) fn fail(&self, why: &str) {
         self.lock().fail(why);
     }
 
-    /// Takes the partition out of use: it was deleted, has moved, or is fetched again. Clients are to look for its leader.
+    /// Takes the partition out of service because it was deleted or reassigned, or is being rebuilt. Clients
+    /// get an error that makes them look up the leader.
     pub(crate) fn leave(&self, why: &str) {
         let mut inner = self.lock();
         inner.role = Role::Follower(None);
         inner.fail(why);
     }
 
-    /// Whether this copy keeps the acknowledged records from `from` on, which its leader lacks. It does after an election
-    /// that `is_clean`, and from then on: once others have caught up with that leader, this may be the last copy.
+    /// Decides whether this replica retains the acknowledged records, starting at `from`, that its leader
+    /// lacks.
+    ///
+    /// It does so after a clean election (`is_clean`) and from then on. Once the other followers have caught
+    /// up with that leader, this may be the last replica that has the records.
     pub(crate) fn rescues(&self, from: Offset, leader: NodeId, is_clean: bool) -> bool {
         let troubles = &mut self.lock().troubles;
         troubles.has_rescued |= is_clean;
@@ -161,12 +174,13 @@ impl<E: Env> Partition<E> {
         troubles.has_rescued
     }
 
-    /// Why the log is offline, if it is.
+    /// Returns the reason why the log is offline, or `None` if it is online.
     pub(crate) fn offline(&self) -> Option<String> {
         self.lock().log.as_ref().err().map(|offline| offline.why.clone())
     }
 
-    /// Looks whether the file is in its place that records are appended to: what is written to a removed one is lost.
+    /// Checks that the active segment has not been removed or emptied, because writes to a removed file are
+    /// lost.
     pub(crate) fn check_place(&self) {
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return };
@@ -191,22 +205,24 @@ impl<E: Env> Partition<E> {
         self.lock().log.is_err()
     }
 
-    /// Whether the copy is damaged: it could not be opened or read, and the disk is not known to fail.
+    /// Whether the replica is damaged, meaning that it could not be opened or read although the disk is not
+    /// known to be failing.
     pub(crate) fn is_damaged(&self) -> bool {
         self.lock().log.as_ref().is_err_and(|offline| offline.trouble == Trouble::Damaged)
     }
 
-    /// The state of a log whose disk has failed, when it was opened or since.
+    /// Returns the offline state if the disk failed, either while opening the log or later.
     pub(crate) fn failing(&self) -> Option<Offline> {
         self.lock().log.as_ref().err().filter(|offline| offline.trouble == Trouble::Failing).cloned()
     }
 
-    /// Whether the partition was never made here, so that a directory of its name is another's.
+    /// Whether the partition was never created here. A directory with its name then belongs to another
+    /// partition.
     pub(crate) fn is_unmade(&self) -> bool {
         self.lock().log.as_ref().is_err_and(|offline| offline.is_unmade)
     }
 
-    /// The state of a log that could not be made or opened, and may be soon.
+    /// Returns the offline state if the log could not be created or opened but a retry may succeed.
     pub(crate) fn unopened(&self) -> Option<Offline> {
         let inner = self.lock();
         let offline = inner.log.as_ref().err()?;
@@ -214,8 +230,11 @@ impl<E: Env> Partition<E> {
         is_for_now.then(|| offline.clone())
     }
 
-    /// Notes that the log could not be opened once more. A copy that `others` have is given up after some tries: while its disk
-    /// counts as failing, this broker leads nothing, and one bad sector would keep it so.
+    /// Records another failed attempt to open the log.
+    ///
+    /// If other brokers have the partition (`others`), the replica is abandoned after [`OPEN_RETRIES`]
+    /// attempts. A broker leads no partitions while its disk counts as failing, and one bad sector would
+    /// otherwise keep it in that state.
     pub(crate) fn still_unopened(&self, others: bool) {
         let mut inner = self.lock();
         let Err(offline) = &mut inner.log else { return };
@@ -230,11 +249,11 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Looks whether what was found for a reader from `from` lies there undamaged; what is damaged behind the first batch is
-    /// left out. Called without the lock, as the disk may have to be waited for.
+    /// Validates a slice that was read at `from`, and shortens it to exclude any corruption after the first
+    /// batch. Call this without the lock, because it may block on the disk.
     ///
     /// # Errors
-    /// The first batch is damaged, or the disk cannot read.
+    /// The first batch is damaged, or a disk read fails.
     pub(super) fn checked(
         &self,
         from: Offset,
@@ -256,7 +275,8 @@ impl<E: Env> Partition<E> {
         if check(&mut slice).is_ok() {
             return Ok(Some(slice));
         }
-        // The log may have been cut meanwhile. Under the lock it stays as it is, so one batch is looked at again.
+        // The log may have been truncated meanwhile. Check the first batch again under the lock, where the
+        // log cannot change.
         let mut inner = self.lock();
         let end = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?.completed_end();
         let Some(mut slice) = inner.read_to(end, from, 0, true)? else { return Ok(None) };
@@ -266,7 +286,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Notes that the disk could not read a part of what a reader was sent. A reader that asks again gets what lies before it.
+    /// Records a disk read error that occurred while sending a response. When the reader retries, it gets the
+    /// records before the unreadable part.
     pub(crate) fn cannot_send(&self, e: &io::Error) {
         self.careful.store(CAREFUL_READS, Ordering::Relaxed);
         let mut inner = self.lock();
@@ -274,7 +295,8 @@ impl<E: Env> Partition<E> {
         inner.troubles.log(&what);
     }
 
-    /// Looks at the batch at `from`, which a follower has refused again and again: its checksum may be wrong here.
+    /// Verifies the batch at `from` after a follower has rejected it repeatedly, because it may be corrupt on
+    /// this disk.
     pub(crate) fn check_refused(&self, from: Offset) {
         let mut inner = self.lock();
         let Ok(end) = inner.log.as_ref().map(Log::completed_end) else { return };
@@ -285,7 +307,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Checks a batch of a log of our own: nobody else looks at its checksum.
+    /// Verifies the checksum of a batch from an internal log, since there is no client that would do so.
     ///
     /// # Errors
     /// The batch is damaged.
@@ -302,18 +324,18 @@ impl<E: Env> Partition<E> {
         self.lock().lacks_records()
     }
 
-    /// Whether a read has failed that is to be tried again.
+    /// Whether a failed read is waiting to be retried.
     pub(crate) fn is_unread(&self) -> bool {
         let inner = self.lock();
         inner.log.is_ok() && inner.troubles.unread.is_some()
     }
 
-    /// Tries a read again that has failed; after some such tries the copy is given up.
+    /// Retries a failed read. After [`READ_RETRIES`] attempts, the failure is treated as permanent.
     pub(crate) fn read_again(&self) {
         let mut inner = self.lock();
         let (Some((from, tries)), Ok(log)) = (inner.troubles.unread, &inner.log) else { return };
         let end = log.completed_end();
-        // Retention or a cut may have removed what was read.
+        // Retention or truncation may have removed the offset meanwhile.
         let from = from.clamp(log.log_start(), end);
         let read = log.read(from, 0, true, end).and_then(|slice| {
             slice.map_or(Ok(()), |mut slice| slice.check(from).and_then(|()| slice.check_readable()))
@@ -327,7 +349,8 @@ impl<E: Env> Partition<E> {
         inner.cannot_read(from, &e);
     }
 
-    /// Begins to read a segment through that begins at `from` or later. What cannot be opened now is read the next time.
+    /// Starts to scrub the next segment that begins at or after `from`. A segment that cannot be opened now
+    /// is left for the next scrub.
     pub(crate) fn scrub(&self, from: Offset) -> Option<Scrub<E::Disk>> {
         let mut inner = self.lock();
         let log = inner.log.as_ref().ok()?;
@@ -341,7 +364,7 @@ impl<E: Env> Partition<E> {
         })
     }
 
-    /// Notes that a segment could not be read through.
+    /// Handles an error that occurred while scrubbing a segment.
     pub(crate) fn scrub_failed(&self, scrub: &Scrub<E::Disk>, e: &io::Error) {
         let mut inner = self.lock();
         if !inner.log.as_ref().is_ok_and(|log| log.generation() == scrub.generation) {
@@ -363,7 +386,7 @@ impl<E: Env> Inner<E> {
         self.take_offline(why, Trouble::Failing);
     }
 
-    /// Reports damage in the file at `from`.
+    /// Reports corruption in the segment that contains `from`.
     fn found_damaged(&mut self, from: Offset, e: &io::Error) -> ErrorCode {
         let file = self.log.as_ref().map_or_else(|_| String::new(), |log| log.file_of(from));
         self.cannot_read(from, &io::Error::new(e.kind(), format!("{file} is damaged: {e}")))
@@ -375,7 +398,8 @@ impl<E: Env> Inner<E> {
         self.log.as_ref().is_ok_and(|log| lost.is_some_and(|lost| log.log_start() <= lost))
     }
 
-    /// Reads again what no other broker had: the disk may have failed for a while alone.
+    /// Rereads the offset that was considered lost and returns whether it is readable now. The disk failure
+    /// may have been temporary.
     pub(super) fn has_found_records(&mut self) -> bool {
         let (Some(lost), Ok(log)) = (self.troubles.lost, &self.log) else { return false };
         let found = log.read(lost, 0, true, log.completed_end());
@@ -390,19 +414,19 @@ impl<E: Env> Inner<E> {
         is_sound
     }
 
-    /// Whether a write of the metadata log had no room, and is to be made again.
+    /// Whether a write to the metadata log is waiting for disk space.
     pub(super) fn lacks_room(&self) -> bool {
         self.log.as_ref().is_ok_and(Log::lacks_room)
     }
 
-    /// Takes the log offline after a write that failed. One that had no room is half done at most: the log is opened again,
-    /// and ends where what was written ends.
+    /// Takes the log offline after a failed write. A write that ran out of disk space may be partial, so the
+    /// log is reopened and then ends after the last complete batch.
     pub(super) fn write_failed(&mut self, e: &io::Error) {
         self.give_up_half_done("writing", e);
     }
 
-    /// Gives the log up after a step that cannot be tried again, as it may be half done. Where the disk itself is sound, the log
-    /// is opened again.
+    /// Takes the log offline after an operation that may be half done and so cannot be retried. If the disk
+    /// itself is healthy, the log is reopened later.
     fn give_up_half_done(&mut self, doing: &str, e: &io::Error) {
         let why = format!("{doing} failed: {e}");
         if self.has_lost_files(&why, e) {
@@ -424,7 +448,8 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Gives the copy up if its files are gone; says whether that is so. The disk itself is sound.
+    /// Abandons the replica if its files are missing, and returns whether they are. This does not count as a
+    /// disk failure.
     fn has_lost_files(&mut self, what: &str, e: &io::Error) -> bool {
         let is_lost = e.kind() == io::ErrorKind::NotFound && !matches!(self.role, Role::Quorum { .. });
         if is_lost && self.log.is_ok() {
@@ -445,7 +470,8 @@ impl<E: Env> Inner<E> {
 
     fn take_offline(&mut self, why: &str, trouble: Trouble) {
         let Ok(log) = &self.log else { return };
-        // The log is opened again by what the directory's checkpoints say: a full disk may not have taken the last ones.
+        // Reopening must use the offsets in the checkpoint files, because a full disk may have rejected newer
+        // ones.
         let kept = Checkpointed {
             recovery_point: log.recovery_point().min(self.kept_recovery_point),
             log_start: log.log_start().min(self.kept_start),
@@ -454,7 +480,8 @@ impl<E: Env> Inner<E> {
         self.waiters.tell_all();
     }
 
-    /// Returns the result of a lookup by time. A batch that cannot be decompressed is its producer's mistake.
+    /// Converts the result of a timestamp lookup. A batch that cannot be decompressed is the producer's
+    /// fault, not a storage error.
     pub(super) fn looked_up(
         &mut self,
         found: Result<Option<FoundRecord>, LookupError>,
@@ -472,7 +499,7 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Whether another broker has what is committed, and leads or can be elected.
+    /// Whether another broker has all committed records, and is the leader or can be elected.
     fn has_other_copy(&self) -> bool {
         match &self.role {
             Role::Leader(leader) => 1 < leader.in_sync().len(),
@@ -481,7 +508,7 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Notes that a read has failed, unless it was tried again often enough; says whether it is to be tried again.
+    /// Schedules a retry of a failed read, unless one is pending. Returns whether any retries remain.
     fn is_read_again(&mut self, from: Offset) -> bool {
         let (_, tries) = *self.troubles.unread.get_or_insert_with(|| {
             self.troubles.damaged.notify_one();
@@ -490,7 +517,7 @@ impl<E: Env> Inner<E> {
         tries < READS_AGAIN
     }
 
-    /// Judges a read at or behind `from` that has failed, and says what its client is told.
+    /// Handles a failed read at or after `from`, and returns the error code for the client.
     pub(super) fn cannot_read(&mut self, from: Offset, e: &io::Error) -> ErrorCode {
         let Ok(log) = &self.log else { return ErrorCode::KafkaStorageError };
         let why = format!("reading from offset {from} on failed: {e}");
@@ -504,7 +531,7 @@ impl<E: Env> Inner<E> {
                 tracing::error!("{what}; the metadata log is offline");
                 self.fail(&what);
             }
-            // The readers of the metadata log ask again.
+            // Readers of the metadata log retry by themselves.
             _ if is_quorum => {
                 self.note_flaw(from, &why);
                 return ErrorCode::KafkaStorageError;
@@ -533,7 +560,8 @@ impl<E: Env> Inner<E> {
                 self.troubles.log(&format!("{what}; {way_out}"));
             }
         }
-        // The one that has the only copy must not have its client ask for ever.
+        // If the only replica has lost the records, report corruption so that the client does not retry
+        // forever.
         let is_lost = match trouble {
             Trouble::Damaged => true,
             Trouble::Failing | Trouble::Refused => self.troubles.lost == Some(from),
@@ -542,8 +570,9 @@ impl<E: Env> Inner<E> {
         if is_lost && self.log.is_ok() { ErrorCode::CorruptMessage } else { ErrorCode::KafkaStorageError }
     }
 
-    /// Judges a step that changes files. One that had too little room or too few descriptors can be tried again; after any
-    /// other failure the files cannot be trusted, and the partition goes offline.
+    /// Handles the result of an operation that changes files. It can be retried after a shortage of disk
+    /// space or file descriptors. After any other failure the files cannot be trusted, and the partition goes
+    /// offline.
     pub(super) fn disk_result<T>(&mut self, doing: &str, result: io::Result<T>) -> Result<T, ErrorCode> {
         result.map_err(|e| {
             let what = format!("{}: {doing} failed: {e}", self.dir());
@@ -561,7 +590,8 @@ impl<E: Env> Inner<E> {
         })
     }
 
-    /// Judges a follower's cut. A cut reads, too, and a disk may fail that for a moment or in one place.
+    /// Handles the result of a follower's truncation. Truncation also reads, so a failure may be temporary or
+    /// confined to one sector.
     pub(super) fn cut_result<T>(&mut self, result: io::Result<T>) -> Result<T, ErrorCode> {
         let doing = "cutting the log";
         let e = match result {
@@ -590,7 +620,7 @@ impl<E: Env> Inner<E> {
         Err(ErrorCode::KafkaStorageError)
     }
 
-    /// Judges a step that cannot be tried again, as it may be half done.
+    /// Handles the result of an operation that cannot be retried, because a failure may leave it half done.
     pub(super) fn whole_result<T>(&mut self, doing: &str, result: io::Result<T>) -> Result<T, ErrorCode> {
         result.map_err(|e| {
             self.give_up_half_done(doing, &e);

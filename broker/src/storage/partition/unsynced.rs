@@ -1,4 +1,4 @@
-//! Whether a partition acknowledges what no sync has covered.
+//! Partitions that acknowledge records before they are synced.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use ottla_core::{env::Env, log::LogConfig};
 use super::Partition;
 
 impl<E: Env> Partition<E> {
-    /// Queues the partition for a sync, as its `flush.ms` is over.
+    /// Queues the partition for a sync because its `flush.ms` has elapsed.
     pub(crate) fn has_aged(self: &Arc<Self>) {
         self.aging.clear();
         self.shared.queues.enqueue(&self.queued, self);
     }
 
-    /// Takes new settings.
+    /// Applies new topic settings to the log.
     pub(crate) fn set_config(self: &Arc<Self>, config: Arc<LogConfig>) {
         let mut inner = self.lock();
         if let Ok(log) = &mut inner.log {
@@ -23,19 +23,20 @@ impl<E: Env> Partition<E> {
         self.written(&inner);
     }
 
-    /// Whether it acknowledges what no sync has covered, or may not only because that is not noted.
+    /// Whether the partition acknowledges unsynced records, or will once the directory lists it as unsynced.
     pub(crate) fn is_unsynced(&self) -> bool {
         let inner = self.lock();
         inner.log.as_ref().is_ok_and(|log| inner.is_noted || !log.config().sync_each())
     }
 
-    /// Whether it syncs everything only until it is noted that it does not.
+    /// Whether the partition still syncs every write only because the directory does not list it as unsynced
+    /// yet.
     pub(crate) fn waits_for_note(&self) -> bool {
         let inner = self.lock();
         inner.log.as_ref().is_ok_and(|log| !inner.is_noted && !log.config().sync_each())
     }
 
-    /// Notes that the directory lists this partition as unsynced.
+    /// Records that the directory now lists this partition as unsynced.
     pub(crate) fn noted(&self) {
         let mut inner = self.lock();
         inner.is_noted = true;

@@ -8,16 +8,16 @@ use tokio::sync::Notify;
 /// The state that the records below an offset must reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reached {
-    /// The records can be read here: followers fetch them.
+    /// The records are written, so followers can fetch them.
     Written,
-    /// The records are kept here.
+    /// The records are persisted, so this replica may acknowledge them.
     Kept,
     /// The records are committed: the high watermark has reached the offset.
     Committed,
 }
 
-/// A task that is told when `at` is reached, and again at each step from there to `last`: a connection waits
-/// for several ends at once.
+/// A task that is notified when `at` is reached, and again at every advance up to `last`. The range is needed
+/// because a connection can wait for several appends at once.
 struct Waiter {
     what: Reached,
     at: Offset,
@@ -30,7 +30,7 @@ struct Waiter {
 pub(super) struct Waiters(Vec<Waiter>);
 
 impl Waiters {
-    /// Tells `signal` once `at` is reached.
+    /// Registers `signal` to be notified when `at` is reached.
     pub(super) fn wait(&mut self, what: Reached, at: Offset, signal: &Arc<Notify>) {
         let same = |w: &&mut Waiter| w.what == what && std::ptr::eq(w.signal.as_ptr(), Arc::as_ptr(signal));
         if let Some(waiter) = self.0.iter_mut().find(same) {
@@ -41,7 +41,7 @@ impl Waiters {
         self.0.push(Waiter { what, at, last: at, signal: Arc::downgrade(signal) });
     }
 
-    /// Tells the tasks whose offset is reached.
+    /// Notifies the tasks whose offset has been reached.
     pub(super) fn tell(&mut self, what: Reached, reached: Offset) {
         self.0.retain_mut(|waiter| {
             if waiter.what != what || reached < waiter.at {
@@ -55,7 +55,7 @@ impl Waiters {
         });
     }
 
-    /// Tells all tasks to look again, as the role or the log has changed.
+    /// Notifies all tasks, so that they recheck their conditions after the role or the log has changed.
     pub(super) fn tell_all(&mut self) {
         for waiter in self.0.drain(..) {
             if let Some(signal) = waiter.signal.upgrade() {
