@@ -19,7 +19,7 @@ use ottla_net::{messages::ApiKey, wire::Message};
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Lane {
+pub(crate) enum ConnectionPurpose {
     /// Votes, and who leads.
     Election,
     /// Fetches of the metadata log.
@@ -60,7 +60,7 @@ impl<E: Env> Line<E> {
 }
 
 /// By address and purpose.
-type Lines<E> = BTreeMap<(String, Lane), Arc<Line<E>>>;
+type Lines<E> = BTreeMap<(String, ConnectionPurpose), Arc<Line<E>>>;
 
 /// The connections of one node.
 pub(crate) struct Peers<E: Env> {
@@ -85,9 +85,9 @@ impl<E: Env> Peers<E> {
         Peers { env, lines: Mutex::default(), failed: Mutex::default(), is_closed: false.into() }
     }
 
-    fn line(&self, address: &str, lane: Lane) -> Arc<Line<E>> {
+    fn line(&self, address: &str, purpose: ConnectionPurpose) -> Arc<Line<E>> {
         let mut lines = self.lines.lock().expect(NO_PANIC);
-        lines.entry((address.to_owned(), lane)).or_insert_with(|| Arc::new(Line::new())).clone()
+        lines.entry((address.to_owned(), purpose)).or_insert_with(|| Arc::new(Line::new())).clone()
     }
 
     /// Returns the connection of a line, and opens one if there is none that lives.
@@ -129,12 +129,12 @@ impl<E: Env> Peers<E> {
     pub(crate) async fn ask<Q: Message, A: Message>(
         &self,
         address: &str,
-        lane: Lane,
+        purpose: ConnectionPurpose,
         key: ApiKey,
         request: &Q,
         within: Duration,
     ) -> Result<A, ClientError> {
-        let line = self.line(address, lane);
+        let line = self.line(address, purpose);
         let connection = self.connection(&line, address, within).await?;
         let version = connection.version(key)?;
         let began = self.env.now();
@@ -145,13 +145,13 @@ impl<E: Env> Peers<E> {
     }
 
     /// How long the last request took until its answer, in milliseconds; -1 before the first.
-    pub(crate) fn round_trip_ms(&self, address: &str, lane: Lane) -> i32 {
-        self.line(address, lane).round_trip_ms.load(Ordering::Relaxed)
+    pub(crate) fn round_trip_ms(&self, address: &str, purpose: ConnectionPurpose) -> i32 {
+        self.line(address, purpose).round_trip_ms.load(Ordering::Relaxed)
     }
 
     /// Whether a connection was made and has ended.
-    pub(crate) fn is_lost(&self, address: &str, lane: Lane) -> bool {
-        let line = self.line(address, lane);
+    pub(crate) fn is_lost(&self, address: &str, purpose: ConnectionPurpose) -> bool {
+        let line = self.line(address, purpose);
         line.latest.lock().expect(NO_PANIC).as_ref().is_some_and(|connection| connection.is_closed())
     }
 
@@ -162,7 +162,7 @@ impl<E: Env> Peers<E> {
 
     /// Whether a listener for clients answers at an address.
     pub(crate) fn serves_clients(&self, address: &str) -> bool {
-        let line = self.line(address, Lane::Metadata);
+        let line = self.line(address, ConnectionPurpose::Metadata);
         let latest = line.latest.lock().expect(NO_PANIC).clone();
         latest.is_some_and(|connection| connection.version(ApiKey::Produce).is_ok())
     }
@@ -240,8 +240,9 @@ mod tests {
                 env.spawn("ask", async move {
                     let request = DescribeClusterRequest::default();
                     let within = Duration::from_secs(30);
-                    let answer: Result<DescribeClusterResponse, _> =
-                        peers.ask(&address, Lane::Broker, ApiKey::DescribeCluster, &request, within).await;
+                    let answer: Result<DescribeClusterResponse, _> = peers
+                        .ask(&address, ConnectionPurpose::Broker, ApiKey::DescribeCluster, &request, within)
+                        .await;
                     sender.send(answer.is_ok()).expect("the test waits");
                 });
                 answered

@@ -12,7 +12,7 @@ use super::error::{Mistakes, StartError};
 
 /// For whom a listener is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Audience {
+pub(crate) enum ListenerType {
     /// Clients.
     Clients,
     /// Clients, and the other brokers, which fetch here.
@@ -27,7 +27,7 @@ pub(crate) struct ListenerSpec {
     pub(crate) name: String,
     pub(crate) host: String,
     pub(crate) port: u16,
-    pub(crate) audience: Audience,
+    pub(crate) listener_type: ListenerType,
 }
 
 /// The place of a node in its cluster.
@@ -207,7 +207,7 @@ fn check_quorum_ports(listeners: &[ListenerSpec], setting: &str, named: &[String
             .any(|(host, port)| port == spec.port && is_host(&host))
     };
     let (controllers, others): (Vec<_>, Vec<_>) =
-        listeners.iter().partition(|l| l.audience == Audience::Controllers);
+        listeners.iter().partition(|l| l.listener_type == ListenerType::Controllers);
     match (others.into_iter().find(is_named), controllers.first()) {
         (Some(wrong), Some(right)) if 1 < named.len() && !is_named(right) => refused(format!(
             "{setting}: {} is this node's listener {}: give the ports of the listener {}, here {}",
@@ -232,7 +232,7 @@ fn own_controller(
     voters: &VoterSet,
     node: NodeId,
 ) -> Result<Vec<VoterEndpoint>, StartError> {
-    let Some(spec) = listeners.iter().find(|l| l.audience == Audience::Controllers) else {
+    let Some(spec) = listeners.iter().find(|l| l.listener_type == ListenerType::Controllers) else {
         return Ok(Vec::new());
     };
     let advertised = parse_listeners(config, "advertised.listeners")?;
@@ -288,7 +288,7 @@ fn check_votes(topology: &Topology) -> Result<(), StartError> {
 
 /// In a cluster, exactly the controllers have a listener for the quorum.
 fn check_controller_listener(config: &BrokerConfig, topology: &Topology) -> Result<(), StartError> {
-    if topology.is_standalone || topology.is_controller == topology.listens_for(Audience::Controllers) {
+    if topology.is_standalone || topology.is_controller == topology.listens_for(ListenerType::Controllers) {
         return Ok(());
     }
     let names = config.list("controller.listener.names").join(",");
@@ -308,7 +308,7 @@ fn check_broker_listener(config: &BrokerConfig, topology: &Topology) -> Result<(
     let name = &topology.inter_broker;
     let is_missing = config.given("inter.broker.listener.name").is_some()
         && !topology.listeners.iter().any(|listener| listener.name == *name);
-    let is_unreached = !topology.is_standalone && !topology.listens_for(Audience::Brokers);
+    let is_unreached = !topology.is_standalone && !topology.listens_for(ListenerType::Brokers);
     if topology.is_broker && (is_missing || is_unreached) {
         return refused(format!(
             "inter.broker.listener.name: no listener has the name {name}: add it to listeners, or name another"
@@ -354,14 +354,14 @@ impl Topology {
         // As `listeners` spells it: other nodes look for that name.
         let spelled = parsed.iter().map(|(name, ..)| name).find(|name| is_same(name, inter_broker));
         let inter_broker = spelled.map_or(inter_broker, String::as_str).to_owned();
-        let audience = |name: &str| match name {
-            name if is_controllers(name) => Audience::Controllers,
-            name if name == inter_broker && !is_standalone => Audience::Brokers,
-            _ => Audience::Clients,
+        let listener_type = |name: &str| match name {
+            name if is_controllers(name) => ListenerType::Controllers,
+            name if name == inter_broker && !is_standalone => ListenerType::Brokers,
+            _ => ListenerType::Clients,
         };
         let listeners: Vec<ListenerSpec> = parsed
             .into_iter()
-            .map(|(name, host, port)| ListenerSpec { audience: audience(&name), name, host, port })
+            .map(|(name, host, port)| ListenerSpec { listener_type: listener_type(&name), name, host, port })
             .collect();
         let of_voters: Vec<String> = voters.nodes().filter_map(|voter| voters.address(voter)).collect();
         let mut topology = Topology {
@@ -393,14 +393,14 @@ impl Topology {
         Some(topology)
     }
 
-    fn listens_for(&self, audience: Audience) -> bool {
-        self.listeners.iter().any(|listener| listener.audience == audience)
+    fn listens_for(&self, listener_type: ListenerType) -> bool {
+        self.listeners.iter().any(|listener| listener.listener_type == listener_type)
     }
 
     /// Whether only nodes use a listener: no limit for clients keeps them out.
     pub(crate) fn is_for_nodes(&self, spec: &ListenerSpec) -> bool {
-        spec.audience == Audience::Controllers
-            || spec.audience == Audience::Brokers && self.listens_for(Audience::Clients)
+        spec.listener_type == ListenerType::Controllers
+            || spec.listener_type == ListenerType::Brokers && self.listens_for(ListenerType::Clients)
     }
 
     /// Where others reach this node's listeners, but for its controller's: `advertised.listeners`, or else the
@@ -434,8 +434,11 @@ impl Topology {
             Ok(Endpoint { listener: spec.name.clone(), host, port: port.into(), security_protocol: 0 })
         };
         let mut mistakes = Mistakes::default();
-        let served =
-            self.listeners.iter().zip(ports).filter(|(spec, _)| spec.audience != Audience::Controllers);
+        let served = self
+            .listeners
+            .iter()
+            .zip(ports)
+            .filter(|(spec, _)| spec.listener_type != ListenerType::Controllers);
         let endpoints = served.filter_map(|(spec, port)| mistakes.take(endpoint(spec, *port))).collect();
         for (name, ..) in &advertised {
             if !self.listeners.iter().any(|listener| is_same(&listener.name, name)) {
@@ -477,10 +480,10 @@ mod tests {
     #[test]
     fn a_node_knows_its_place() {
         let alone = read(&[]).unwrap();
-        assert!(alone.is_standalone && alone.listeners[0].audience == Audience::Clients);
+        assert!(alone.is_standalone && alone.listeners[0].listener_type == ListenerType::Clients);
         let both = read(&[VOTERS, BOTH]).unwrap();
-        let audiences: Vec<Audience> = both.listeners.iter().map(|l| l.audience).collect();
-        assert_eq!(audiences, [Audience::Brokers, Audience::Controllers]);
+        let listener_types: Vec<ListenerType> = both.listeners.iter().map(|l| l.listener_type).collect();
+        assert_eq!(listener_types, [ListenerType::Brokers, ListenerType::Controllers]);
         assert_eq!(both.voters.address(NodeId(3)).as_deref(), Some("c:9093"));
         assert_eq!(both.controller[0].address(), "a:9093");
         let sample = read(&[VOTERS, BOTH, ("advertised.listeners", "CONTROLLER://localhost:9093")]).unwrap();
@@ -495,8 +498,8 @@ mod tests {
             ("inter.broker.listener.name", "INSIDE"),
             ("listener.security.protocol.map", "controller:plaintext,inside:plaintext"),
         ]);
-        let small: Vec<Audience> = small.unwrap().listeners.iter().map(|l| l.audience).collect();
-        assert_eq!(small, audiences);
+        let small: Vec<ListenerType> = small.unwrap().listeners.iter().map(|l| l.listener_type).collect();
+        assert_eq!(small, listener_types);
         let broker = read(&[VOTERS, ("node.id", "7"), ("process.roles", "broker")]).unwrap();
         assert!(broker.is_broker);
     }

@@ -50,7 +50,7 @@ use ottla_net::{
 use super::{Controller, reach::Reach};
 use crate::{
     common::{
-        peers::{Lane, Peers},
+        peers::{ConnectionPurpose, Peers},
         topology::address,
     },
     quorum::Quorum,
@@ -110,14 +110,15 @@ impl<E: Env> Channel<E> {
     /// How long the last request of this broker to the controller took, if it was sent.
     pub(crate) fn round_trip(&self) -> Option<Duration> {
         let address = self.quorum.leader_address()?;
-        let ms = self.peers.round_trip_ms(&address, Lane::Broker);
+        let ms = self.peers.round_trip_ms(&address, ConnectionPurpose::Broker);
         u64::try_from(ms).ok().map(Duration::from_millis)
     }
 
     /// Whether the connection to the controller was lost.
     pub(crate) fn is_lost(&self) -> bool {
         let address = self.quorum.leader_address();
-        !self.quorum.is_active() && address.is_some_and(|address| self.peers.is_lost(&address, Lane::Broker))
+        !self.quorum.is_active()
+            && address.is_some_and(|address| self.peers.is_lost(&address, ConnectionPurpose::Broker))
     }
 
     /// Stops sending requests.
@@ -138,11 +139,11 @@ impl<E: Env> Channel<E> {
         &self,
         key: ApiKey,
         request: &Q,
-        lane: Lane,
+        purpose: ConnectionPurpose,
     ) -> Result<A, ClientError> {
         let not_known = || ClientError::Broker(ErrorCode::NotController, "nobody leads the quorum".into());
         let address = self.quorum.leader_address().ok_or_else(not_known)?;
-        self.peers.ask(&address, lane, key, request, WITHIN).await
+        self.peers.ask(&address, purpose, key, request, WITHIN).await
     }
 
     /// Asks another broker.
@@ -152,14 +153,14 @@ impl<E: Env> Channel<E> {
     pub(crate) async fn ask_broker<Q: Message, A: Message>(
         &self,
         node: NodeId,
-        lane: Lane,
+        purpose: ConnectionPurpose,
         key: ApiKey,
         request: &Q,
         within: Duration,
     ) -> Result<A, ClientError> {
         let not_known = || ClientError::Connect(format!("broker {node} is not known"));
         let address = self.address_of(node).ok_or_else(not_known)?;
-        self.peers.ask(&address, lane, key, request, within).await
+        self.peers.ask(&address, purpose, key, request, within).await
     }
 
     /// Asks the controller until it has a successor: one without power never answers, and the next would fence this broker meanwhile.
@@ -170,7 +171,7 @@ impl<E: Env> Channel<E> {
                 self.env.sleep(SUCCESSOR_LOOK).await;
             }
         };
-        until(replaced, self.ask(key, request, Lane::Broker))
+        until(replaced, self.ask(key, request, ConnectionPurpose::Broker))
             .await
             .and_then(Result::ok)
             .ok_or(ErrorCode::NotController)
@@ -324,7 +325,7 @@ impl<E: Env> Channel<E> {
         let update =
             FeatureUpdateKey { feature: name.into(), max_version_level: level, ..Default::default() };
         let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-        let asked = self.ask(ApiKey::UpdateFeatures, &request, Lane::Forward).await;
+        let asked = self.ask(ApiKey::UpdateFeatures, &request, ConnectionPurpose::Forward).await;
         let check = |r: UpdateFeaturesResponse| ottla_client::check(r.error_code, r.error_message.as_ref());
         asked.and_then(check).map_err(|e| e.to_string())
     }
@@ -348,7 +349,7 @@ impl<E: Env> Channel<E> {
             validate_only: false,
         };
         let asked: Result<CreateTopicsResponse, _> =
-            self.ask(ApiKey::CreateTopics, &request, Lane::Forward).await;
+            self.ask(ApiKey::CreateTopics, &request, ConnectionPurpose::Forward).await;
         let failed = |why: String| Refusal { code: ErrorCode::NotController, message: why };
         match asked {
             Err(e) => new.iter().map(|_| Err(failed(e.to_string()))).collect(),

@@ -13,7 +13,7 @@ use ottla_net::messages::{
 use tokio_util::sync::CancellationToken;
 
 use super::channel::Channel;
-use crate::common::{peers::Lane, topology::address};
+use crate::common::{peers::ConnectionPurpose, topology::address};
 
 /// How often a broker that the controller does not answer asks the others about itself. Until it knows, its clients stay.
 const ASK_INTERVAL: Duration = Duration::from_millis(250);
@@ -54,8 +54,10 @@ impl<E: Env> Channel<E> {
         for broker in image.brokers().filter(|broker| broker.node != self.node) {
             let Some(endpoint) = broker.endpoint(&self.inter_broker) else { continue };
             let address = address(&endpoint.host, endpoint.port as u16);
-            let asked =
-                self.peers.ask(&address, Lane::Broker, ApiKey::DescribeCluster, &request, ASK_MAX).await;
+            let asked = self
+                .peers
+                .ask(&address, ConnectionPurpose::Broker, ApiKey::DescribeCluster, &request, ASK_MAX)
+                .await;
             let Ok::<DescribeClusterResponse, _>(answer) = asked else { continue };
             if answer.brokers.iter().any(|b| b.broker_id == self.node.0 && b.is_fenced) {
                 return true;

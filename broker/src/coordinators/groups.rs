@@ -25,7 +25,7 @@ use crate::{
     common::settings::OFFSETS_TOPIC,
     controller::Common,
     storage::{
-        partition::{Appended, Partition, transactions::Ending},
+        partition::{Appended, Partition, transactions::TransactionEnd},
         replicas::ReplicaManager,
     },
 };
@@ -154,7 +154,7 @@ impl<E: Env> Groups<E> {
     pub(crate) fn end_transaction(
         &self,
         index: PartitionIndex,
-        ending: &Ending,
+        ending: &TransactionEnd,
     ) -> Result<Appended, ErrorCode> {
         let driver = self.coordinators.at(index).map_err(|_| ErrorCode::NotLeaderOrFollower)?;
         driver.end_transaction(ending)

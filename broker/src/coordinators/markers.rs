@@ -29,9 +29,9 @@ use tokio::sync::oneshot;
 
 use super::groups::Groups;
 use crate::{
-    common::{NO_PANIC, peers::Lane, settings::OFFSETS_TOPIC},
+    common::{NO_PANIC, peers::ConnectionPurpose, settings::OFFSETS_TOPIC},
     controller::Common,
-    storage::partition::transactions::Ending,
+    storage::partition::transactions::TransactionEnd,
 };
 
 /// How long a marker may take until it is committed.
@@ -44,7 +44,7 @@ type Place = (String, PartitionIndex);
 
 /// A marker that waits for its request.
 struct Waiting {
-    ending: Ending,
+    ending: TransactionEnd,
     partitions: Partitions,
     /// Gets the partitions that have the marker.
     written: oneshot::Sender<Vec<Place>>,
@@ -70,7 +70,11 @@ impl<E: Env> Markers<E> {
     }
 
     /// Writes a marker to the partitions' leaders; returns the partitions that have theirs.
-    pub(super) async fn write(self: &Arc<Self>, partitions: &Partitions, ending: &Ending) -> Vec<Place> {
+    pub(super) async fn write(
+        self: &Arc<Self>,
+        partitions: &Partitions,
+        ending: &TransactionEnd,
+    ) -> Vec<Place> {
         let (image, own) = (self.common.channel.quorum.image(), self.common.channel.node);
         let (mut done, mut here) = (Vec::new(), Vec::new());
         let mut elsewhere: BTreeMap<NodeId, Partitions> = BTreeMap::new();
@@ -108,10 +112,10 @@ impl<E: Env> Markers<E> {
     /// Writes markers to partitions that this broker leads, and waits until they are committed.
     pub(crate) async fn write_here(
         &self,
-        markers: &[(Ending, Vec<Place>)],
+        markers: &[(TransactionEnd, Vec<Place>)],
     ) -> Vec<Vec<Result<(), ErrorCode>>> {
         let Common { env, replicas, .. } = &self.common;
-        let append = |ending: &Ending, topic: &str, index: PartitionIndex| {
+        let append = |ending: &TransactionEnd, topic: &str, index: PartitionIndex| {
             let partition = replicas.find(topic, index).ok_or_else(|| replicas.absence(topic, index))?;
             let appended = match topic {
                 OFFSETS_TOPIC => self.groups.end_transaction(index, ending)?,
@@ -119,7 +123,7 @@ impl<E: Env> Markers<E> {
             };
             Ok((partition, appended))
         };
-        let append_all = |(ending, places): &(Ending, Vec<Place>)| -> Vec<Result<_, ErrorCode>> {
+        let append_all = |(ending, places): &(TransactionEnd, Vec<Place>)| -> Vec<Result<_, ErrorCode>> {
             places.iter().map(|(topic, index)| append(ending, topic, *index)).collect()
         };
         let appended: Vec<_> = markers.iter().map(append_all).collect();
@@ -147,7 +151,7 @@ impl<E: Env> Markers<E> {
         self: &Arc<Self>,
         leader: NodeId,
         partitions: Partitions,
-        ending: Ending,
+        ending: TransactionEnd,
     ) -> oneshot::Receiver<Vec<Place>> {
         let (written, receiver) = oneshot::channel();
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
@@ -194,7 +198,7 @@ impl<E: Env> Markers<E> {
         let request = WriteTxnMarkersRequest { markers: markers.iter().map(marker).collect() };
         let asked = self.common.channel.ask_broker(
             leader,
-            Lane::Markers,
+            ConnectionPurpose::Markers,
             ApiKey::WriteTxnMarkers,
             &request,
             2 * WITHIN,

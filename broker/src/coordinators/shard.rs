@@ -39,7 +39,7 @@ use super::AfterLoad;
 use crate::{
     common::{NO_PANIC, clock::ComparedClock},
     controller::Common,
-    storage::partition::{Appended, Partition, transactions::Ending, trouble::READ_PAUSE},
+    storage::partition::{Appended, Partition, storage_errors::READ_PAUSE, transactions::TransactionEnd},
 };
 
 /// A shard that a broker can drive.
@@ -262,7 +262,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     ///
     /// # Errors
     /// The shard is not served here now, or the marker is out of date.
-    pub(crate) fn end_transaction(&self, ending: &Ending) -> Result<Appended, ErrorCode> {
+    pub(crate) fn end_transaction(&self, ending: &TransactionEnd) -> Result<Appended, ErrorCode> {
         let mut state = self.lock();
         let active = match &mut *state {
             State::Loading => return Err(ErrorCode::CoordinatorLoadInProgress),

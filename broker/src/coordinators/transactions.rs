@@ -45,9 +45,9 @@ use super::{
     shard::{ShardDriver, Unanswered},
 };
 use crate::{
-    common::{NO_PANIC, peers::Lane, settings::TRANSACTIONS_TOPIC},
+    common::{NO_PANIC, peers::ConnectionPurpose, settings::TRANSACTIONS_TOPIC},
     controller::Common,
-    storage::partition::{Partition, transactions::Ending},
+    storage::partition::{Partition, transactions::TransactionEnd},
 };
 
 /// The version from which on a write adds its partition itself, and each transaction has an epoch of its own.
@@ -288,7 +288,7 @@ impl<E: Env> Transactions<E> {
         let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
         let asked = self.common.channel.ask_broker(
             leader,
-            Lane::Transactions,
+            ConnectionPurpose::Transactions,
             ApiKey::AddPartitionsToTxn,
             &request,
             WITHIN,
@@ -341,7 +341,7 @@ impl<E: Env> Transactions<E> {
         let Common { env, stopping, .. } = &self.common;
         let marker = Marker { is_committed: prepared.is_committed, coordinator_epoch: driver.epoch().0 };
         let Speaker { producer, epoch, .. } = prepared.speaker;
-        let ending = Ending { producer, epoch, marker, version: prepared.version as i8 };
+        let ending = TransactionEnd { producer, epoch, marker, version: prepared.version as i8 };
         let (mut left, mut tries) = (prepared.partitions.clone(), 0);
         while !left.is_empty() {
             if stopping.is_cancelled() || driver.is_over() {

@@ -14,7 +14,7 @@ use ottla_net::{
 };
 
 use super::shard::{Drivable, ShardDriver, Unanswered};
-use crate::{common::peers::Lane, controller::Common};
+use crate::{common::peers::ConnectionPurpose, controller::Common};
 
 /// The answer while nothing is proved either way. At any other code of OffsetFetch, librdkafka or Java's consumer gives up.
 const UNCONFIRMED: Unanswered = Unanswered::Loading;
@@ -40,7 +40,13 @@ pub(super) async fn confirm<E: Env, S: Drivable>(
         MetadataRequest { topics: Some(vec![topic]), allow_auto_topic_creation: false, ..Default::default() };
     let within = driver.commit_timeout();
     for witness in witnesses {
-        let asked = common.channel.ask_broker(witness, Lane::Witness, ApiKey::Metadata, &request, within);
+        let asked = common.channel.ask_broker(
+            witness,
+            ConnectionPurpose::Witness,
+            ApiKey::Metadata,
+            &request,
+            within,
+        );
         let answer: MetadataResponse = asked.await.map_err(|_| UNCONFIRMED)?;
         let mut told = answer.topics.iter().flat_map(|topic| &topic.partitions);
         match told.find(|told| told.partition_index == partition.index.0) {

@@ -7,7 +7,7 @@
 use ottla_net::messages::ApiKey;
 
 use self::{Decider::*, Operation::*, Resource::*, Served::*};
-use crate::common::topology::Audience;
+use crate::common::topology::ListenerType;
 
 /// On which listeners an API is served.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -109,11 +109,11 @@ impl Api {
         key == self.key as i16 && (first..=last).contains(&version)
     }
 
-    /// First and last version on the listeners of an audience, if the API is served there.
-    pub(crate) fn versions(&self, audience: Audience) -> Option<(i16, i16)> {
-        match audience {
-            Audience::Clients | Audience::Brokers => (self.served != Nodes).then_some(self.clients),
-            Audience::Controllers => (self.served != Clients).then_some(self.nodes),
+    /// First and last version on listeners of the given type, if the API is served there.
+    pub(crate) fn versions(&self, listener_type: ListenerType) -> Option<(i16, i16)> {
+        match listener_type {
+            ListenerType::Clients | ListenerType::Brokers => (self.served != Nodes).then_some(self.clients),
+            ListenerType::Controllers => (self.served != Clients).then_some(self.nodes),
         }
     }
 }

@@ -43,7 +43,7 @@ use super::{
 };
 use crate::{
     broker::Broker,
-    common::{metrics::Refusal, peers::Lane},
+    common::{metrics::Refusal, peers::ConnectionPurpose},
     controller::Channel,
     handlers::request::Close,
     quorum::Quorum,
@@ -95,7 +95,7 @@ impl<E: Env> Forwarder<'_, E> {
             if self.stopping.is_cancelled() {
                 return Err(Close::Done);
             }
-            let asked = self.channel.ask(ApiKey::Envelope, &envelope, Lane::Forward).await;
+            let asked = self.channel.ask(ApiKey::Envelope, &envelope, ConnectionPurpose::Forward).await;
             let answer: m::envelope::EnvelopeResponse = match asked {
                 Ok(answer) => answer,
                 // The topic may be deleted, and another one may have its name by now.
@@ -261,14 +261,15 @@ mod tests {
 
     use super::*;
     use crate::{
-        common::topology::Audience,
+        common::topology::ListenerType,
         handlers::apis::{APIS, Decider},
     };
 
     #[test]
     fn every_api_that_is_passed_on_has_an_answer_for_a_missing_controller() {
         for api in APIS.iter().filter(|api| api.decider == Decider::Controller) {
-            let (key, (min, max)) = (api.key, api.versions(Audience::Clients).expect("clients may ask it"));
+            let (key, (min, max)) =
+                (api.key, api.versions(ListenerType::Clients).expect("clients may ask it"));
             for version in min..=max {
                 let flexible = ottla_net::header::is_flexible(key, version);
                 // An empty request of any of these APIs: compact lengths are one more than they say.

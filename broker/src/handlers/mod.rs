@@ -51,7 +51,7 @@ use self::{
 };
 use crate::{
     broker::Broker,
-    common::{metrics::Refusal, topology::Audience},
+    common::{metrics::Refusal, topology::ListenerType},
 };
 
 /// A request whose API and version were judged.
@@ -62,9 +62,9 @@ enum Decoded {
 }
 
 /// Reads a request's header, if the listener that it came to serves its API and version.
-fn decode(frame: &Bytes, audience: Audience) -> Result<Decoded, Close> {
+fn decode(frame: &Bytes, listener_type: ListenerType) -> Result<Decoded, Close> {
     let (key, version, correlation_id) = peek(frame).ok_or(Close::Refused(Refusal::FrameTooShort))?;
-    let found = Api::of(key).and_then(|api| Some((api, api.versions(audience)?)));
+    let found = Api::of(key).and_then(|api| Some((api, api.versions(listener_type)?)));
     let (api, (min, max)) = found.ok_or(Close::Refused(Refusal::UnknownApi))?;
     let key = api.key;
     let is_known = (min..=max).contains(&version) && key != ApiKey::Produce;
@@ -86,7 +86,7 @@ fn decode(frame: &Bytes, audience: Audience) -> Result<Decoded, Close> {
 /// Decides whether a peer may perform the operation of an API. Every request passes here, Produce too. Connections have no
 /// principal in this release, so each may do all that its listener serves.
 pub(crate) fn authorize(api: &Api, origin: &Origin) -> Result<(), Close> {
-    api.versions(origin.audience).map(drop).ok_or(Close::Refused(Refusal::UnknownApi))
+    api.versions(origin.listener_type).map(drop).ok_or(Close::Refused(Refusal::UnknownApi))
 }
 
 /// Returns how long a peer is to wait before its next request, in milliseconds. Every request passes here, Produce too. This
@@ -105,7 +105,7 @@ impl<E: Env> Broker<E> {
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
         let began = self.env.now();
-        let (api, mut request) = match decode(&frame, origin.audience)? {
+        let (api, mut request) = match decode(&frame, origin.listener_type)? {
             Decoded::Known(api, request) => (api, request),
             Decoded::NewerClient(correlation_id) => {
                 let response = metadata::unsupported_api_versions();
@@ -121,7 +121,7 @@ impl<E: Env> Broker<E> {
         // A connection has room for all that it may wait in, idle or not: only fetches wait in place.
         if is_for_another {
             Box::pin(Forwarder::of(self).forward(&request, frame, reply)).await?;
-        } else if api.key == ApiKey::Fetch && origin.audience != Audience::Controllers {
+        } else if api.key == ApiKey::Fetch && origin.listener_type != ListenerType::Controllers {
             FetchApi::of(self).fetch(&request, origin, signal, reply).await?;
         } else {
             Box::pin(self.call(&request, origin, signal, reply)).await?;
@@ -140,7 +140,7 @@ impl<E: Env> Broker<E> {
     ) -> Result<(), Close> {
         let (v, listener) = (r.version, &*origin.listener);
         let client = Client { header: &r.header, host: &origin.host };
-        let is_for_controller = origin.audience == Audience::Controllers;
+        let is_for_controller = origin.listener_type == ListenerType::Controllers;
         match r.key {
             ApiKey::Fetch if is_for_controller => {
                 reply.answer(r, QuorumApis::of(self).metadata_fetch(&r.body()?, signal).await)
@@ -173,7 +173,7 @@ impl<E: Env> Broker<E> {
             ApiKey::DeleteGroups => reply.answer(r, GroupApis::of(self).delete_groups(&r.body()?).await),
             ApiKey::OffsetDelete => reply.answer(r, GroupApis::of(self).offset_delete(&r.body()?).await),
             ApiKey::ApiVersions => {
-                reply.answer(r, MetadataApis::of(self).api_versions(&r.body()?, v, origin.audience))
+                reply.answer(r, MetadataApis::of(self).api_versions(&r.body()?, v, origin.listener_type))
             }
             ApiKey::CreateTopics => reply.answer(r, TopicApis::of(self).create_topics(&r.body()?, v).await),
             ApiKey::DeleteTopics => reply.answer(r, TopicApis::of(self).delete_topics(&r.body()?, v).await),

@@ -143,7 +143,7 @@ impl<E: Env> OffsetApis<'_, E> {
                     let result = match count[&(&topic.name, asked.partition_index)] {
                         _ if !is_legal => Err(ErrorCode::UnknownServerError),
                         1 if request.replica_id == DEBUGGING_REPLICA && asked.timestamp == LATEST => {
-                            self.copy_end(&topic.name, asked)
+                            self.replica_end(&topic.name, asked)
                         }
                         1 => {
                             let is_stable = request.isolation_level == 1;
@@ -160,10 +160,14 @@ impl<E: Env> OffsetApis<'_, E> {
     }
 
     /// The end of this broker's copy, and the epoch of its last record.
-    fn copy_end(&self, topic: &str, asked: &ListOffsetsPartition) -> Result<Option<FoundRecord>, ErrorCode> {
+    fn replica_end(
+        &self,
+        topic: &str,
+        asked: &ListOffsetsPartition,
+    ) -> Result<Option<FoundRecord>, ErrorCode> {
         let partition = find_here(self.channel, self.replicas, topic, PartitionIndex(asked.partition_index))?;
         check_epoch(asked.current_leader_epoch, partition.epoch())?;
-        let (leader_epoch, offset) = partition.copy_end().ok_or(ErrorCode::KafkaStorageError)?;
+        let (leader_epoch, offset) = partition.replica_end().ok_or(ErrorCode::KafkaStorageError)?;
         Ok(Some(FoundRecord { timestamp: -1, offset, leader_epoch }))
     }
 

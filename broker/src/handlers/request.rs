@@ -19,7 +19,7 @@ use ottla_net::{
 
 use super::fetch_buffers::FetchBuffers;
 use crate::{
-    common::{metrics::Refusal, topology::Audience},
+    common::{metrics::Refusal, topology::ListenerType},
     storage::partition::Partition,
 };
 
@@ -31,7 +31,7 @@ pub(crate) struct Origin {
     /// The name of the listener.
     pub(crate) listener: Arc<str>,
     /// For whom the listener is.
-    pub(crate) audience: Audience,
+    pub(crate) listener_type: ListenerType,
     /// Another node has passed it on.
     pub(crate) is_forwarded: bool,
     /// More has arrived behind a request that waits: who waits for a follower answers at once.
@@ -43,14 +43,14 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    pub(crate) fn new(host: String, listener: Arc<str>, audience: Audience) -> Origin {
+    pub(crate) fn new(host: String, listener: Arc<str>, listener_type: ListenerType) -> Origin {
         let (has_more, broker) = (AtomicBool::new(false), AtomicI32::new(-1));
-        Origin { host, listener, audience, is_forwarded: false, has_more, broker, connection: 0 }
+        Origin { host, listener, listener_type, is_forwarded: false, has_more, broker, connection: 0 }
     }
 
     /// The same, of a request that came in an envelope.
     pub(crate) fn forwarded(&self) -> Origin {
-        let inner = Origin::new(self.host.clone(), self.listener.clone(), Audience::Clients);
+        let inner = Origin::new(self.host.clone(), self.listener.clone(), ListenerType::Clients);
         Origin { is_forwarded: true, ..inner }
     }
 

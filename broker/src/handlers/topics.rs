@@ -375,7 +375,7 @@ impl<E: Env> TopicApis<'_, E> {
         let within = Duration::from_millis(request.timeout_ms.max(0) as u64);
         let deadline = self.env.now() + within;
         for (topic, at, partition, start) in moved {
-            let deleted = match is_kept && partition.has_kept_start(start) {
+            let deleted = match is_kept && partition.has_checkpointed_start(start) {
                 true => self.deleted_everywhere(&partition, start, deadline).await,
                 false => Err(ErrorCode::KafkaStorageError),
             };

@@ -66,7 +66,7 @@ use crate::{
         shard::Unanswered,
         transactions::{IMPLICIT, Transactions},
     },
-    storage::{partition::transactions::Ending, replicas::ReplicaManager},
+    storage::{partition::transactions::TransactionEnd, replicas::ReplicaManager},
 };
 
 /// The first version that knows PRODUCER_FENCED: those before it are told INVALID_PRODUCER_EPOCH.
@@ -326,7 +326,7 @@ impl<E: Env> TransactionApis<'_, E> {
         let marker = |asked: &WritableTxnMarker| {
             let marker =
                 Marker { is_committed: asked.transaction_result, coordinator_epoch: asked.coordinator_epoch };
-            let ending = Ending {
+            let ending = TransactionEnd {
                 producer: ProducerId(asked.producer_id),
                 epoch: asked.producer_epoch,
                 marker,
@@ -337,7 +337,7 @@ impl<E: Env> TransactionApis<'_, E> {
             });
             (ending, places.collect())
         };
-        let markers: Vec<(Ending, Vec<(String, PartitionIndex)>)> =
+        let markers: Vec<(TransactionEnd, Vec<(String, PartitionIndex)>)> =
             request.markers.iter().map(marker).collect();
         let results = self.transactions.markers.write_here(&markers).await;
         let answer = |(asked, results): (&WritableTxnMarker, Vec<Result<(), ErrorCode>>)| {

@@ -200,7 +200,7 @@ impl<E: Env> Cleaner<E> {
         let to = loop {
             let step = run.step().await;
             // A segment that was cut meanwhile would look damaged.
-            if step.is_err() && partition.was_cut(run.generation()) {
+            if step.is_err() && partition.was_truncated(run.generation()) {
                 return gives_up();
             }
             match step? {

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use crate::{
     broker::Broker,
     node::registration::Identity,
-    storage::{partition::trouble::READ_PAUSE, replicas::Doubted},
+    storage::{partition::storage_errors::READ_PAUSE, replicas::Doubted},
 };
 
 impl<E: Env> Broker<E> {
@@ -31,9 +31,9 @@ impl<E: Env> Broker<E> {
             let Some(notified) = self.stopping.run_until_cancelled(woken).await else { return };
             let all = self.replicas.all();
             if reads_at.take_if(|at| *at <= self.env.now()).is_some() {
-                all.iter().for_each(|partition| partition.read_again());
+                all.iter().for_each(|partition| partition.retry_read());
             }
-            if reads_at.is_none() && all.iter().any(|partition| partition.is_unread()) {
+            if reads_at.is_none() && all.iter().any(|partition| partition.has_read_to_retry()) {
                 reads_at = Some(self.env.now() + READ_PAUSE);
             }
             if notified.is_some() {

@@ -89,7 +89,11 @@ impl<E: Env> Broker<E> {
 
     /// Begins a damaged copy from scratch, if it still is to be fetched from this leader and the controller knows that it is
     /// damaged: until then it may count as in sync. Says whether it did.
-    pub(crate) async fn begin_anew(self: &Arc<Self>, damaged: &Arc<Partition<E>>, leader: NodeId) -> bool {
+    pub(crate) async fn rebuild_replica(
+        self: &Arc<Self>,
+        damaged: &Arc<Partition<E>>,
+        leader: NodeId,
+    ) -> bool {
         let taken_in = self.taken_in.lock().await;
         let Some(image) = &*taken_in else { return false };
         let Some(topic) = image.topic_by_id(damaged.topic_id) else { return false };
@@ -99,8 +103,8 @@ impl<E: Env> Broker<E> {
         };
         let held = image.partition(topic.id, damaged.index);
         let is_due = held.is_some_and(|p| p.leader == Some(leader) && is_told(p));
-        if is_due && let Some(anew) = self.replicas.begin_anew(image, topic, damaged).await {
-            self.settle(&[anew], image);
+        if is_due && let Some(rebuilt) = self.replicas.rebuild_replica(image, topic, damaged).await {
+            self.settle(&[rebuilt], image);
             return true;
         }
         false
@@ -241,7 +245,7 @@ impl<E: Env> Broker<E> {
             // A disk may take long to fail: nothing else changes meanwhile.
             pause = OPEN_PAUSE.max(10 * self.env.now().since(began));
             self.settle(&opened, image);
-            opened.iter().for_each(|partition| self.in_sync.ask(partition));
+            opened.iter().for_each(|partition| self.in_sync.enqueue(partition));
             // A partition that goes offline from here on gets a task of its own.
             self.replicas.opens_again.store(false, Ordering::Relaxed);
             let is_unopened = self.replicas.all().iter().any(|partition| partition.unopened().is_some());

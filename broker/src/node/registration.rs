@@ -211,7 +211,7 @@ impl<E: Env> Broker<E> {
 
     /// Whether the disk answers no sync, or has no room for the metadata, by which this node knows who leads.
     fn is_stuck(&self) -> bool {
-        self.replicas.flusher.is_stuck() || self.quorum.partition().lacks_room()
+        self.replicas.flusher.is_stuck() || self.quorum.partition().lacks_space()
     }
 
     /// Why others are to lead: the disk fails a partition of this broker. Nobody else has an only copy that cannot be opened.

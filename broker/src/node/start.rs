@@ -25,7 +25,7 @@ use crate::{
         files::{EPOCH_FILE, META_FILE},
         published::Published,
         settings::Settings,
-        topology::{Audience, ListenerSpec, Topology, address},
+        topology::{ListenerSpec, ListenerType, Topology, address},
     },
     coordinators::groups::GroupStats,
     node::{
@@ -206,7 +206,7 @@ async fn refuse_copy<E: Env>(
     topology: &Topology,
     listeners: &mut [ListenerOf<E>],
 ) -> Result<(), StartError> {
-    let own = topology.listeners.iter().position(|spec| spec.audience == Audience::Controllers);
+    let own = topology.listeners.iter().position(|spec| spec.listener_type == ListenerType::Controllers);
     let turned_away = turn_away(env, own.map(|at| &mut listeners[at]));
     until(turned_away, quorum.refuse_copy()).await.expect("connections are turned away for ever")
 }
@@ -290,11 +290,11 @@ impl<E: Env> Broker<E> {
             stopping,
         });
         let this = Arc::downgrade(&broker);
-        broker.fetchers.let_begin_anew(move |damaged, leader| {
+        broker.fetchers.set_rebuild_replica(move |damaged, leader| {
             let broker = this.upgrade();
             Box::pin(async move {
                 match broker {
-                    Some(broker) => broker.begin_anew(&damaged, leader).await,
+                    Some(broker) => broker.rebuild_replica(&damaged, leader).await,
                     None => false,
                 }
             })
@@ -305,7 +305,7 @@ impl<E: Env> Broker<E> {
         let connections = watch::Sender::new(());
         let mut for_clients = Vec::new();
         for (listener, spec) in listeners.into_iter().zip(&topology.listeners) {
-            if spec.audience == Audience::Controllers {
+            if spec.listener_type == ListenerType::Controllers {
                 broker.spawn_accept(listener, spec, true, &connections);
             } else {
                 for_clients.push((listener, spec));
@@ -326,8 +326,11 @@ impl<E: Env> Broker<E> {
         }
         broker.is_ready.store(true, Ordering::Relaxed);
         broker.spawn_housekeeping(&flusher, clock);
-        let (for_controllers, others): (Vec<_>, Vec<_>) =
-            topology.listeners.iter().zip(&ports).partition(|(s, _)| s.audience == Audience::Controllers);
+        let (for_controllers, others): (Vec<_>, Vec<_>) = topology
+            .listeners
+            .iter()
+            .zip(&ports)
+            .partition(|(s, _)| s.listener_type == ListenerType::Controllers);
         let is_named = broker.settings.latest().config.given("inter.broker.listener.name").is_some();
         let (for_brokers, for_clients): (Vec<_>, Vec<_>) =
             others.into_iter().partition(|(s, _)| is_named && s.name == topology.inter_broker);

@@ -40,9 +40,9 @@ impl<E: Env> Broker<E> {
     pub(crate) async fn watch_logs(self: Arc<Self>) {
         let mut next = 0;
         while self.stopping.run_until_cancelled(self.env.sleep(EVERY)).await.is_some() {
-            let has_more = self.replicas.check_places(next, LOGS_AT_ONCE);
+            let has_more = self.replicas.check_active_segments(next, LOGS_AT_ONCE);
             next = if has_more { next + LOGS_AT_ONCE } else { 0 };
-            self.quorum.partition().check_place();
+            self.quorum.partition().check_active_segment();
             self.quorum.mend_soon();
         }
     }

@@ -28,7 +28,7 @@ use ottla_core::{
 use ottla_net::messages::{ApiKey, generated as m};
 
 use super::{Active, ELECTION_FILE, METADATA_OFFLINE, Quorum, image::records_of, requests};
-use crate::common::{NO_PANIC, error::ROOM_PAUSE, peers::Lane};
+use crate::common::{NO_PANIC, error::ROOM_PAUSE, peers::ConnectionPurpose};
 
 /// How long a node that starts looks for a leader before it warns, and how often it warns again.
 const MISSED_AFTER: Duration = Duration::from_secs(3);
@@ -87,7 +87,7 @@ impl<E: Env> Quorum<E> {
                 }
                 continue;
             }
-            self.partition.wait_for_kept(&self.wake);
+            self.partition.wait_for_persisted(&self.wake);
             let is_same = self.members.voters.lock().expect(NO_PANIC).latest().1 == told_members;
             if !is_same || self.log_end() != told && self.log_end().is_some() {
                 continue;
@@ -147,7 +147,7 @@ impl<E: Env> Quorum<E> {
                         let within = quorum.timing.election_timeout;
                         let asked = quorum.peers.ask::<_, m::end_quorum_epoch::EndQuorumEpochResponse>(
                             &address,
-                            Lane::Election,
+                            ConnectionPurpose::Election,
                             ApiKey::EndQuorumEpoch,
                             &request,
                             within,
@@ -222,7 +222,13 @@ impl<E: Env> Quorum<E> {
         let within = self.timing.election_timeout;
         let asked = self
             .peers
-            .ask::<_, m::vote::VoteResponse>(&address, Lane::Election, ApiKey::Vote, &request, within)
+            .ask::<_, m::vote::VoteResponse>(
+                &address,
+                ConnectionPurpose::Election,
+                ApiKey::Vote,
+                &request,
+                within,
+            )
             .await;
         if let Ok(answer) = &asked {
             let mut changed = self.changed_disks.lock().expect(NO_PANIC);
@@ -257,7 +263,7 @@ impl<E: Env> Quorum<E> {
             let replayed = self.replayed.lock().expect(NO_PANIC);
             (replayed.end, Image::clone(&replayed.image))
         };
-        let is_there = self.partition.kept(began.base).await;
+        let is_there = self.partition.wait_until_persisted(began.base).await;
         let mut unreadable = None;
         let read = is_there.and_then(|()| {
             self.partition.read_between(from, began.base, |batch| match records_of(batch) {
@@ -355,7 +361,7 @@ impl<E: Env> Quorum<E> {
                     let within = quorum.timing.election_timeout;
                     let asked = quorum.peers.ask::<_, m::begin_quorum_epoch::BeginQuorumEpochResponse>(
                         &address,
-                        Lane::Election,
+                        ConnectionPurpose::Election,
                         ApiKey::BeginQuorumEpoch,
                         &request,
                         within,

@@ -20,7 +20,7 @@ use ottla_net::messages::{
 
 use super::{Quorum, requests};
 use crate::{
-    common::{NO_PANIC, peers::Lane},
+    common::{NO_PANIC, peers::ConnectionPurpose},
     storage::partition::replication::FollowerPosition,
 };
 
@@ -43,7 +43,7 @@ impl<E: Env> Quorum<E> {
         while is_current() && self.leader() == (epoch, Some(leader)) && !self.is_over() {
             let Some(at) = self.position() else { return };
             // Sync first: records that this node appended as a leader may not be on disk yet.
-            if self.partition.kept(at.end).await.is_err() {
+            if self.partition.wait_until_persisted(at.end).await.is_err() {
                 return;
             }
             match self.fetch(&address, epoch, &at, WAIT_MAX).await {
@@ -77,7 +77,7 @@ impl<E: Env> Quorum<E> {
         request.version_max = ottla_core::controller::records::Feature::VERSION_MAX;
         let within = self.timing.fetch_timeout / 2 + wait;
         let mut answer: FetchResponse =
-            self.peers.ask(address, Lane::Metadata, ApiKey::Fetch, &request, within).await?;
+            self.peers.ask(address, ConnectionPurpose::Metadata, ApiKey::Fetch, &request, within).await?;
         ottla_client::check(answer.error_code, None)?;
         for node in &answer.node_endpoints {
             self.learn(NodeId(node.node_id), &node.host, node.port as u16);
@@ -90,7 +90,7 @@ impl<E: Env> Quorum<E> {
     pub(super) async fn ask_who_leads(&self, address: &str) {
         let Some(at) = self.position() else { return };
         // Sync first: the leader takes the fetch offset as proof of what is on disk.
-        if self.partition.kept(at.end).await.is_err() {
+        if self.partition.wait_until_persisted(at.end).await.is_err() {
             return;
         }
         let (epoch, _) = self.leader();
@@ -157,7 +157,7 @@ impl<E: Env> Quorum<E> {
             tracing::info!(%to, "the metadata log is cut: its leader has another");
             self.members.voters.lock().expect(NO_PANIC).cut(to);
             // If this node follows another leader by now, that leader's answers decide where to cut.
-            if self.flusher.cut(&self.partition, epoch, to, false).await.is_err() {
+            if self.flusher.truncate(&self.partition, epoch, to, false).await.is_err() {
                 self.read_members_again();
             }
             return;
@@ -169,7 +169,7 @@ impl<E: Env> Quorum<E> {
             // The same would come again at once.
             return self.env.sleep(REFUSED_PAUSE).await;
         };
-        if self.partition.kept(end).await.is_ok() {
+        if self.partition.wait_until_persisted(end).await.is_ok() {
             // The machine gets the log's end before it gets the high watermark.
             self.tell(Input::Heard(epoch, high_watermark));
             self.ask_for_place(epoch, leader);

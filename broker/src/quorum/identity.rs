@@ -22,7 +22,7 @@ use super::{ELECTION_FILE, Quorum, image::records_of};
 use crate::{
     common::{
         NO_PANIC, StartError,
-        peers::Lane,
+        peers::ConnectionPurpose,
         topology::{address, host_and_port},
     },
     storage::replicas::CLEAN_FILE,
@@ -120,7 +120,7 @@ impl<E: Env> Quorum<E> {
             for contact in self.contacts() {
                 let asked = self
                     .peers
-                    .ask(&contact, Lane::Election, ApiKey::DescribeCluster, &request, STEP_MAX)
+                    .ask(&contact, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, STEP_MAX)
                     .await;
                 let Ok::<DescribeClusterResponse, _>(answer) = asked else { continue };
                 // The voters may have changed since this directory was used.
@@ -340,7 +340,10 @@ impl<E: Env> Quorum<E> {
     /// Asks a controller's listener who it is, and where it knows the voters.
     pub(crate) async fn describe(&self, place: &str) -> Option<DescribeClusterResponse> {
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
-        let asked = self.peers.ask(place, Lane::Election, ApiKey::DescribeCluster, &request, STEP_MAX).await;
+        let asked = self
+            .peers
+            .ask(place, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, STEP_MAX)
+            .await;
         asked.ok()
     }
 }

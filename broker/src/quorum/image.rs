@@ -12,7 +12,7 @@ use ottla_core::{
 use tokio::sync::Notify;
 
 use super::{Quorum, Replayed};
-use crate::{common::NO_PANIC, storage::partition::trouble::READ_PAUSE};
+use crate::{common::NO_PANIC, storage::partition::storage_errors::READ_PAUSE};
 
 /// Newly committed metadata.
 pub(crate) enum Committed {

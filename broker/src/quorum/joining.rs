@@ -26,7 +26,7 @@ use ottla_net::{
 };
 
 use super::Quorum;
-use crate::common::{NO_PANIC, peers::Lane};
+use crate::common::{NO_PANIC, peers::ConnectionPurpose};
 
 /// How long the leader may take to answer.
 const WITHIN: Duration = Duration::from_secs(5);
@@ -100,8 +100,10 @@ impl<E: Env> Quorum<E> {
                 max_supported_version: 1,
             },
         };
-        let answer: update_raft_voter::UpdateRaftVoterResponse =
-            self.peers.ask(address, Lane::Forward, ApiKey::UpdateRaftVoter, &request, WITHIN).await?;
+        let answer: update_raft_voter::UpdateRaftVoterResponse = self
+            .peers
+            .ask(address, ConnectionPurpose::Forward, ApiKey::UpdateRaftVoter, &request, WITHIN)
+            .await?;
         Ok(ErrorCode::from_code(answer.error_code))
     }
 
@@ -111,8 +113,10 @@ impl<E: Env> Quorum<E> {
             voter_id: self.node.0,
             voter_directory_id: lost,
         };
-        let answer: remove_raft_voter::RemoveRaftVoterResponse =
-            self.peers.ask(address, Lane::Forward, ApiKey::RemoveRaftVoter, &request, WITHIN).await?;
+        let answer: remove_raft_voter::RemoveRaftVoterResponse = self
+            .peers
+            .ask(address, ConnectionPurpose::Forward, ApiKey::RemoveRaftVoter, &request, WITHIN)
+            .await?;
         Ok(ErrorCode::from_code(answer.error_code))
     }
 
@@ -129,8 +133,10 @@ impl<E: Env> Quorum<E> {
             }),
             ack_when_committed: true,
         };
-        let answer: add_raft_voter::AddRaftVoterResponse =
-            self.peers.ask(address, Lane::Forward, ApiKey::AddRaftVoter, &request, WITHIN).await?;
+        let answer: add_raft_voter::AddRaftVoterResponse = self
+            .peers
+            .ask(address, ConnectionPurpose::Forward, ApiKey::AddRaftVoter, &request, WITHIN)
+            .await?;
         Ok(ErrorCode::from_code(answer.error_code))
     }
 
@@ -237,7 +243,10 @@ impl<E: Env> Quorum<E> {
         }
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
         let within = self.timing.election_timeout;
-        let asked = self.peers.ask(server, Lane::Election, ApiKey::DescribeCluster, &request, within).await;
+        let asked = self
+            .peers
+            .ask(server, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, within)
+            .await;
         let told: DescribeClusterResponse = asked.ok()?;
         if told.incarnation_id == self.incarnation {
             // The settings name this node by another name than its own, such as localhost.

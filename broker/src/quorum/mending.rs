@@ -39,7 +39,9 @@ impl Mending {
 impl<E: Env> Quorum<E> {
     /// Wakes the task that applies metadata, if damage was found.
     pub(crate) fn mend_soon(&self) {
-        if self.partition.flaw().is_some() || self.mending.has_flawed_snapshot.load(Ordering::SeqCst) {
+        if self.partition.corrupt_offset().is_some()
+            || self.mending.has_flawed_snapshot.load(Ordering::SeqCst)
+        {
             self.mending.is_asked.store(true, Ordering::SeqCst);
             self.committed.notify_one();
         }
@@ -51,7 +53,7 @@ impl<E: Env> Quorum<E> {
         // The damaged segment goes once the log starts behind it. The last one does so only while nothing follows the snapshot.
         let is_of_use = |flaw| flaw < replayed && (self.log_start() <= flaw || self.ends().0 == replayed);
         tried_at.is_none_or(|at| PAUSE <= self.env.now().since(at))
-            && (self.partition.flaw().is_some_and(is_of_use)
+            && (self.partition.corrupt_offset().is_some_and(is_of_use)
                 || self.mending.has_flawed_snapshot.load(Ordering::SeqCst))
     }
 

@@ -22,7 +22,7 @@ use ottla_net::messages::{
 };
 
 use super::{METADATA_TOPIC, Quorum, Replayed, requests};
-use crate::common::{NO_PANIC, StartError, peers::Lane, settings::SnapshotLimits};
+use crate::common::{NO_PANIC, StartError, peers::ConnectionPurpose, settings::SnapshotLimits};
 
 /// Most bytes of a snapshot that a node takes from another.
 const SNAPSHOT_MAX_BYTES: i64 = 1 << 30;
@@ -345,7 +345,13 @@ impl<E: Env> Quorum<E> {
             let request = requests::fetch_snapshot(self.cluster_id(), self.replica(), epoch, id, at);
             let asked = self
                 .peers
-                .ask(&address, Lane::Metadata, ApiKey::FetchSnapshot, &request, self.timing.fetch_timeout / 2)
+                .ask(
+                    &address,
+                    ConnectionPurpose::Metadata,
+                    ApiKey::FetchSnapshot,
+                    &request,
+                    self.timing.fetch_timeout / 2,
+                )
                 .await;
             let answer: FetchSnapshotResponse = asked.ok()?;
             let part: PartitionSnapshot = answer.topics.into_iter().next()?.partitions.into_iter().next()?;
@@ -393,7 +399,7 @@ impl<E: Env> Quorum<E> {
             return false;
         }
         // From here on the next start takes it, if the log has begun behind it by then.
-        if !is_current() || self.flusher.cut(&self.partition, epoch, id.offset, true).await.is_err() {
+        if !is_current() || self.flusher.truncate(&self.partition, epoch, id.offset, true).await.is_err() {
             return false;
         }
         self.members.voters.lock().expect(NO_PANIC).restart(members);

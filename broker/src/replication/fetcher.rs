@@ -52,16 +52,16 @@ use crate::{
 
 /// A partition's position, as last sent to the leader in this fetch session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Told {
+struct SentPosition {
     from: Offset,
     epoch: LeaderEpoch,
     last_epoch: LeaderEpoch,
     log_start: Offset,
 }
 
-impl Told {
-    fn of(at: FollowerPosition) -> Told {
-        Told { from: at.end, epoch: at.epoch, last_epoch: at.last_epoch, log_start: at.log_start }
+impl SentPosition {
+    fn of(at: FollowerPosition) -> SentPosition {
+        SentPosition { from: at.end, epoch: at.epoch, last_epoch: at.last_epoch, log_start: at.log_start }
     }
 }
 
@@ -79,12 +79,12 @@ pub(crate) struct Fetcher<E: Env> {
     /// Partitions that are catching up, and are omitted from fetches while the throttle is exceeded.
     throttled: Mutex<BTreeSet<PartitionId>>,
     /// Partitions whose new log start offset will be reported to the leader once it is checkpointed.
-    moved: Mutex<Moved>,
+    pending_starts: Mutex<PendingStarts>,
 }
 
 /// Partitions whose log start offset is ahead of the directory's checkpoint.
 #[derive(Default)]
-struct Moved {
+struct PendingStarts {
     keys: BTreeSet<PartitionId>,
     /// Whether a task is already checkpointing the offsets.
     has_task: bool,
@@ -101,7 +101,7 @@ struct Failing {
 
 impl Failing {
     /// Records another failure. Returns how long the partition is paused, or `None` if it is not.
-    fn again(&mut self, code: ErrorCode, now: Mono) -> Option<Duration> {
+    fn record_failure(&mut self, code: ErrorCode, now: Mono) -> Option<Duration> {
         self.times = self.times.saturating_add(1);
         let (first, longest) = PARTITION_PAUSE;
         let pause = match code {
@@ -120,7 +120,7 @@ type ByLeader<E> = BTreeMap<(NodeId, bool), Arc<Fetcher<E>>>;
 
 /// A callback that replaces a damaged replica with an empty one, provided that it still follows the given
 /// leader. It returns whether it did so.
-type BeginAnew<E> =
+type RebuildReplica<E> =
     dyn Fn(Arc<Partition<E>>, NodeId) -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync;
 
 /// All replica fetchers of a broker.
@@ -133,7 +133,7 @@ pub(crate) struct Fetchers<E: Env> {
     stopping: CancellationToken,
     throttle: ReplicaThrottle<E>,
     loops: Mutex<ByLeader<E>>,
-    begin_anew: OnceLock<Box<BeginAnew<E>>>,
+    rebuild_replica: OnceLock<Box<RebuildReplica<E>>>,
 }
 /// The delay after a leader was unreachable or returned an error.
 const BACKOFF: Duration = Duration::from_millis(50);
@@ -149,9 +149,19 @@ impl<E: Env> Fetchers<E> {
     pub(crate) fn new(common: &Common<E>) -> Arc<Fetchers<E>> {
         let Common { env, channel, replicas, settings, stopping, .. } = common.clone();
         let (quorum, flusher) = (channel.quorum.clone(), replicas.flusher.clone());
-        let (loops, begin_anew) = (Mutex::default(), OnceLock::new());
+        let (loops, rebuild_replica) = (Mutex::default(), OnceLock::new());
         let throttle = ReplicaThrottle::of_follower(common);
-        Arc::new(Fetchers { env, channel, quorum, flusher, settings, stopping, throttle, loops, begin_anew })
+        Arc::new(Fetchers {
+            env,
+            channel,
+            quorum,
+            flusher,
+            settings,
+            stopping,
+            throttle,
+            loops,
+            rebuild_replica,
+        })
     }
 
     fn settings(&self) -> ReplicationSettings {
@@ -159,14 +169,14 @@ impl<E: Env> Fetchers<E> {
     }
 
     /// Sets the callback that rebuilds damaged replicas.
-    pub(crate) fn let_begin_anew(
+    pub(crate) fn set_rebuild_replica(
         &self,
-        begin_anew: impl Fn(Arc<Partition<E>>, NodeId) -> Pin<Box<dyn Future<Output = bool> + Send>>
+        rebuild_replica: impl Fn(Arc<Partition<E>>, NodeId) -> Pin<Box<dyn Future<Output = bool> + Send>>
         + Send
         + Sync
         + 'static,
     ) {
-        assert!(self.begin_anew.set(Box::new(begin_anew)).is_ok(), "it is told once");
+        assert!(self.rebuild_replica.set(Box::new(rebuild_replica)).is_ok(), "it is told once");
     }
 
     /// Assigns a partition to the fetcher for `leader`, or stops fetching it if `leader` is `None`.
@@ -189,7 +199,7 @@ impl<E: Env> Fetchers<E> {
                     is_stopped: AtomicBool::new(false),
                     failing: Mutex::default(),
                     throttled: Mutex::default(),
-                    moved: Mutex::default(),
+                    pending_starts: Mutex::default(),
                 });
                 self.env.spawn("fetch-from-leader", fetcher.clone().run(self.clone()));
                 fetcher
@@ -247,7 +257,7 @@ impl<E: Env> Fetcher<E> {
                 let now = all.env.now();
                 all.channel.reach.lost_leader(self.leader, now);
                 tracing::debug!(leader = %self.leader, "fetching failed: {e}");
-                if let Some(lasts) = outage.goes_on(now) {
+                if let Some(lasts) = outage.record_attempt(now) {
                     self.warn_of_outage(&all, lasts, &e);
                 }
             }
@@ -298,34 +308,34 @@ impl<E: Env> Fetcher<E> {
     ) -> Result<(), ClientError> {
         let version = connection.version(ApiKey::Fetch)?;
         let mut session = Session::default();
-        self.tell_all_anew();
+        self.mark_all_dirty();
         while !self.is_stopped(all) {
             let request = self.request(all, &mut session);
             let ReplicationSettings { silence_max, fetch_timeout, .. } = all.settings();
-            let answer = {
+            let response = {
                 let api = (ApiKey::Fetch, version);
-                let mut answered =
+                let mut in_flight =
                     std::pin::pin!(connection.call_while_heard(api, &request, silence_max, fetch_timeout));
-                match until(self.wake.notified(), answered.as_mut()).await {
-                    Some(answer) => answer,
+                match until(self.wake.notified(), in_flight.as_mut()).await {
+                    Some(response) => response,
                     None => {
                         // A second request on the connection ends the leader's long poll, so the change can
                         // be sent without delay.
                         let nudge =
                             ottla_net::messages::generated::api_versions::ApiVersionsRequest::default();
                         connection.post(ApiKey::ApiVersions, 0, &nudge, false)?;
-                        answered.await
+                        in_flight.await
                     }
                 }
             };
-            let answer: FetchResponse = answer?;
+            let response: FetchResponse = response?;
             if let Some(lasted) = outage.ends(all.env.now()) {
                 tracing::info!("broker {} is replicated again after {} s", self.leader, lasted.as_secs());
             }
-            if answer.error_code != 0 {
+            if response.error_code != 0 {
                 // If the leader has evicted the fetch session, start a new one.
-                ottla_client::check(answer.error_code, None).or_else(|e| {
-                    let code = ErrorCode::from_code(answer.error_code);
+                ottla_client::check(response.error_code, None).or_else(|e| {
+                    let code = ErrorCode::from_code(response.error_code);
                     let is_forgotten = matches!(
                         code,
                         ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch
@@ -333,21 +343,21 @@ impl<E: Env> Fetcher<E> {
                     if is_forgotten { Ok(()) } else { Err(e) }
                 })?;
                 session = Session { followed: session.followed, ..Session::default() };
-                self.tell_all_anew();
+                self.mark_all_dirty();
                 continue;
             }
-            session.answered(answer.session_id);
-            self.take_answer(all, &session, &answer).await;
+            session.advance(response.session_id);
+            self.process_response(all, &session, &response).await;
             if session.id == 0 {
                 // The leader did not create a session, so every request must list all partitions.
-                session.told.clear();
-                self.tell_all_anew();
+                session.sent.clear();
+                self.mark_all_dirty();
             }
         }
         Ok(())
     }
 
-    fn tell_all_anew(&self) {
+    fn mark_all_dirty(&self) {
         let all: Vec<PartitionId> = self.partitions.lock().expect(NO_PANIC).keys().copied().collect();
         self.dirty.lock().expect(NO_PANIC).extend(all);
     }
@@ -368,7 +378,7 @@ impl<E: Env> Fetcher<E> {
                 if !self.throttled.lock().expect(NO_PANIC).contains(&key) {
                     session.followed.remove(&key);
                 }
-                if session.told.remove(&key).is_some() {
+                if session.sent.remove(&key).is_some() {
                     forgotten.entry(key.topic).or_default().push(key.index.0);
                 }
                 continue;
@@ -376,16 +386,16 @@ impl<E: Env> Fetcher<E> {
             if session.followed.insert(key) {
                 partitions[&key].resume_following();
             }
-            let told = Told::of(at);
-            if session.told.insert(key, told) == Some(told) {
+            let sent = SentPosition::of(at);
+            if session.sent.insert(key, sent) == Some(sent) {
                 continue;
             }
             topics.entry(key.topic).or_default().push(FetchPartition {
                 partition: key.index.0,
-                current_leader_epoch: told.epoch.0,
-                fetch_offset: told.from.0,
-                last_fetched_epoch: told.last_epoch.0,
-                log_start_offset: told.log_start.0,
+                current_leader_epoch: sent.epoch.0,
+                fetch_offset: sent.from.0,
+                last_fetched_epoch: sent.last_epoch.0,
+                log_start_offset: sent.log_start.0,
                 partition_max_bytes: settings.fetch_max_bytes,
                 ..FetchPartition::default()
             });
@@ -431,7 +441,7 @@ impl<E: Env> Fetcher<E> {
 
     /// Pauses a partition if its append failed because the disk is full, and returns whether it did. Nothing
     /// is logged, because the broker has already reported the full disk and the leader is not at fault.
-    fn wait_for_room(&self, all: &Fetchers<E>, key: PartitionId, code: ErrorCode) -> bool {
+    fn pause_if_disk_full(&self, all: &Fetchers<E>, key: PartitionId, code: ErrorCode) -> bool {
         let is_full = code == ErrorCode::KafkaStorageError && all.flusher.shared.room.is_full();
         if is_full {
             let mut failing = self.failing.lock().expect(NO_PANIC);
@@ -445,7 +455,7 @@ impl<E: Env> Fetcher<E> {
     fn note_failure(&self, partition: &Partition<E>, code: ErrorCode, now: Mono) -> bool {
         let mut failing = self.failing.lock().expect(NO_PANIC);
         let failing = failing.entry(partition.id()).or_default();
-        let Some(pause) = failing.again(code, now) else { return false };
+        let Some(pause) = failing.record_failure(code, now) else { return false };
         if code == ErrorCode::CorruptMessage || failing.times.is_power_of_two() {
             tracing::warn!(
                 "{}-{} cannot be replicated from broker {}: {code}; this was try {}, the next one is in {} s",
@@ -460,15 +470,15 @@ impl<E: Env> Fetcher<E> {
     }
 
     /// Appends the records of a response and waits until they are all persisted.
-    async fn take_answer(
+    async fn process_response(
         self: &Arc<Self>,
         all: &Arc<Fetchers<E>>,
         session: &Session,
-        answer: &FetchResponse,
+        response: &FetchResponse,
     ) {
         let mut appended = Vec::new();
         let mut must_pause = false;
-        for topic in &answer.responses {
+        for topic in &response.responses {
             for data in &topic.partitions {
                 let key = PartitionId { topic: topic.topic_id, index: PartitionIndex(data.partition_index) };
                 let Some(partition) = self.partitions.lock().expect(NO_PANIC).get(&key).cloned() else {
@@ -476,13 +486,13 @@ impl<E: Env> Fetcher<E> {
                 };
                 self.dirty.lock().expect(NO_PANIC).insert(key);
                 // Skip the partition if its position or epoch has changed since the request was sent.
-                let stands = partition.follows(self.leader).map(Told::of);
-                if stands.is_none() || stands.as_ref() != session.told.get(&key) {
+                let position = partition.follows(self.leader).map(SentPosition::of);
+                if position.is_none() || position.as_ref() != session.sent.get(&key) {
                     continue;
                 }
-                let taken = self.take_partition(all, &partition, data).await;
-                if partition.has_unkept_start() {
-                    self.keep_start(all, key);
+                let taken = self.process_partition(all, &partition, data).await;
+                if partition.has_uncheckpointed_start() {
+                    self.checkpoint_start(all, key);
                 }
                 let code = match taken {
                     Ok(end) => {
@@ -497,7 +507,7 @@ impl<E: Env> Fetcher<E> {
                         appended.extend(end.map(|end| (partition, end)));
                         continue;
                     }
-                    Err(code) if self.wait_for_room(all, key, code) => continue,
+                    Err(code) if self.pause_if_disk_full(all, key, code) => continue,
                     Err(code) => code,
                 };
                 let (topic, index) = (&partition.topic, partition.index);
@@ -512,7 +522,7 @@ impl<E: Env> Fetcher<E> {
             planted!("fetcher/fetches-before-sync", continue;);
             // Errors need no handling here. The partition is offline, or was truncated or became the leader,
             // and the next request reflects that.
-            let _ = partition.kept(end).await;
+            let _ = partition.wait_until_persisted(end).await;
         }
         if must_pause {
             // Leader and follower learn their roles at different times.
@@ -522,15 +532,15 @@ impl<E: Env> Fetcher<E> {
 
     /// Checkpoints a partition's new log start offset in the background, then reports it to the leader. The
     /// leader responds to `DeleteRecords` only when a crash can no longer bring the records back.
-    fn keep_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: PartitionId) {
-        let mut moved = self.moved.lock().expect(NO_PANIC);
-        moved.keys.insert(key);
-        if std::mem::replace(&mut moved.has_task, true) {
+    fn checkpoint_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: PartitionId) {
+        let mut pending_starts = self.pending_starts.lock().expect(NO_PANIC);
+        pending_starts.keys.insert(key);
+        if std::mem::replace(&mut pending_starts.has_task, true) {
             return;
         }
         let (fetcher, flusher) = (self.clone(), all.flusher.clone());
         all.env.spawn("keep-starts", async move {
-            while let Some(keys) = fetcher.next_moved() {
+            while let Some(keys) = fetcher.next_pending_starts() {
                 // If this write fails, the next checkpoint includes the offsets.
                 flusher.checkpoint_starts().await;
                 fetcher.dirty.lock().expect(NO_PANIC).extend(keys);
@@ -541,22 +551,22 @@ impl<E: Env> Fetcher<E> {
 
     /// Returns the next partitions whose log start offsets need a checkpoint. `None` ends the background
     /// task.
-    fn next_moved(&self) -> Option<BTreeSet<PartitionId>> {
-        let mut moved = self.moved.lock().expect(NO_PANIC);
-        let keys = std::mem::take(&mut moved.keys);
-        moved.has_task = !keys.is_empty();
-        moved.has_task.then_some(keys)
+    fn next_pending_starts(&self) -> Option<BTreeSet<PartitionId>> {
+        let mut pending_starts = self.pending_starts.lock().expect(NO_PANIC);
+        let keys = std::mem::take(&mut pending_starts.keys);
+        pending_starts.has_task = !keys.is_empty();
+        pending_starts.has_task.then_some(keys)
     }
 
     /// Truncates a log to the prefix that it shares with the leader's.
-    async fn cut_where_logs_differ(
+    async fn truncate_to_leader(
         &self,
         all: &Fetchers<E>,
         partition: &Arc<Partition<E>>,
         at: FollowerPosition,
-        told: &EpochEndOffset,
+        diverging: &EpochEndOffset,
     ) -> Result<(), ErrorCode> {
-        let to = partition.divergence(LeaderEpoch(told.epoch), Offset(told.end_offset));
+        let to = partition.divergence(LeaderEpoch(diverging.epoch), Offset(diverging.end_offset));
         let (topic, index, leader) = (&partition.topic, partition.index, self.leader);
         let high_watermark = partition.state().map_or(Offset(0), |state| state.high_watermark);
         // After an unclean election, no replica other than the leader is in sync or eligible.
@@ -568,7 +578,7 @@ impl<E: Env> Fetcher<E> {
         let is_clean = all.quorum.image().partition(partition.topic_id, index).is_some_and(is_clean);
         if high_watermark <= to {
             tracing::info!("{topic}-{index} is cut at {to}: its leader has another log");
-        } else if partition.rescues(to, leader, is_clean) {
+        } else if partition.refuses_truncation(to, leader, is_clean) {
             return Err(ErrorCode::OffsetNotAvailable);
         } else {
             tracing::error!(
@@ -578,13 +588,13 @@ impl<E: Env> Fetcher<E> {
         }
         all.env.trace(format_args!(
             "cuts {topic}-{index} from {} back to {to}: on its leader, broker {leader}, epoch {} ends at {}",
-            at.end, told.epoch, told.end_offset
+            at.end, diverging.epoch, diverging.end_offset
         ));
-        all.flusher.cut(partition, at.epoch, to, false).await
+        all.flusher.truncate(partition, at.epoch, to, false).await
     }
 
     /// Processes one partition of a fetch response. Returns the new log end offset if records were appended.
-    async fn take_partition(
+    async fn process_partition(
         &self,
         all: &Arc<Fetchers<E>>,
         partition: &Arc<Partition<E>>,
@@ -594,8 +604,9 @@ impl<E: Env> Fetcher<E> {
         match ErrorCode::from_code(data.error_code) {
             // Discard a damaged replica only now that the response proves that the leader is available.
             ErrorCode::OffsetOutOfRange if partition.is_damaged() => {
-                let begin_anew = all.begin_anew.get().expect("it was told before anything is fetched");
-                let has_begun = begin_anew(partition.clone(), self.leader).await;
+                let rebuild_replica =
+                    all.rebuild_replica.get().expect("it was told before anything is fetched");
+                let has_begun = rebuild_replica(partition.clone(), self.leader).await;
                 return if has_begun { Ok(None) } else { Err(ErrorCode::OffsetOutOfRange) };
             }
             ErrorCode::None => {}
@@ -604,15 +615,12 @@ impl<E: Env> Fetcher<E> {
             ErrorCode::OffsetOutOfRange if at.end.0 <= data.log_start_offset || at.last_epoch.0 < 0 => {
                 let to = Offset(data.log_start_offset.max(0));
                 tracing::info!("{}-{} restarts at offset {to}", partition.topic, partition.index);
-                return all.flusher.cut(partition, at.epoch, to, true).await.map(|()| None);
+                return all.flusher.truncate(partition, at.epoch, to, true).await.map(|()| None);
             }
             code => return Err(code),
         }
         if 0 <= data.diverging_epoch.end_offset {
-            return self
-                .cut_where_logs_differ(all, partition, at, &data.diverging_epoch)
-                .await
-                .map(|()| None);
+            return self.truncate_to_leader(all, partition, at, &data.diverging_epoch).await.map(|()| None);
         }
         let records = data.records.clone().unwrap_or_default();
         let high_watermark = Offset(data.high_watermark);
@@ -621,14 +629,14 @@ impl<E: Env> Fetcher<E> {
             // Use the batch at hand, which includes the records before the leader's log start offset. A fetch
             // at its base offset would be rejected.
             tracing::info!("{}-{} restarts at offset {base}", partition.topic, partition.index);
-            all.flusher.cut(partition, at.epoch, base, true).await?;
+            all.flusher.truncate(partition, at.epoch, base, true).await?;
         }
         if let Some(open) = partition.misses_markers(&records) {
             let (topic, index) = (&partition.topic, partition.index);
             tracing::info!(
                 "{topic}-{index} is cut at {open}: its leader may have removed the end of a transaction that is open here (delete.retention.ms)"
             );
-            return all.flusher.cut(partition, at.epoch, open, false).await.map(|()| None);
+            return all.flusher.truncate(partition, at.epoch, open, false).await.map(|()| None);
         }
         let appended = partition.append_fetched(at.epoch, &records, high_watermark, all.env.wall());
         // Adopt the leader's log start offset even if the disk is full, because that frees space.
@@ -645,13 +653,13 @@ impl<E: Env> Fetcher<E> {
 struct Session {
     id: i32,
     epoch: i32,
-    told: BTreeMap<PartitionId, Told>,
+    sent: BTreeMap<PartitionId, SentPosition>,
     /// The partitions that have been fetched without interruption on this connection.
     followed: BTreeSet<PartitionId>,
 }
 
 impl Session {
-    fn answered(&mut self, id: i32) {
+    fn advance(&mut self, id: i32) {
         self.epoch = match id {
             0 => 0,
             _ if self.id == id => self.epoch.checked_add(1).unwrap_or(1),
@@ -674,7 +682,7 @@ impl Outage {
     const LOGGED_AFTER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(60));
 
     /// Records another failed attempt. Returns the outage's duration if a warning is due.
-    fn goes_on(&mut self, now: Mono) -> Option<Duration> {
+    fn record_attempt(&mut self, now: Mono) -> Option<Duration> {
         let lasts = now.since(*self.since.get_or_insert(now));
         let (first, longest) = Self::LOGGED_AFTER;
         if lasts < self.next_log.max(first) {
@@ -700,12 +708,13 @@ mod tests {
     #[test]
     fn what_is_refused_is_asked_for_less_and_less_often() {
         let mut refused = Failing::default();
-        let mut pause = |code| refused.again(code, Mono(0)).map(|pause| pause.as_secs());
+        let mut pause = |code| refused.record_failure(code, Mono(0)).map(|pause| pause.as_secs());
         let pauses = [0; 7].map(|_| pause(ErrorCode::CorruptMessage));
         assert_eq!(pauses, [1, 2, 4, 8, 16, 30, 30].map(Some));
         // A leader that has not learned its role yet is retried without pausing the partition.
         let mut early = Failing::default();
-        let mut pause = || early.again(ErrorCode::NotLeaderOrFollower, Mono(0)).map(|pause| pause.as_secs());
+        let mut pause =
+            || early.record_failure(ErrorCode::NotLeaderOrFollower, Mono(0)).map(|pause| pause.as_secs());
         assert!((0..FAILURES_EXPECTED).all(|_| pause().is_none()));
         assert_eq!([pause(), pause()], [Some(1); 2]);
     }
@@ -713,11 +722,12 @@ mod tests {
     #[test]
     fn an_outage_is_logged_after_three_seconds_and_then_each_time_that_it_has_doubled() {
         let mut outage = Outage::default();
-        let logged: Vec<u64> = (0..=200).filter(|at| outage.goes_on(Mono(at * SECOND)).is_some()).collect();
+        let logged: Vec<u64> =
+            (0..=200).filter(|at| outage.record_attempt(Mono(at * SECOND)).is_some()).collect();
         assert_eq!(logged, [3, 6, 12, 24, 48, 96, 156]);
         assert_eq!(outage.ends(Mono(201 * SECOND)), Some(Duration::from_secs(201)));
         // The end of an outage that was never logged is not logged either.
-        outage.goes_on(Mono(300 * SECOND));
+        outage.record_attempt(Mono(300 * SECOND));
         assert_eq!(outage.ends(Mono(301 * SECOND)), None);
     }
 }

@@ -41,7 +41,7 @@ pub(crate) struct InSync<E: Env> {
 }
 
 /// The partition and epochs of a proposal that is in flight.
-struct Asked {
+struct SentProposal {
     id: PartitionId,
     leader_epoch: LeaderEpoch,
     partition_epoch: PartitionEpoch,
@@ -75,12 +75,12 @@ impl<E: Env> InSync<E> {
             })
         };
         if partition.propose(self.lag_max(), is_eligible).is_some() {
-            self.ask(partition);
+            self.enqueue(partition);
         }
     }
 
     /// Queues the partition's pending proposal for the controller, if it has one.
-    pub(crate) fn ask(&self, partition: &Partition<E>) {
+    pub(crate) fn enqueue(&self, partition: &Partition<E>) {
         if partition.proposal().is_some() {
             self.waiting.lock().expect(NO_PANIC).insert(partition.id());
             self.wake.notify_one();
@@ -102,25 +102,25 @@ impl<E: Env> InSync<E> {
     /// Sends proposals to the controller until the broker stops.
     pub(crate) async fn run(self: Arc<Self>) {
         while !self.stopping.is_cancelled() {
-            let (proposals, asked) = self.next_proposals();
+            let (proposals, sent) = self.next_proposals();
             if proposals.is_empty() {
                 self.stopping.run_until_cancelled(self.wake.notified()).await;
                 continue;
             }
             self.env.race("made a proposal, and not sent it").await;
             self.env.trace(format_args!("proposes {proposals:?}"));
-            let answered = self.channel.propose(&proposals).await;
-            self.env.trace(format_args!("is answered {answered:?}"));
+            let response = self.channel.propose(&proposals).await;
+            self.env.trace(format_args!("is answered {response:?}"));
             self.env.race("heard what was decided, and not followed it").await;
-            let is_settled = answered.is_ok_and(|codes| self.take_decisions(&codes, &asked));
+            let is_settled = response.is_ok_and(|codes| self.apply_response(&codes, &sent));
             if !is_settled {
                 until(self.env.sleep(BACKOFF), self.stopping.cancelled()).await;
             }
         }
     }
 
-    fn next_proposals(&self) -> (Vec<Proposal>, Vec<Asked>) {
-        let (mut proposals, mut asked) = (Vec::new(), Vec::new());
+    fn next_proposals(&self) -> (Vec<Proposal>, Vec<SentProposal>) {
+        let (mut proposals, mut sent) = (Vec::new(), Vec::new());
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         waiting.retain(|&id| {
             // Drop proposals that have been decided meanwhile.
@@ -135,7 +135,7 @@ impl<E: Env> InSync<E> {
                 *epoch = self.channel.epoch();
             });
             let (leader_epoch, partition_epoch) = (proposal.leader_epoch, proposal.partition_epoch);
-            asked.push(Asked { id, leader_epoch, partition_epoch });
+            sent.push(SentProposal { id, leader_epoch, partition_epoch });
             proposals.push(Proposal {
                 topic: id.topic,
                 index: id.index,
@@ -145,30 +145,30 @@ impl<E: Env> InSync<E> {
             });
             true
         });
-        (proposals, asked)
+        (proposals, sent)
     }
 
     /// Applies the controller's response, and returns `true` if nothing has to be resent. Accepted changes
     /// are not applied here. They arrive through the metadata log, in the order in which they were decided.
-    fn take_decisions(&self, codes: &[ErrorCode], asked: &[Asked]) -> bool {
+    fn apply_response(&self, codes: &[ErrorCode], sent: &[SentProposal]) -> bool {
         let mut is_settled = true;
-        for (code, asked) in codes.iter().zip(asked) {
+        for (code, sent) in codes.iter().zip(sent) {
             // This controller's metadata is older than the broker's, so another controller has been or will
             // be elected.
             if *code == ErrorCode::NotController {
                 is_settled = false;
                 continue;
             }
-            is_settled &= self.is_answered(asked);
+            is_settled &= self.dequeue(sent);
             match code {
                 ErrorCode::None => {}
                 // Another change was accepted first, possibly an earlier send of this proposal. The proposed
                 // replicas count as in sync until the decision arrives in the metadata.
                 ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch => {}
                 code => {
-                    let Some(partition) = self.find(asked.id) else { continue };
+                    let Some(partition) = self.find(sent.id) else { continue };
                     tracing::debug!("{}-{}: the in-sync set stays: {code}", partition.topic, partition.index);
-                    partition.refused(asked.leader_epoch, asked.partition_epoch);
+                    partition.refused(sent.leader_epoch, sent.partition_epoch);
                 }
             }
         }
@@ -180,15 +180,15 @@ impl<E: Env> InSync<E> {
     ///
     /// The check and the removal happen under one lock, and before the partition learns of a rejection, so
     /// that a later proposal is always queued again.
-    fn is_answered(&self, Asked { id, leader_epoch, partition_epoch }: &Asked) -> bool {
+    fn dequeue(&self, SentProposal { id, leader_epoch, partition_epoch }: &SentProposal) -> bool {
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         // A proposal with different epochs has not been sent yet.
-        let is_asked = self.find(*id).and_then(|partition| partition.proposal()).is_none_or(|proposal| {
+        let was_sent = self.find(*id).and_then(|partition| partition.proposal()).is_none_or(|proposal| {
             (proposal.leader_epoch, proposal.partition_epoch) == (*leader_epoch, *partition_epoch)
         });
-        if is_asked {
+        if was_sent {
             waiting.remove(id);
         }
-        is_asked
+        was_sent
     }
 }

@@ -38,12 +38,12 @@ use crate::{
         metrics::Refusal,
         peers::NODE_CLIENTS,
         timing::{Stopwatch, Timed},
-        topology::Audience,
+        topology::ListenerType,
     },
     handlers::{
         apis::{Api, PRODUCE},
         authorize,
-        produce::{Known, Produce, Refused, Settled},
+        produce::{Produce, ProduceContext, Refused, Settled},
         request::{Close, Origin, Reply},
         throttle,
     },
@@ -96,10 +96,10 @@ fn client_of(frame: &[u8], api: &Api, version: i16) -> Option<Str> {
     RequestHeader::decode(&mut Reader::new(begin, false), is_flexible(api.key, version)).ok()?.client_id
 }
 
-fn known<'a, E: Env>(broker: &'a Broker<E>, origin: &'a Origin) -> Known<'a, E> {
+fn context<'a, E: Env>(broker: &'a Broker<E>, origin: &'a Origin) -> ProduceContext<'a, E> {
     let is_deposed = broker.channel.reach.is_deposed();
     let (replicas, requests) = (&*broker.replicas, &broker.metrics.requests);
-    Known { replicas, requests, listener: &origin.listener, is_deposed }
+    ProduceContext { replicas, requests, listener: &origin.listener, is_deposed }
 }
 
 impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
@@ -204,18 +204,18 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                 let throttle_ms = throttle(PRODUCE, &self.origin);
                 let (wall, now) = (self.broker.clock.wall(&self.broker.env), self.broker.env.now());
                 if self.watch.begin(PRODUCE.key, correlation_id, throttle_ms, now) {
-                    self.timed_produce = self.produce.answered() + self.produce.in_flight();
+                    self.timed_produce = self.produce.completed() + self.produce.in_flight();
                 }
                 let taken =
-                    self.produce.read(frame, throttle_ms, &known(&self.broker, &self.origin), wall, now);
+                    self.produce.read(frame, throttle_ms, &context(&self.broker, &self.origin), wall, now);
                 taken.map_err(|_| Close::Refused(Refusal::Undecodable))?;
-                if let Some((speaker, partitions, adds)) = self.produce.asks() {
+                if let Some((speaker, partitions, adds)) = self.produce.pending_verification() {
                     // Those before it need not wait.
                     self.append();
                     // Boxed, or each idle connection would have room for it.
                     let admitted =
                         Box::pin(self.broker.transactions.admit(&speaker, &partitions, adds)).await;
-                    self.produce.admitted(&admitted);
+                    self.produce.apply_verification(&admitted);
                     // The producer's next request must find its transaction open.
                     self.append();
                 }
@@ -235,7 +235,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             self.send().await?;
             until(self.broker.env.sleep_until(deadline), self.signal.notified()).await;
         }
-        while let Some(deadline) = self.produce.wait_for_unkept(self.broker.env.now(), &self.signal) {
+        while let Some(deadline) = self.produce.wait_for_unpersisted(self.broker.env.now(), &self.signal) {
             self.send().await?;
             until(self.broker.env.sleep_until(deadline), self.signal.notified()).await;
         }
@@ -253,7 +253,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         let waits = asked.is_some_and(|(api, _)| api.only_waits);
         let is_timed = asked
             .is_some_and(|(api, id)| self.watch.begin(api.key, id, throttle(api, origin), broker.env.now()));
-        if origin.audience == Audience::Controllers {
+        if origin.listener_type == ListenerType::Controllers {
             broker.quorum.counts.requests.inc();
             broker.quorum.counts.incoming_bytes.inc_by(frame.len() as u64);
         }
@@ -309,7 +309,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             self.watch.worked(worked);
             self.watch.answered(broker.env.now());
         }
-        if self.origin.audience == Audience::Controllers {
+        if self.origin.listener_type == ListenerType::Controllers {
             broker.quorum.counts.responses.inc();
             broker.quorum.counts.outgoing_bytes.inc_by(self.reply.out.len() as u64);
         }
@@ -336,10 +336,10 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         if self.produce.in_flight() == 0 {
             return Ok(Settled::All);
         }
-        let known = known(&self.broker, &self.origin);
+        let context = context(&self.broker, &self.origin);
         let now = self.broker.env.now();
-        let settled = self.produce.acknowledge(now, &known, &self.signal, &mut self.reply.out);
-        if self.timed_produce < self.produce.answered() {
+        let settled = self.produce.acknowledge(now, &context, &self.signal, &mut self.reply.out);
+        if self.timed_produce < self.produce.completed() {
             self.watch.answered(now);
         }
         match settled {

@@ -16,7 +16,7 @@ use crate::{
         connections::Admission,
         error::HTTP_LISTENER,
         metrics::Refusal,
-        topology::{Audience, ListenerSpec, Topology, address},
+        topology::{ListenerSpec, ListenerType, Topology, address},
     },
     handlers::request::Origin,
 };
@@ -94,7 +94,7 @@ impl<E: Env> Broker<E> {
         tracker: &watch::Sender<()>,
     ) {
         let name = spec.name.as_str().into();
-        let accept = self.clone().accept(listener, name, spec.audience, is_for_nodes, tracker.clone());
+        let accept = self.clone().accept(listener, name, spec.listener_type, is_for_nodes, tracker.clone());
         self.env.spawn("accept", accept);
     }
 
@@ -102,7 +102,7 @@ impl<E: Env> Broker<E> {
         self: Arc<Self>,
         mut listener: L,
         name: Arc<str>,
-        audience: Audience,
+        listener_type: ListenerType,
         is_for_nodes: bool,
         tracker: watch::Sender<()>,
     ) where
@@ -135,7 +135,7 @@ impl<E: Env> Broker<E> {
             core += 1;
             let (broker, listener) = (self.clone(), name.clone());
             let token = tracker.subscribe();
-            let origin = Origin::new(host.clone(), name.clone(), audience);
+            let origin = Origin::new(host.clone(), name.clone(), listener_type);
             self.env.spawn_on(core, "connection", async move {
                 let is_extra = admission == Admission::Extra;
                 let is_extra = match incoming.open() {

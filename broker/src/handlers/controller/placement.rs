@@ -40,7 +40,7 @@ use ottla_net::{
 
 use super::ControllerApis;
 use crate::{
-    common::peers::Lane,
+    common::peers::ConnectionPurpose,
     controller::placement::Wanted,
     handlers::{message, offsets::DEBUGGING_REPLICA},
 };
@@ -137,7 +137,13 @@ impl<E: Env> ControllerApis<'_, E> {
                 ListOffsetsRequest { replica_id: DEBUGGING_REPLICA, topics, ..ListOffsetsRequest::default() };
             let answer = self
                 .channel
-                .ask_broker(NodeId(node), Lane::Forward, ApiKey::ListOffsets, &request, COPIES_WITHIN)
+                .ask_broker(
+                    NodeId(node),
+                    ConnectionPurpose::Forward,
+                    ApiKey::ListOffsets,
+                    &request,
+                    COPIES_WITHIN,
+                )
                 .await;
             let answer: ListOffsetsResponse = match answer {
                 Ok(answer) => answer,

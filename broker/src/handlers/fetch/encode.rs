@@ -10,7 +10,7 @@ use crate::{
     handlers::{
         codes::known_to,
         fetch_buffers::{Answer, FetchBuffers, is_of_a_replica},
-        produce::answer::encode_endpoints,
+        produce::response::encode_endpoints,
         request::{Reply, Request},
     },
 };

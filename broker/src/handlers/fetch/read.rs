@@ -12,7 +12,7 @@ use ottla_net::messages::generated::fetch::FetchRequest;
 use super::racks::Source;
 use crate::{
     broker::fetch_session::FetchPartition,
-    common::topology::Audience,
+    common::topology::ListenerType,
     handlers::{fetch_buffers::Answer, offsets::check_epoch, request::Origin},
     storage::partition::{
         Partition, Positions, Read,
@@ -46,7 +46,7 @@ impl Replica {
         let broker_epoch = BrokerEpoch(broker_epoch.max(-1));
         let known_epoch = image.broker(NodeId(node)).map(|broker| broker.epoch);
         let is_trusted = broker_epoch != BrokerEpoch::NONE
-            && (origin.audience == Audience::Brokers || known_epoch == Some(broker_epoch));
+            && (origin.listener_type == ListenerType::Brokers || known_epoch == Some(broker_epoch));
         (0 <= node).then_some(Replica { node, broker_epoch, is_trusted, known_epoch })
     }
 }
@@ -114,7 +114,7 @@ pub(super) fn read<E: Env>(
 ) -> Result<Answer<E>, ErrorCode> {
     let (from, most) = (Offset(p.fetch_offset), max_bytes.max(0) as u64);
     if source == Source::Here {
-        let read = partition.read_copy(from, most, first, is_stable)?;
+        let read = partition.read_replica(from, most, first, is_stable)?;
         return check_epoch(p.leader_epoch.max(-1), read.positions.epoch).map(|()| records(read));
     }
     let positions = partition.positions()?;

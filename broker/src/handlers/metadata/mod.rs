@@ -38,7 +38,7 @@ use super::{
 };
 use crate::{
     broker::Broker,
-    common::{metrics::Metrics, published::Published, settings::Settings, topology::Audience},
+    common::{metrics::Metrics, published::Published, settings::Settings, topology::ListenerType},
     controller::Channel,
     quorum::Quorum,
     storage::replicas::ReplicaManager,
@@ -49,15 +49,15 @@ const METADATA_PAUSE: Duration = Duration::from_millis(2);
 
 /// The answer to a version that is not served: which ones are, of this API alone (KIP-511).
 pub(super) fn unsupported_api_versions() -> ApiVersionsResponse {
-    let mut api_keys = served(Audience::Clients);
+    let mut api_keys = served(ListenerType::Clients);
     api_keys.retain(|row| row.api_key == ApiKey::ApiVersions as i16);
     ApiVersionsResponse { error_code: ErrorCode::UnsupportedVersion.code(), api_keys, ..Default::default() }
 }
 
-/// The APIs that the listeners of an audience serve.
-fn served(audience: Audience) -> Vec<ApiVersion> {
+/// The APIs that listeners of the given type serve.
+fn served(listener_type: ListenerType) -> Vec<ApiVersion> {
     let row = |api: &Api| {
-        let (min_version, max_version) = api.versions(audience)?;
+        let (min_version, max_version) = api.versions(listener_type)?;
         Some(ApiVersion { api_key: api.key as i16, min_version, max_version })
     };
     APIS.iter().filter_map(row).collect()
@@ -122,7 +122,7 @@ impl<E: Env> MetadataApis<'_, E> {
         &self,
         request: &ApiVersionsRequest,
         version: i16,
-        audience: Audience,
+        listener_type: ListenerType,
     ) -> ApiVersionsResponse {
         let named = is_software_name(&request.client_software_name)
             && is_software_name(&request.client_software_version);
@@ -134,7 +134,7 @@ impl<E: Env> MetadataApis<'_, E> {
         }
         let image = self.quorum.image();
         ApiVersionsResponse {
-            api_keys: served(audience),
+            api_keys: served(listener_type),
             supported_features: supported(version),
             finalized_features_epoch: image.features_epoch(),
             finalized_features: finalized(&image),

@@ -35,18 +35,22 @@ struct Series {
 
 /// A batch's series and base sequence number.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Numbered {
+pub(super) struct BatchSequence {
     series: Series,
     sequence: i32,
 }
 
-impl Numbered {
+impl BatchSequence {
     /// Returns the sequence position of a batch, or `None` if its producer is not idempotent.
-    pub(super) fn of(batch: &BatchView<'_>, topic: impl Hash, index: PartitionIndex) -> Option<Numbered> {
+    pub(super) fn of(
+        batch: &BatchView<'_>,
+        topic: impl Hash,
+        index: PartitionIndex,
+    ) -> Option<BatchSequence> {
         let producer = batch.producer_id().filter(|_| 0 <= batch.base_sequence())?;
         let topic = BuildHasherDefault::<DefaultHasher>::default().hash_one(topic);
         let series = Series { producer, epoch: batch.producer_epoch(), topic, index };
-        Some(Numbered { series, sequence: batch.base_sequence() })
+        Some(BatchSequence { series, sequence: batch.base_sequence() })
     }
 
     pub(super) fn producer(&self) -> ProducerId {
@@ -65,7 +69,7 @@ pub(super) struct Gaps(BTreeMap<Series, i32>);
 impl Gaps {
     /// Records a rejection if the producer will retry the batch. Corrupt batches are ignored because their
     /// headers cannot be trusted.
-    pub(super) fn refused(&mut self, batch: Numbered, code: ErrorCode) {
+    pub(super) fn refused(&mut self, batch: BatchSequence, code: ErrorCode) {
         if !code.is_retriable() || code == ErrorCode::CorruptMessage {
             return;
         }
@@ -80,7 +84,7 @@ impl Gaps {
 
     /// Whether a batch comes after a rejected one. Any other batch shows that the producer has seen the error
     /// and is resending. In both cases the gap is forgotten, unless this batch is rejected too.
-    pub(super) fn is_behind(&mut self, batch: Numbered) -> bool {
+    pub(super) fn follows_gap(&mut self, batch: BatchSequence) -> bool {
         self.0.remove(&batch.series).is_some_and(|latest| batch.is_after(latest))
     }
 }
@@ -89,23 +93,23 @@ impl Gaps {
 mod tests {
     use super::*;
 
-    fn batch(index: PartitionIndex, sequence: i32) -> Numbered {
-        Numbered { series: Series { producer: ProducerId(7), epoch: 0, topic: 1, index }, sequence }
+    fn batch(index: PartitionIndex, sequence: i32) -> BatchSequence {
+        BatchSequence { series: Series { producer: ProducerId(7), epoch: 0, topic: 1, index }, sequence }
     }
 
     #[test]
     fn a_gap_concerns_one_partition_and_outlasts_the_wrap_of_its_numbers() {
         let mut gaps = Gaps::default();
         gaps.refused(batch(PartitionIndex(0), i32::MAX - 1), ErrorCode::NotEnoughReplicas);
-        assert!(!gaps.is_behind(batch(PartitionIndex(1), 3)));
-        assert!(gaps.is_behind(batch(PartitionIndex(0), 3)));
+        assert!(!gaps.follows_gap(batch(PartitionIndex(1), 3)));
+        assert!(gaps.follows_gap(batch(PartitionIndex(0), 3)));
     }
 
     #[test]
     fn a_batch_that_is_not_sent_again_leaves_no_gap() {
         let mut gaps = Gaps::default();
         gaps.refused(batch(PartitionIndex(0), 0), ErrorCode::MessageTooLarge);
-        assert!(!gaps.is_behind(batch(PartitionIndex(0), 1)));
+        assert!(!gaps.follows_gap(batch(PartitionIndex(0), 1)));
     }
 
     #[test]

@@ -6,9 +6,9 @@
 //!
 //! A connection reuses the vectors of completed requests, so it allocates nothing once it is warm.
 
-pub(super) mod answer;
+mod decoder;
 mod gaps;
-mod walk;
+pub(super) mod response;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -32,8 +32,8 @@ use ottla_net::{header::is_flexible, messages::ApiKey, wire::DecodeError};
 use tokio::sync::Notify;
 
 use self::{
-    gaps::{Gaps, Numbered},
-    walk::Walk,
+    decoder::Decoder,
+    gaps::{BatchSequence, Gaps},
 };
 use crate::{
     common::metrics::Requests,
@@ -48,22 +48,22 @@ use crate::{
 const SYNC_STALL: Duration = Duration::from_secs(30);
 
 /// The interval at which a waiting request checks whether this broker has been deposed.
-const DEPOSED_LOOK: Duration = Duration::from_secs(1);
+const DEPOSED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state of one partition of a request.
 struct Part<E: Env> {
     topic: usize,
     index: PartitionIndex,
     partition: Option<Arc<Partition<E>>>,
-    numbered: Option<Numbered>,
+    batch_sequence: Option<BatchSequence>,
     state: State,
 }
 
 impl<E: Env> Part<E> {
     /// Records the sequence gap that the batch leaves if it was rejected.
     fn note_gap(&self, gaps: &mut Gaps) {
-        if let (State::Refused(code, ..), Some(numbered)) = (&self.state, self.numbered) {
-            gaps.refused(numbered, *code);
+        if let (State::Refused(code, ..), Some(batch_sequence)) = (&self.state, self.batch_sequence) {
+            gaps.refused(batch_sequence, *code);
         }
     }
 }
@@ -76,7 +76,7 @@ enum State {
     /// The batch has been appended but cannot be acknowledged yet.
     Waiting(Appended),
     /// The batch is persisted on the replicas that `acks` requires, and can be acknowledged.
-    Kept(Appended),
+    Persisted(Appended),
     /// The batch was rejected. The fields are the error code, the validation error, and the log start offset
     /// if the log rejected it.
     Refused(ErrorCode, Option<Box<BatchError>>, i64),
@@ -123,7 +123,7 @@ struct Staged<E: Env> {
 pub(crate) struct Produce<E: Env> {
     pending: VecDeque<Pending<E>>,
     /// The number of completed requests, which is also the number of the first pending one.
-    answered: usize,
+    completed: usize,
     drain: Vec<Staged<E>>,
     drained: usize,
     spare: Vec<Pending<E>>,
@@ -134,7 +134,7 @@ pub(crate) struct Produce<E: Env> {
     /// Batches that wait for the coordinator to verify their transaction.
     unverified: Vec<Unverified<E>>,
     /// For each partition, the last `acks=0` append that was not yet persisted when its request completed.
-    unkept: BTreeMap<PartitionId, Unkept<E>>,
+    unpersisted: BTreeMap<PartitionId, Unpersisted<E>>,
     gaps: Gaps,
 }
 
@@ -147,7 +147,7 @@ struct Unverified<E: Env> {
 }
 
 /// An `acks=0` append. The connection waits for it only if another kind of request follows.
-struct Unkept<E: Env> {
+struct Unpersisted<E: Env> {
     partition: Arc<Partition<E>>,
     appended: Appended,
     deadline: Mono,
@@ -173,7 +173,7 @@ struct Head {
 }
 
 /// The broker state that is needed to handle produce requests.
-pub(crate) struct Known<'a, E: Env> {
+pub(crate) struct ProduceContext<'a, E: Env> {
     pub(crate) replicas: &'a ReplicaManager<E>,
     pub(crate) requests: &'a Requests,
     /// The client's listener. Responses give the addresses of leaders on this listener (KIP-951).
@@ -186,14 +186,14 @@ impl<E: Env> Produce<E> {
     pub(crate) fn new() -> Produce<E> {
         Produce {
             pending: VecDeque::new(),
-            answered: 0,
+            completed: 0,
             drain: Vec::new(),
             drained: 0,
             spare: Vec::new(),
             refused: None,
             order: Vec::new(),
             unverified: Vec::new(),
-            unkept: BTreeMap::new(),
+            unpersisted: BTreeMap::new(),
             gaps: Gaps::default(),
         }
     }
@@ -204,8 +204,8 @@ impl<E: Env> Produce<E> {
     }
 
     /// Returns the number of completed requests.
-    pub(crate) fn answered(&self) -> usize {
-        self.answered
+    pub(crate) fn completed(&self) -> usize {
+        self.completed
     }
 
     /// Returns the number of requests that are waiting for a response.
@@ -222,25 +222,25 @@ impl<E: Env> Produce<E> {
         &mut self,
         frame: BytesMut,
         throttle_ms: i32,
-        known: &Known<'_, E>,
+        context: &ProduceContext<'_, E>,
         wall: Timestamp,
         now: Mono,
     ) -> Result<(), DecodeError> {
-        let mut walk = Walk { frame, flexible: false };
-        walk.i16()?;
-        let version = walk.i16()?;
-        let correlation_id = walk.i32()?;
-        if let Some(length) = walk.length(true, false)? {
-            walk.split(length)?;
+        let mut decoder = Decoder { frame, flexible: false };
+        decoder.i16()?;
+        let version = decoder.i16()?;
+        let correlation_id = decoder.i32()?;
+        if let Some(length) = decoder.length(true, false)? {
+            decoder.split(length)?;
         }
-        walk.flexible = is_flexible(ApiKey::Produce, version);
-        walk.skip_tags()?;
-        let transactional = match walk.length(true, walk.flexible)? {
-            Some(length) => Some(walk.split(length)?),
+        decoder.flexible = is_flexible(ApiKey::Produce, version);
+        decoder.skip_tags()?;
+        let transactional = match decoder.length(true, decoder.flexible)? {
+            Some(length) => Some(decoder.split(length)?),
             None => None,
         };
-        let acks = walk.i16()?;
-        let timeout = Duration::from_millis(walk.i32()?.max(0) as u64);
+        let acks = decoder.i16()?;
+        let timeout = Duration::from_millis(decoder.i32()?.max(0) as u64);
         let mut pending = self.spare.pop().unwrap_or_else(|| Pending {
             correlation_id: 0,
             version: 0,
@@ -259,10 +259,10 @@ impl<E: Env> Produce<E> {
         pending.began = now;
         pending.deadline = now + timeout;
         pending.sync_deadline = now + timeout.max(SYNC_STALL);
-        let head = Head { acks, transactional, version, is_deposed: known.is_deposed };
-        let read = read_topics(&mut walk, &head, &mut pending);
+        let head = Head { acks, transactional, version, is_deposed: context.is_deposed };
+        let read = read_topics(&mut decoder, &head, &mut pending);
         if read.is_ok() {
-            self.check(&head, &mut pending, known.replicas, wall);
+            self.check(&head, &mut pending, context.replicas, wall);
             self.pending.push_back(pending);
         }
         read
@@ -283,7 +283,7 @@ impl<E: Env> Produce<E> {
             }
         }
         self.merge(pending);
-        let number = self.answered + self.pending.len();
+        let number = self.completed + self.pending.len();
         for slot in 0..pending.parts.len() {
             let part = &mut pending.parts[slot];
             let topic = &pending.topics[part.topic];
@@ -295,14 +295,15 @@ impl<E: Env> Produce<E> {
                 replicas.find_by_id(topic.id, part.index)
             };
             let first = records.as_deref().and_then(|records| check::single_batch(records).ok());
-            part.numbered = first.and_then(|batch| Numbered::of(&batch, topic.key(), part.index));
-            let behind_gap = part.numbered.filter(|numbered| self.gaps.is_behind(*numbered));
+            part.batch_sequence = first.and_then(|batch| BatchSequence::of(&batch, topic.key(), part.index));
+            let after_gap =
+                part.batch_sequence.filter(|batch_sequence| self.gaps.follows_gap(*batch_sequence));
             part.state = match partition.as_ref() {
                 None if 13 <= head.version => refuse(replicas.absence_by_id(topic.id, part.index)),
                 None => refuse(replicas.absence(name, part.index)),
                 // For a known producer, the log's sequence check finds the gap. Every client retries on
                 // `NOT_ENOUGH_REPLICAS`.
-                Some(partition) if behind_gap.is_some_and(|batch| !partition.knows(batch.producer())) => {
+                Some(partition) if after_gap.is_some_and(|batch| !partition.knows(batch.producer())) => {
                     refuse(ErrorCode::NotEnoughReplicas)
                 }
                 Some(partition) => {
@@ -397,12 +398,12 @@ impl<E: Env> Produce<E> {
         }
         if let Some(codec) = config.codec {
             match recompress(&batch, codec, config.levels, config.max_message_bytes) {
-                Ok(anew) => batch = anew.unwrap_or(batch),
+                Ok(recompressed) => batch = recompressed.unwrap_or(batch),
                 Err(e) => return refuse_batch(e, partition, &mut self.refused),
             }
         }
-        let for_all = head.acks == -1;
-        let incoming = Incoming { batch, slot, for_all, guard: None, result: Err(ErrorCode::None) };
+        let acks_all = head.acks == -1;
+        let incoming = Incoming { batch, slot, acks_all, guard: None, result: Err(ErrorCode::None) };
         if !is_transactional {
             self.stage(partition, incoming);
             return State::Staged;
@@ -431,7 +432,7 @@ impl<E: Env> Produce<E> {
     /// Returns the transaction that the coordinator must verify before the last request can proceed: its
     /// producer, the partitions that it starts writing to, and whether verification also adds them to the
     /// transaction.
-    pub(crate) fn asks(&self) -> Option<(Speaker, Partitions, bool)> {
+    pub(crate) fn pending_verification(&self) -> Option<(Speaker, Partitions, bool)> {
         let first = self.unverified.first()?;
         let mut partitions = Partitions::new();
         for Unverified { partition, .. } in &self.unverified {
@@ -441,14 +442,14 @@ impl<E: Env> Produce<E> {
     }
 
     /// Applies the coordinator's response, which lists the partitions that are not part of the transaction.
-    pub(crate) fn admitted(&mut self, answer: &Result<Partitions, ErrorCode>) {
+    pub(crate) fn apply_verification(&mut self, response: &Result<Partitions, ErrorCode>) {
         for Unverified { partition, incoming, speaker, version } in std::mem::take(&mut self.unverified) {
             let is_missing = |missing: &Partitions| {
                 missing
                     .get(partition.topic.as_str())
                     .is_some_and(|indexes| indexes.contains(&partition.index))
             };
-            let code = match answer {
+            let code = match response {
                 Ok(missing) if is_missing(missing) => ErrorCode::InvalidTxnState,
                 Ok(_) => {
                     self.stage(&partition, incoming);
@@ -458,9 +459,9 @@ impl<E: Env> Produce<E> {
             };
             let Slot { request, part } = incoming.slot;
             partition.release(speaker.producer, speaker.epoch, incoming.guard);
-            let blame = Some(Box::new(BatchError::Transaction(code)));
-            let part = &mut self.pending[request - self.answered].parts[part];
-            part.state = State::Refused(of_transaction(code, version), blame, -1);
+            let batch_error = Some(Box::new(BatchError::Transaction(code)));
+            let part = &mut self.pending[request - self.completed].parts[part];
+            part.state = State::Refused(verification_error_code(code, version), batch_error, -1);
             part.note_gap(&mut self.gaps);
         }
     }
@@ -486,7 +487,7 @@ impl<E: Env> Produce<E> {
             staged.partition.append(&mut staged.batches, wall, signal);
             for incoming in staged.batches.drain(..) {
                 let Slot { request, part } = incoming.slot;
-                let part = &mut self.pending[request - self.answered].parts[part];
+                let part = &mut self.pending[request - self.completed].parts[part];
                 part.state = match incoming.result {
                     Ok(appended) => State::Waiting(appended),
                     // The transaction ended or the leader epoch changed after verification. A retriable error
@@ -506,27 +507,27 @@ impl<E: Env> Produce<E> {
     pub(crate) fn acknowledge(
         &mut self,
         now: Mono,
-        known: &Known<'_, E>,
+        context: &ProduceContext<'_, E>,
         signal: &Arc<Notify>,
         out: &mut BytesMut,
     ) -> Settled {
         while let Some(pending) = self.pending.front_mut() {
-            if let Some(deadline) = pending.waits_until(now, known.is_deposed, signal) {
+            if let Some(deadline) = pending.waits_until(now, context.is_deposed, signal) {
                 // Waiters are not notified when the broker is deposed, so poll for that.
-                return Settled::Until(deadline.min(now + DEPOSED_LOOK));
+                return Settled::Until(deadline.min(now + DEPOSED_CHECK_INTERVAL));
             }
             let mut pending = self.pending.pop_front().expect("it is there");
-            self.answered += 1;
+            self.completed += 1;
             // An appended batch may have been truncated since, which also leaves a gap.
             pending.parts.iter().for_each(|part| part.note_gap(&mut self.gaps));
-            known.requests.answered(ApiKey::Produce, now.since(pending.began));
+            context.requests.answered(ApiKey::Produce, now.since(pending.began));
             if pending.acks == 0 {
-                self.unkept.extend(pending.unkept());
+                self.unpersisted.extend(pending.unpersisted());
                 if pending.parts.iter().any(|p| matches!(p.state, State::Refused(..))) {
                     return Settled::Close;
                 }
             } else {
-                pending.encode(known, out);
+                pending.encode(context, out);
             }
             pending.topics.clear();
             pending.parts.clear();
@@ -537,13 +538,13 @@ impl<E: Env> Produce<E> {
 
     /// Returns the deadline for `acks=0` appends that are not yet persisted, or `None` if there are none. The
     /// connection waits for them so that its next request sees the records, as in Kafka.
-    pub(crate) fn wait_for_unkept(&mut self, now: Mono, signal: &Arc<Notify>) -> Option<Mono> {
+    pub(crate) fn wait_for_unpersisted(&mut self, now: Mono, signal: &Arc<Notify>) -> Option<Mono> {
         // Register for every advance, because the partition's sync policy may have changed since the append.
-        self.unkept.values().for_each(|unkept| unkept.partition.wait_for_kept(signal));
-        self.unkept.retain(|_, Unkept { partition, appended, deadline }| {
+        self.unpersisted.values().for_each(|unpersisted| unpersisted.partition.wait_for_persisted(signal));
+        self.unpersisted.retain(|_, Unpersisted { partition, appended, deadline }| {
             now < *deadline && partition.outcome(appended, false).is_none()
         });
-        self.unkept.values().map(|unkept| unkept.deadline).min()
+        self.unpersisted.values().map(|unpersisted| unpersisted.deadline).min()
     }
 }
 
@@ -551,7 +552,7 @@ impl<E: Env> Produce<E> {
 const IMPLICIT_FROM: i16 = 12;
 
 /// Maps a verification error to a code that clients of this Produce version know and react to correctly.
-fn of_transaction(code: ErrorCode, version: i16) -> ErrorCode {
+fn verification_error_code(code: ErrorCode, version: i16) -> ErrorCode {
     match code {
         ErrorCode::InvalidTxnState if 11 <= version => ErrorCode::TransactionAbortable,
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
@@ -569,36 +570,40 @@ fn of_transaction(code: ErrorCode, version: i16) -> ErrorCode {
 const REPLACED: usize = usize::MAX;
 
 /// Decodes the topics of a request without validating their batches.
-fn read_topics<E: Env>(walk: &mut Walk, head: &Head, pending: &mut Pending<E>) -> Result<(), DecodeError> {
-    for at in 0..walk.count()? {
+fn read_topics<E: Env>(
+    decoder: &mut Decoder,
+    head: &Head,
+    pending: &mut Pending<E>,
+) -> Result<(), DecodeError> {
+    for at in 0..decoder.count()? {
         let mut topic = Topic { name: BytesMut::new(), id: Uuid::ZERO, parts: 0, same_as: at };
         if head.version < 13 {
-            let length = walk.length(true, walk.flexible)?.ok_or(DecodeError::Length(-1))?;
-            topic.name = walk.split(length)?;
+            let length = decoder.length(true, decoder.flexible)?.ok_or(DecodeError::Length(-1))?;
+            topic.name = decoder.split(length)?;
             str::from_utf8(&topic.name).map_err(|_| DecodeError::Utf8)?;
         } else {
-            topic.id = Uuid(walk.take()?);
+            topic.id = Uuid(decoder.take()?);
         }
-        topic.parts = walk.count()?;
+        topic.parts = decoder.count()?;
         for _ in 0..topic.parts {
-            let index = walk.i32()?;
-            let records = match walk.length(false, walk.flexible)? {
-                Some(length) => Some(walk.split(length)?),
+            let index = decoder.i32()?;
+            let records = match decoder.length(false, decoder.flexible)? {
+                Some(length) => Some(decoder.split(length)?),
                 None => None,
             };
-            walk.skip_tags()?;
+            decoder.skip_tags()?;
             pending.parts.push(Part {
                 topic: at,
                 index: PartitionIndex(index),
                 partition: None,
-                numbered: None,
+                batch_sequence: None,
                 state: State::Read(records),
             });
         }
-        walk.skip_tags()?;
+        decoder.skip_tags()?;
         pending.topics.push(topic);
     }
-    walk.skip_tags()
+    decoder.skip_tags()
 }
 
 /// Returns the error that fails the whole request, if any.
@@ -667,28 +672,28 @@ impl<E: Env> Pending<E> {
     /// is past its own timeout and still waits for the local disk, `signal` is notified when more is
     /// persisted.
     fn waits_until(&mut self, now: Mono, is_deposed: bool, signal: &Arc<Notify>) -> Option<Mono> {
-        let (is_late, is_stalled, for_all) =
+        let (is_late, is_stalled, acks_all) =
             (self.deadline <= now, self.sync_deadline <= now, self.acks == -1);
         let mut deadline = None;
         for part in &mut self.parts {
             let State::Waiting(appended) = &part.state else { continue };
             let partition = part.partition.as_ref().expect("it was appended there");
-            match partition.outcome(appended, for_all) {
-                Some(ErrorCode::None) => part.state = State::Kept(*appended),
+            match partition.outcome(appended, acks_all) {
+                Some(ErrorCode::None) => part.state = State::Persisted(*appended),
                 Some(code) => part.state = refuse(code),
                 // A request with acks=0 waits for no outcome.
                 None if self.acks == 0 => {}
-                None if for_all && is_deposed => part.state = refuse(ErrorCode::NotLeaderOrFollower),
+                None if acks_all && is_deposed => part.state = refuse(ErrorCode::NotLeaderOrFollower),
                 None if is_stalled => part.state = refuse(ErrorCode::RequestTimedOut),
-                None if !is_late || !for_all => {
-                    let own = if for_all { self.deadline } else { self.sync_deadline };
+                None if !is_late || !acks_all => {
+                    let own = if acks_all { self.deadline } else { self.sync_deadline };
                     deadline = deadline.max(Some(own));
                 }
                 None if partition.outcome(appended, false).is_some() => {
                     part.state = refuse(ErrorCode::RequestTimedOut);
                 }
                 None => {
-                    partition.wait_for_kept(signal);
+                    partition.wait_for_persisted(signal);
                     deadline = Some(self.sync_deadline);
                 }
             }
@@ -697,11 +702,11 @@ impl<E: Env> Pending<E> {
     }
 
     /// Returns the appended batches that are not yet persisted.
-    fn unkept(&self) -> impl Iterator<Item = (PartitionId, Unkept<E>)> {
+    fn unpersisted(&self) -> impl Iterator<Item = (PartitionId, Unpersisted<E>)> {
         self.parts.iter().filter_map(|part| match (&part.state, &part.partition) {
             (State::Waiting(appended), Some(partition)) => {
                 let (partition, deadline) = (partition.clone(), self.sync_deadline);
-                Some((partition.id(), Unkept { partition, appended: *appended, deadline }))
+                Some((partition.id(), Unpersisted { partition, appended: *appended, deadline }))
             }
             _ => None,
         })

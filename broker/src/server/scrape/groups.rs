@@ -22,7 +22,7 @@ use super::{
     AT_ONCE,
     family::{Family, label},
 };
-use crate::{broker::Broker, common::peers::Lane};
+use crate::{broker::Broker, common::peers::ConnectionPurpose};
 
 /// Offsets of groups beyond this many have no series.
 const OFFSETS_MAX: usize = 20_000;
@@ -159,8 +159,13 @@ impl<E: Env> Broker<E> {
         let mut found = BTreeMap::new();
         for (leader, topics) in asked {
             let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-            let asks =
-                self.channel.ask_broker(leader, Lane::Metrics, ApiKey::ListOffsets, &request, ASKED_FOR);
+            let asks = self.channel.ask_broker(
+                leader,
+                ConnectionPurpose::Metrics,
+                ApiKey::ListOffsets,
+                &request,
+                ASKED_FOR,
+            );
             let Some(Ok(ListOffsetsResponse { topics, .. })) = until(self.env.sleep(ASKED_FOR), asks).await
             else {
                 silent.insert(leader);

@@ -188,7 +188,7 @@ impl<E: Env> Broker<E> {
             let labels = format!("{},partition=\"{}\"", label("topic", topic), partition.index);
             sizes.add(&labels, partition.size_bytes());
             let (id, counts) = (partition.id(), partition.traffic.counts());
-            self.replicas.flusher.shared.topic_traffic.lock().expect(NO_PANIC).take_in(topic, id, counts);
+            self.replicas.flusher.shared.topic_traffic.lock().expect(NO_PANIC).update(topic, id, counts);
             let known = image.topic_by_id(partition.topic_id);
             let Some((of, known)) = known.and_then(|t| Some((t, t.partition(partition.index)?))) else {
                 continue;
@@ -276,7 +276,7 @@ impl<E: Env> Broker<E> {
         let (all, image) = (self.replicas.flusher.shared.traffic.counts(), self.quorum.image());
         let mut topics = self.replicas.flusher.shared.topic_traffic.lock().expect(NO_PANIC);
         let is_held = |id: &PartitionId| self.replicas.find_by_id(id.topic, id.index).is_some();
-        topics.keep(|topic| image.topic(topic).is_some(), is_held);
+        topics.retain(|topic| image.topic(topic).is_some(), is_held);
         for (name, help, count) in counters {
             let mut family = Family::counter(name, help).with("", count(&all));
             topics.topics().for_each(|(topic, counts)| family.add(&label("topic", topic), count(counts)));

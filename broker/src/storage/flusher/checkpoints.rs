@@ -79,7 +79,7 @@ impl<E: Env> Flusher<E> {
             let (young, began) = (self.shared.queues.young.take(), self.env.now());
             // After a failure the partitions are noted again.
             self.checkpoint_some(&young).await;
-            young.iter().for_each(|partition| partition.tried_to_name());
+            young.iter().for_each(|partition| partition.end_first_checkpoint());
             // The disk is there for others, too.
             self.env.sleep(DISK_SHARE * self.env.now().since(began)).await;
         }
@@ -186,9 +186,9 @@ impl<E: Env> Flusher<E> {
 
     async fn write_starts(&self) -> io::Result<()> {
         let all = self.all().unwrap_or_default().into_iter();
-        let starts: Vec<_> = all.map(|p| (p.start_to_keep(), p)).collect();
-        self.write_checkpoint(checkpoint::LOG_START_FILE, Partition::start_to_keep).await?;
-        starts.iter().for_each(|(start, partition)| partition.start_kept(*start));
+        let starts: Vec<_> = all.map(|p| (p.start_to_checkpoint(), p)).collect();
+        self.write_checkpoint(checkpoint::LOG_START_FILE, Partition::start_to_checkpoint).await?;
+        starts.iter().for_each(|(start, partition)| partition.set_checkpointed_start(*start));
         Ok(())
     }
 
@@ -196,7 +196,7 @@ impl<E: Env> Flusher<E> {
         let all = self.all().unwrap_or_default().into_iter();
         let points: Vec<_> = all.map(|p| (p.checkpoint_offsets().0, p)).collect();
         self.write_checkpoint(checkpoint::RECOVERY_POINT_FILE, |p| p.checkpoint_offsets().0).await?;
-        points.iter().for_each(|(point, partition)| partition.recovery_point_kept(*point));
+        points.iter().for_each(|(point, partition)| partition.set_checkpointed_recovery_point(*point));
         Ok(())
     }
 

@@ -149,7 +149,7 @@ impl<E: Env> Flusher<E> {
             }
             noted.written = unsynced;
         }
-        others.iter().for_each(|partition| partition.noted());
+        others.iter().for_each(|partition| partition.set_listed_unsynced());
     }
 
     fn all(&self) -> Option<Vec<Arc<Partition<E>>>> {
@@ -161,37 +161,37 @@ impl<E: Env> Flusher<E> {
     ///
     /// # Errors
     /// The partition does not follow in `epoch`, or the disk fails.
-    pub(crate) async fn cut(
+    pub(crate) async fn truncate(
         &self,
         partition: &Arc<Partition<E>>,
         epoch: LeaderEpoch,
         to: Offset,
-        anew: bool,
+        reset: bool,
     ) -> Result<(), ErrorCode> {
         let _turn = self.turn.lock().await;
-        let must_write = partition.begin_cut(epoch, to, anew)?;
+        let must_write = partition.begin_truncation(epoch, to, reset)?;
         self.env.remark(format_args!(
             "{}-{}: truncates its log to offset {to}",
             partition.topic, partition.index
         ));
-        let result = self.cut_begun(partition, epoch, to, anew, must_write).await;
-        partition.end_cut();
+        let result = self.run_truncation(partition, epoch, to, reset, must_write).await;
+        partition.end_truncation();
         result
     }
 
-    async fn cut_begun(
+    async fn run_truncation(
         &self,
         partition: &Arc<Partition<E>>,
         epoch: LeaderEpoch,
         to: Offset,
-        anew: bool,
+        reset: bool,
         must_write: bool,
     ) -> Result<(), ErrorCode> {
         if must_write {
-            partition.may_cut(self.write_checkpoints().await)?;
+            partition.may_truncate(self.write_checkpoints().await)?;
         }
         let start = partition.checkpoint_offsets().1;
-        let set = partition.cut(epoch, to, anew, self.env.wall())?;
+        let set = partition.truncate(epoch, to, reset, self.env.wall())?;
         let is_synced = self.sync(std::slice::from_ref(partition), vec![Some(set)]).await;
         // Records that come below the old start must not count as removed after a crash.
         let is_below = partition.checkpoint_offsets().1 < start;
@@ -246,7 +246,7 @@ impl<E: Env> Flusher<E> {
             }
             let sets: Vec<_> = round.iter().map(|p| p.sync_set()).collect();
             let is_synced = self.sync(&round, sets).await;
-            if is_synced && round.iter().any(|p| p.waits_for_note()) {
+            if is_synced && round.iter().any(|p| p.awaits_unsynced_listing()) {
                 self.note_unsynced().await;
             }
             if self.shared.queues.is_exhausted.swap(false, Ordering::Relaxed) {

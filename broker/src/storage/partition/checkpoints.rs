@@ -84,7 +84,7 @@ impl<E: Env> Partition<E> {
             log.close_idle();
         }
         if log.config().sync_each() && log.durable_end() == log.log_end() {
-            inner.is_noted = false;
+            inner.is_listed_unsynced = false;
         }
         self.advance(&mut inner);
         self.written(&inner);
@@ -98,15 +98,15 @@ impl<E: Env> Partition<E> {
     }
 
     /// Records the log start offset that was written to the directory's checkpoint.
-    pub(crate) fn start_kept(&self, start: Offset) {
-        self.lock().kept_start = start;
+    pub(crate) fn set_checkpointed_start(&self, start: Offset) {
+        self.lock().checkpointed_start = start;
     }
 
     /// Whether the log start offset is ahead of its checkpoint, so that a crash could bring deleted records
     /// back.
-    pub(crate) fn has_unkept_start(&self) -> bool {
+    pub(crate) fn has_uncheckpointed_start(&self) -> bool {
         let inner = self.lock();
-        inner.log.as_ref().is_ok_and(|log| inner.kept_start < log.log_start())
+        inner.log.as_ref().is_ok_and(|log| inner.checkpointed_start < log.log_start())
     }
 
     /// Whether the log start offset is past the checkpointed recovery point.
@@ -116,24 +116,24 @@ impl<E: Env> Partition<E> {
 
     /// Returns the log start offset that is safe to checkpoint. It must not advance past the checkpointed
     /// recovery point, or recovery would mistake an emptied file for the result of a power loss.
-    pub(crate) fn start_to_keep(&self) -> Offset {
+    pub(crate) fn start_to_checkpoint(&self) -> Offset {
         let (_, start) = self.checkpoint_offsets();
         let inner = self.lock();
-        if inner.starts_beyond_checkpoint() { start.min(inner.kept_start) } else { start }
+        if inner.starts_beyond_checkpoint() { start.min(inner.checkpointed_start) } else { start }
     }
 
     /// Whether the records below `start` will stay deleted after a crash.
-    pub(crate) fn has_kept_start(&self, start: Offset) -> bool {
-        start <= self.lock().kept_start
+    pub(crate) fn has_checkpointed_start(&self, start: Offset) -> bool {
+        start <= self.lock().checkpointed_start
     }
 
     /// Records the recovery point that was written to the directory's checkpoint.
-    pub(crate) fn recovery_point_kept(&self, point: Offset) {
-        self.lock().kept_recovery_point = point;
+    pub(crate) fn set_checkpointed_recovery_point(&self, point: Offset) {
+        self.lock().checkpointed_recovery_point = point;
     }
 
     /// Ends an attempt at the partition's first checkpoint. If it failed, the partition is queued again.
-    pub(crate) fn tried_to_name(self: &Arc<Self>) {
+    pub(crate) fn end_first_checkpoint(self: &Arc<Self>) {
         self.young.clear();
         self.written(&self.lock());
     }
@@ -142,6 +142,6 @@ impl<E: Env> Partition<E> {
 impl<E: Env> Inner<E> {
     fn starts_beyond_checkpoint(&self) -> bool {
         let start = self.log.as_ref().ok().filter(|_| self.begins_at.is_none()).map(Log::log_start);
-        start.is_some_and(|start| self.kept_recovery_point < start)
+        start.is_some_and(|start| self.checkpointed_recovery_point < start)
     }
 }

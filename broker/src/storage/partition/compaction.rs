@@ -20,10 +20,10 @@ impl<E: Env> Inner<E> {
     /// recovery point, whichever is lower. Crash recovery rereads the log past the recovery point, and would
     /// mistake a compacted segment there for one that extends too far.
     fn compactable_to(&self, log: &Log<E::Disk>) -> Offset {
-        let (stable, kept) = (log.last_stable(self.high_watermark), self.kept_recovery_point);
+        let (stable, checkpointed) = (log.last_stable(self.high_watermark), self.checkpointed_recovery_point);
         planted!("compaction/passes-what-is-open": stable = self.high_watermark);
-        planted!("compaction/passes-the-checkpoint": kept = stable);
-        stable.min(kept)
+        planted!("compaction/passes-the-checkpoint": checkpointed = stable);
+        stable.min(checkpointed)
     }
 }
 
@@ -56,7 +56,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let log = inner.log.as_mut().ok()?;
         let (dir, replaced) = (log.dir().to_owned(), log.replace(new));
-        let replaced = inner.whole_result("replacing segments", replaced).ok()??;
+        let replaced = inner.unretriable_result("replacing segments", replaced).ok()??;
         Some((dir, replaced))
     }
 
@@ -79,7 +79,7 @@ impl<E: Env> Partition<E> {
     }
 
     /// Whether the log has been truncated since `generation`.
-    pub(crate) fn was_cut(&self, generation: u64) -> bool {
+    pub(crate) fn was_truncated(&self, generation: u64) -> bool {
         self.lock().log.as_ref().is_ok_and(|log| log.generation() != generation)
     }
 

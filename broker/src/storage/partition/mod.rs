@@ -10,15 +10,15 @@
 
 mod checkpoints;
 mod compaction;
-mod flaws;
+mod metadata_errors;
 mod mutants;
 pub(crate) mod replication;
 mod retention;
 pub(crate) mod shared;
 mod state;
+pub(crate) mod storage_errors;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
-pub(crate) mod trouble;
 mod unsynced;
 mod waiters;
 
@@ -47,13 +47,13 @@ use ottla_core::{
 use tokio::sync::Notify;
 
 pub use self::state::ReplicaState;
-pub(crate) use self::trouble::Offline;
+pub(crate) use self::storage_errors::Offline;
 use self::{
     replication::Role,
     shared::Shared,
+    storage_errors::StorageErrors,
     traffic::{Traffic, Written},
-    transactions::Verified,
-    trouble::Troubles,
+    transactions::VerificationGuards,
     waiters::{Reached, Waiters},
 };
 use crate::{common::error::ROOM_PAUSE, storage::backlog::Mark};
@@ -105,7 +105,7 @@ struct Inner<E: Env> {
     /// Set while a role change is pending. Appends are rejected meanwhile.
     is_changing: bool,
     /// Set while the log is being truncated. A role change waits for the truncation to finish.
-    is_cutting: bool,
+    is_truncating: bool,
     /// Set while the directory's checkpoint may hold a later recovery point than the log's own.
     is_above_checkpoint: bool,
     /// Set during shutdown. Appends are rejected because the final checkpoint would not cover them.
@@ -113,13 +113,13 @@ struct Inner<E: Env> {
     /// The log start offset to checkpoint while the log is about to be emptied and restarted.
     begins_at: Option<Offset>,
     /// Whether the directory lists this partition as one that acknowledges unsynced records.
-    is_noted: bool,
+    is_listed_unsynced: bool,
     /// The log start offset in the directory's checkpoint. Records below it stay deleted after a crash.
-    kept_start: Offset,
+    checkpointed_start: Offset,
     /// The recovery point in the directory's checkpoint.
-    kept_recovery_point: Offset,
-    verified: Verified,
-    troubles: Troubles,
+    checkpointed_recovery_point: Offset,
+    verified: VerificationGuards,
+    errors: StorageErrors,
 }
 
 /// A producer's batch that is waiting to be appended.
@@ -128,7 +128,7 @@ pub(crate) struct Incoming {
     pub(crate) batch: BytesMut,
     pub(crate) slot: Slot,
     /// Whether all in-sync replicas must have the batch before it is acknowledged, or only this one.
-    pub(crate) for_all: bool,
+    pub(crate) acks_all: bool,
     /// The verification guard, which proves that the coordinator knows the transaction that this batch
     /// begins.
     pub(crate) guard: Option<u64>,
@@ -208,18 +208,19 @@ impl<E: Env> Partition<E> {
             completing: false,
             writes: 0,
             is_changing: false,
-            is_cutting: false,
+            is_truncating: false,
             is_above_checkpoint: false,
             is_finished: false,
             begins_at: None,
-            is_noted: false,
-            kept_start: Offset(0),
-            kept_recovery_point: Offset(0),
-            verified: Verified::default(),
-            troubles: Troubles::new(shared.damaged.clone()),
+            is_listed_unsynced: false,
+            checkpointed_start: Offset(0),
+            checkpointed_recovery_point: Offset(0),
+            verified: VerificationGuards::default(),
+            errors: StorageErrors::new(shared.damaged.clone()),
         };
         if let Ok(log) = &inner.log {
-            (inner.kept_start, inner.kept_recovery_point) = (log.log_start(), log.recovery_point());
+            (inner.checkpointed_start, inner.checkpointed_recovery_point) =
+                (log.log_start(), log.recovery_point());
             inner.high_watermark = high_watermark.clamp(log.log_start(), log.log_end());
         }
         let partition = Arc::new(Partition {
@@ -265,7 +266,7 @@ impl<E: Env> Partition<E> {
         for incoming in batches.iter_mut() {
             let batch = std::mem::take(&mut incoming.batch);
             let size = batch.len() as u64;
-            let may_append = inner.may_append(incoming.for_all).and(room);
+            let may_append = inner.may_append(incoming.acks_all).and(room);
             incoming.result = may_append.and_then(|()| inner.stage(batch, epoch, now, incoming.guard));
             // Reject the remaining batches too. A smaller one might fit where this one needed a new segment,
             // and would overtake it.
@@ -278,15 +279,15 @@ impl<E: Env> Partition<E> {
                     .map(|appended| Written { records: (appended.end - appended.base) as u64, bytes: size }),
             );
             if let Ok(appended) = &incoming.result {
-                let wait_for = &mut wait_for[usize::from(incoming.for_all)];
+                let wait_for = &mut wait_for[usize::from(incoming.acks_all)];
                 *wait_for = (*wait_for).max(Some(appended.end));
             }
         }
         self.submit(&mut inner);
         self.count(&inner, bytes);
-        let kept = inner.kept();
-        if let Some(at) = wait_for[0].filter(|at| kept < *at) {
-            inner.waiters.wait(Reached::Kept, at, signal);
+        let persisted = inner.persisted_end();
+        if let Some(at) = wait_for[0].filter(|at| persisted < *at) {
+            inner.waiters.wait(Reached::Persisted, at, signal);
         }
         if let Some(at) = wait_for[1].filter(|at| inner.high_watermark < *at) {
             inner.waiters.wait(Reached::Committed, at, signal);
@@ -343,7 +344,7 @@ impl<E: Env> Partition<E> {
             && let Role::Leader(leader) = &inner.role
             && leader.has_followers()
         {
-            self.shared.queues.rises();
+            self.shared.queues.high_watermark_advanced();
         }
     }
 
@@ -375,18 +376,18 @@ impl<E: Env> Partition<E> {
 
     async fn complete_later(self: Arc<Self>) {
         loop {
-            let lacks_room = poll_fn(|cx| {
+            let lacks_space = poll_fn(|cx| {
                 let mut inner = self.lock();
                 let done = inner.complete(cx);
                 if done.is_ready() {
                     inner.completing = false;
                 }
                 self.written(&inner);
-                let lacks_room = inner.lacks_room();
-                if lacks_room { Poll::Ready(true) } else { done.map(|()| false) }
+                let lacks_space = inner.lacks_space();
+                if lacks_space { Poll::Ready(true) } else { done.map(|()| false) }
             })
             .await;
-            if !lacks_room {
+            if !lacks_space {
                 return;
             }
             self.env.sleep(ROOM_PAUSE).await;
@@ -405,27 +406,27 @@ impl<E: Env> Partition<E> {
         let unsynced = (end - log.durable_end()) as u64;
         let is_due =
             log.config().flush_messages <= unsynced || UNSYNCED_SEGMENTS_MAX <= log.unsynced_segments();
-        if is_due || !inner.is_noted && 0 < unsynced {
+        if is_due || !inner.is_listed_unsynced && 0 < unsynced {
             self.shared.queues.enqueue(&self.queued, self);
         } else if 0 < unsynced
             && let Some(after) = log.config().flush_after
         {
-            self.shared.queues.ages(&self.aging, self, after);
+            self.shared.queues.enqueue_after(&self.aging, self, after);
         }
         if log.recovery_point() < log.log_end() {
             self.shared.queues.touch(&self.touched, self);
             // Until a checkpoint shows that the log has records, recovery would mistake missing or empty
             // files for a new log.
-            if log.log_start() < log.log_end() && inner.kept_recovery_point <= log.log_start() {
-                self.shared.queues.begins(&self.young, self);
+            if log.log_start() < log.log_end() && inner.checkpointed_recovery_point <= log.log_start() {
+                self.shared.queues.enqueue_first_checkpoint(&self.young, self);
             }
         }
     }
 
     /// Returns the result of an append, or `None` while the batch is not yet persisted locally or, with
     /// `acks_all`, on all in-sync replicas.
-    pub(crate) fn outcome(&self, appended: &Appended, for_all: bool) -> Option<ErrorCode> {
-        self.lock().outcome(appended, for_all)
+    pub(crate) fn outcome(&self, appended: &Appended, acks_all: bool) -> Option<ErrorCode> {
+        self.lock().outcome(appended, acks_all)
     }
 
     /// Notifies `signal` when the high watermark advances or the partition fails.
@@ -470,7 +471,7 @@ impl<E: Env> Partition<E> {
     /// # Errors
     /// The log is offline, or another broker leads.
     pub(crate) fn positions(&self) -> Result<Positions, ErrorCode> {
-        self.lock().led()
+        self.lock().leader_positions()
     }
 
     /// Reads from `from` up to the high watermark, as the leader. With `is_stable`, reads only up to the last
@@ -485,7 +486,7 @@ impl<E: Env> Partition<E> {
         at_least_one: bool,
         is_stable: bool,
     ) -> Result<Read<E>, ErrorCode> {
-        self.read_by(Inner::led, from, max_bytes, at_least_one, is_stable)
+        self.read_by(Inner::leader_positions, from, max_bytes, at_least_one, is_stable)
     }
 
     /// Reads like [`Partition::read`], but also works on a follower.
@@ -493,14 +494,14 @@ impl<E: Env> Partition<E> {
     /// # Errors
     /// The log is offline or does not contain the offset. The latter is reported as `NotLeaderOrFollower`,
     /// because only the leader knows whether an offset is out of range.
-    pub(crate) fn read_copy(
+    pub(crate) fn read_replica(
         &self,
         from: Offset,
         max_bytes: u64,
         at_least_one: bool,
         is_stable: bool,
     ) -> Result<Read<E>, ErrorCode> {
-        match self.read_by(Inner::copied, from, max_bytes, at_least_one, is_stable) {
+        match self.read_by(Inner::replica_positions, from, max_bytes, at_least_one, is_stable) {
             Err(ErrorCode::OffsetOutOfRange) => Err(ErrorCode::NotLeaderOrFollower),
             read => read,
         }
@@ -562,7 +563,7 @@ impl<E: Env> Partition<E> {
         from: Offset,
     ) -> Result<Option<Searched<E::Disk>>, ErrorCode> {
         let mut inner = self.lock();
-        let positions = inner.led()?;
+        let positions = inner.leader_positions()?;
         let log = inner.log.as_ref().expect("it has positions");
         let searched = log.search_time(timestamp, from, positions.high_watermark);
         searched.map_err(|e| inner.cannot_read(from, &e))
@@ -574,7 +575,7 @@ impl<E: Env> Partition<E> {
     /// Fails like [`Partition::search_time`].
     pub(crate) fn search_latest(&self) -> Result<Option<Candidate<E::Disk>>, ErrorCode> {
         let mut inner = self.lock();
-        let positions = inner.led()?;
+        let positions = inner.leader_positions()?;
         let searched = inner.log.as_ref().expect("it has positions").search_latest();
         searched.map_err(|e| inner.cannot_read(positions.log_start, &e))
     }
@@ -590,7 +591,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         // If this broker has lost leadership, the log may have been truncated during the search. That must
         // not be treated as a disk failure.
-        inner.led()?;
+        inner.leader_positions()?;
         inner.looked_up(found)
     }
 
@@ -603,7 +604,7 @@ impl<E: Env> Partition<E> {
         epoch: LeaderEpoch,
     ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
         let inner = self.lock();
-        inner.led()?;
+        inner.leader_positions()?;
         let log = inner.log.as_ref().expect("it has positions");
         Ok(log.epochs().end_of(epoch, log.log_end()))
     }
@@ -625,7 +626,7 @@ impl<E: Env> Partition<E> {
     }
 
     /// Returns this replica's latest leader epoch and log end offset, or `None` if it is offline.
-    pub(crate) fn copy_end(&self) -> Option<(LeaderEpoch, Offset)> {
+    pub(crate) fn replica_end(&self) -> Option<(LeaderEpoch, Offset)> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         Some((log.epochs().latest().unwrap_or(LeaderEpoch(-1)), log.log_end()))
@@ -704,12 +705,12 @@ fn is_exhausted<T>(result: &io::Result<T>) -> bool {
 }
 
 impl<E: Env> Inner<E> {
-    fn outcome(&self, appended: &Appended, for_all: bool) -> Option<ErrorCode> {
+    fn outcome(&self, appended: &Appended, acks_all: bool) -> Option<ErrorCode> {
         match &self.log {
             _ if appended.epoch < self.leads_since || !self.leads() => Some(ErrorCode::NotLeaderOrFollower),
             Err(_) => Some(ErrorCode::KafkaStorageError),
             Ok(_) => {
-                let reached = if for_all { self.high_watermark } else { self.kept() };
+                let reached = if acks_all { self.high_watermark } else { self.persisted_end() };
                 (appended.end <= reached).then_some(ErrorCode::None)
             }
         }
@@ -727,23 +728,23 @@ impl<E: Env> Inner<E> {
     }
 
     /// Returns the current offsets if this broker is the leader.
-    fn led(&self) -> Result<Positions, ErrorCode> {
+    fn leader_positions(&self) -> Result<Positions, ErrorCode> {
         let positions = self.positions()?;
         if self.leads() { Ok(positions) } else { Err(ErrorCode::NotLeaderOrFollower) }
     }
 
     /// Returns the current offsets of a leader or follower, provided that it has written everything below its
     /// high watermark and no role change is pending.
-    fn copied(&self) -> Result<Positions, ErrorCode> {
+    fn replica_positions(&self) -> Result<Positions, ErrorCode> {
         let is_written = self.log.as_ref().is_ok_and(|log| self.high_watermark <= log.completed_end());
         if is_written && !self.is_changing { self.positions() } else { Err(ErrorCode::NotLeaderOrFollower) }
     }
 
     /// Returns the end offset of the persisted records. That is normally the synced end. It is the written
     /// end if the topic does not sync every write and the directory lists the partition as unsynced.
-    fn kept(&self) -> Offset {
+    fn persisted_end(&self) -> Offset {
         self.or_planted(match &self.log {
-            Ok(log) if self.is_noted && !log.config().sync_each() => log.completed_end(),
+            Ok(log) if self.is_listed_unsynced && !log.config().sync_each() => log.completed_end(),
             Ok(log) => log.durable_end(),
             Err(_) => Offset(0),
         })
@@ -805,9 +806,9 @@ impl<E: Env> Inner<E> {
     fn complete(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let Ok(log) = &mut self.log else { return Poll::Ready(()) };
         let done = match log.poll_writes(cx) {
-            Poll::Ready(Err(e)) if self.lacks_room() => {
+            Poll::Ready(Err(e)) if self.lacks_space() => {
                 let what = format!("{}: writing failed: {e}; it is tried again", self.dir());
-                self.troubles.log(&what);
+                self.errors.log(&what);
                 Poll::Pending
             }
             Poll::Ready(Err(e)) => {
@@ -824,11 +825,11 @@ impl<E: Env> Inner<E> {
     /// Advances the high watermark to the committed offset and notifies the waiting tasks.
     fn advance(&mut self) {
         let Ok(log) = &self.log else { return };
-        let (kept, completed) = (self.kept(), log.completed_end());
-        self.waiters.tell(Reached::Written, completed);
-        self.waiters.tell(Reached::Kept, kept);
+        let (persisted, completed) = (self.persisted_end(), log.completed_end());
+        self.waiters.notify(Reached::Written, completed);
+        self.waiters.notify(Reached::Persisted, persisted);
         if let Role::Leader(leader) = &self.role
-            && let Some(committed) = leader.committed_or_planted(kept)
+            && let Some(committed) = leader.committed_or_planted(persisted)
         {
             if self.high_watermark < committed && leader.proposal().is_some() {
                 reached(Situation::CommitsUnderProposal);
@@ -843,7 +844,7 @@ impl<E: Env> Inner<E> {
             if let Ok(log) = &mut self.log {
                 log.note_committed(to);
             }
-            self.waiters.tell(Reached::Committed, to);
+            self.waiters.notify(Reached::Committed, to);
         }
     }
 }

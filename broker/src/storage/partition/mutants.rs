@@ -13,9 +13,9 @@ use super::{Inner, Partition, replication::Role};
 impl<E: Env> Inner<E> {
     /// Returns `persisted`, or the written end offset if the bug that acknowledges before the sync is
     /// injected.
-    pub(super) fn or_planted(&self, kept: Offset) -> Offset {
-        planted!("partition/acknowledges-before-sync": kept = self.log.as_ref().map_or(Offset(0), Log::completed_end));
-        kept
+    pub(super) fn or_planted(&self, persisted: Offset) -> Offset {
+        planted!("partition/acknowledges-before-sync": persisted = self.log.as_ref().map_or(Offset(0), Log::completed_end));
+        persisted
     }
 }
 

@@ -80,13 +80,13 @@ impl<E: Env> Inner<E> {
     }
 
     /// Checks that this replica can currently accept an append as the leader.
-    pub(super) fn may_append(&self, for_all: bool) -> Result<(), ErrorCode> {
+    pub(super) fn may_append(&self, acks_all: bool) -> Result<(), ErrorCode> {
         if self.log.is_err() {
             return Err(ErrorCode::KafkaStorageError);
         }
         match &self.role {
             _ if self.is_changing || self.is_finished => Err(ErrorCode::NotLeaderOrFollower),
-            Role::Leader(leader) if for_all && !leader.has_enough() => {
+            Role::Leader(leader) if acks_all && !leader.has_enough() => {
                 reached(Situation::NotEnough);
                 Err(ErrorCode::NotEnoughReplicas)
             }
@@ -107,7 +107,7 @@ impl<E: Env> Inner<E> {
 
     /// Whether this broker is the leader and remains so in `image`. Appends then continue across the epoch
     /// change.
-    fn leads_on(&self, me: NodeId, image: &PartitionImage) -> bool {
+    fn stays_leader(&self, me: NodeId, image: &PartitionImage) -> bool {
         matches!(self.role, Role::Leader(_)) && image.leader == Some(me)
     }
 
@@ -121,7 +121,7 @@ impl<E: Env> Partition<E> {
     /// them before waiting for any, so that one sync covers them all.
     pub(crate) fn expect_role(&self, me: NodeId, image: &PartitionImage) {
         let mut inner = self.lock();
-        inner.is_changing |= !inner.has_role(image) && !inner.leads_on(me, image);
+        inner.is_changing |= !inner.has_role(image) && !inner.stays_leader(me, image);
     }
 
     /// Stops appends before a role change and waits until the whole log is persisted. This is needed because
@@ -134,11 +134,11 @@ impl<E: Env> Partition<E> {
                 inner.is_changing = true;
                 let Ok(log) = &inner.log else { return };
                 let end = log.log_end();
-                if !log.is_writing() && end <= inner.kept() && !inner.is_cutting {
+                if !log.is_writing() && end <= inner.persisted_end() && !inner.is_truncating {
                     return;
                 }
                 // The end of a truncation also wakes this task, because it notifies all waiters.
-                inner.waiters.wait(Reached::Kept, end, &signal);
+                inner.waiters.wait(Reached::Persisted, end, &signal);
             }
             signal.notified().await;
         }
@@ -153,9 +153,9 @@ impl<E: Env> Partition<E> {
         me: NodeId,
         image: &PartitionImage,
         min_in_sync: usize,
-        unanswered: Option<Proposal>,
+        pending_proposal: Option<Proposal>,
     ) {
-        let leads_on = {
+        let stays_leader = {
             let mut inner = self.lock();
             let (had, epoch) = (inner.epoch, image.leader_epoch);
             assert!(
@@ -171,9 +171,9 @@ impl<E: Env> Partition<E> {
                 }
                 return;
             }
-            inner.leads_on(me, image)
+            inner.stays_leader(me, image)
         };
-        let must_wait = !leads_on;
+        let must_wait = !stays_leader;
         planted!("replica/waits-for-no-write": must_wait = false);
         if must_wait {
             self.quiesce().await;
@@ -181,7 +181,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         inner.epoch = image.leader_epoch;
         inner.verified.forget();
-        if !leads_on {
+        if !stays_leader {
             inner.leads_since = image.leader_epoch;
         }
         inner.role = if image.leader == Some(me) {
@@ -193,7 +193,7 @@ impl<E: Env> Partition<E> {
                 log.begin_epoch(epoch);
             }
             let mut leader = Leader::new(me, image, min_in_sync, start, now);
-            if let Some(proposal) = unanswered {
+            if let Some(proposal) = pending_proposal {
                 leader.resume(proposal);
             }
             Role::Leader(Box::new(leader))
@@ -204,7 +204,7 @@ impl<E: Env> Partition<E> {
             Role::Follower(image.leader)
         };
         inner.is_changing = false;
-        inner.waiters.tell_all();
+        inner.waiters.notify_all();
         inner.advance();
         self.written(&inner);
     }
@@ -227,7 +227,7 @@ impl<E: Env> Partition<E> {
                 log.end_epoch();
             }
         }
-        inner.waiters.tell_all();
+        inner.waiters.notify_all();
     }
 
     /// Raises the high watermark to the offset that the quorum has committed.
@@ -263,14 +263,14 @@ impl<E: Env> Partition<E> {
     pub(crate) fn ends(&self) -> Result<(Offset, Offset), ErrorCode> {
         let inner = self.lock();
         let log = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?;
-        Ok((log.log_end(), inner.kept()))
+        Ok((log.log_end(), inner.persisted_end()))
     }
 
     /// Notifies `signal` when more records have been persisted.
-    pub(crate) fn wait_for_kept(&self, signal: &Arc<Notify>) {
+    pub(crate) fn wait_for_persisted(&self, signal: &Arc<Notify>) {
         let mut inner = self.lock();
-        let at = inner.kept() + 1;
-        inner.waiters.wait(Reached::Kept, at, signal);
+        let at = inner.persisted_end() + 1;
+        inner.waiters.wait(Reached::Persisted, at, signal);
     }
 
     /// Notifies `signal` when a follower has more records to fetch, or when the role or the log changes.
@@ -293,19 +293,19 @@ impl<E: Env> Partition<E> {
         at_least_one: bool,
     ) -> Result<Fetched<Slice<E::Disk>>, ErrorCode> {
         let mut inner = self.lock();
-        let positions = inner.led()?;
+        let positions = inner.leader_positions()?;
         let log = inner.log.as_ref().expect("it has positions");
         let (log_start, log_end, readable) = (log.log_start(), log.log_end(), log.completed_end());
-        let begins_anew = fetch.from == DAMAGED;
-        planted!("broker/doubts-nothing": begins_anew = false);
-        if begins_anew
+        let wants_rebuild = fetch.from == DAMAGED;
+        planted!("broker/doubts-nothing": wants_rebuild = false);
+        if wants_rebuild
             && let Role::Leader(leader) = &mut inner.role
             && !leader.may_begin(fetch.node)
         {
             // The metadata that marks the follower's replica as damaged has not arrived yet.
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
-        if begins_anew {
+        if wants_rebuild {
             // The follower must not discard its damaged replica if this log has lost records too.
             inner.read_to(readable, log_start, 0, true)?;
             if inner.lacks_records() && !inner.has_found_records() {
@@ -336,11 +336,11 @@ impl<E: Env> Partition<E> {
         // log no longer shows whether that record came from another leader. For the quorum's log, a snapshot
         // shows it.
         let first = log.epochs().epoch_at(log_start);
-        let is_doubtful = matches!(inner.role, Role::Leader(_))
+        let is_suspect = matches!(inner.role, Role::Leader(_))
             && fetch.from == log_start
             && LeaderEpoch(0) <= fetch.last_epoch
             && first.is_some_and(|first| fetch.last_epoch < first);
-        if log_end < fetch.from || fetch.from < log_start || is_doubtful {
+        if log_end < fetch.from || fetch.from < log_start || is_suspect {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         let now = self.env.now();
@@ -357,7 +357,7 @@ impl<E: Env> Partition<E> {
             }
         }
         self.advance(&mut inner);
-        let positions = inner.led()?;
+        let positions = inner.leader_positions()?;
         let slice = inner.read_to(readable, fetch.from, max_bytes, at_least_one)?;
         self.close_read(&inner);
         drop(inner);
@@ -443,7 +443,7 @@ impl<E: Env> Partition<E> {
                 let at = position(&inner, log);
                 // Report only a checkpointed log start offset. The leader relies on deleted records staying
                 // deleted after a crash.
-                Some(FollowerPosition { log_start: at.log_start.min(inner.kept_start), ..at })
+                Some(FollowerPosition { log_start: at.log_start.min(inner.checkpointed_start), ..at })
             }
             Err(offline) if offline.trouble != Trouble::Damaged => None,
             Err(offline) => Some(FollowerPosition {
@@ -557,7 +557,7 @@ impl<E: Env> Partition<E> {
             let before = inner.high_watermark;
             inner.raise_high_watermark(high_watermark.min(end));
             if before < inner.high_watermark {
-                self.shared.queues.rises();
+                self.shared.queues.high_watermark_advanced();
             }
         }
         Ok(end)
@@ -567,7 +567,7 @@ impl<E: Env> Partition<E> {
     ///
     /// # Errors
     /// The log went offline or was truncated below `at`.
-    pub(crate) async fn kept(&self, at: Offset) -> Result<(), ErrorCode> {
+    pub(crate) async fn wait_until_persisted(&self, at: Offset) -> Result<(), ErrorCode> {
         let signal = Arc::new(Notify::new());
         loop {
             {
@@ -575,10 +575,10 @@ impl<E: Env> Partition<E> {
                 if inner.end()? < at {
                     return Err(ErrorCode::FencedLeaderEpoch);
                 }
-                if at <= inner.kept() {
+                if at <= inner.persisted_end() {
                     return Ok(());
                 }
-                inner.waiters.wait(Reached::Kept, at, &signal);
+                inner.waiters.wait(Reached::Persisted, at, &signal);
             }
             signal.notified().await;
         }
@@ -597,7 +597,12 @@ impl<E: Env> Partition<E> {
     ///
     /// # Errors
     /// This broker no longer follows in that epoch, or the log is offline.
-    pub(crate) fn begin_cut(&self, epoch: LeaderEpoch, to: Offset, anew: bool) -> Result<bool, ErrorCode> {
+    pub(crate) fn begin_truncation(
+        &self,
+        epoch: LeaderEpoch,
+        to: Offset,
+        reset: bool,
+    ) -> Result<bool, ErrorCode> {
         let mut inner = self.lock();
         if inner.epoch != epoch || inner.leads() || inner.is_changing {
             return Err(ErrorCode::FencedLeaderEpoch);
@@ -605,16 +610,16 @@ impl<E: Env> Partition<E> {
         let is_quorum = matches!(inner.role, Role::Quorum { .. });
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
         // The metadata log restarts at the end of a snapshot only if it does not already extend past it.
-        if is_quorum && anew && to < log.log_end() {
+        if is_quorum && reset && to < log.log_end() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
-        let is_anew = anew || to < log.log_start();
+        let is_reset = reset || to < log.log_start();
         let is_above = log.lower_recovery_point(to);
         // The checkpoint must be valid for the log both before and after the truncation.
-        inner.begins_at = is_anew.then_some(to.max(log.log_start()));
-        inner.is_cutting = true;
+        inner.begins_at = is_reset.then_some(to.max(log.log_start()));
+        inner.is_truncating = true;
         inner.is_above_checkpoint |= is_above;
-        Ok(inner.is_above_checkpoint || is_anew)
+        Ok(inner.is_above_checkpoint || is_reset)
     }
 
     /// Handles the result of the checkpoint write that precedes a truncation. If the disk was full, nothing
@@ -622,7 +627,7 @@ impl<E: Env> Partition<E> {
     ///
     /// # Errors
     /// The checkpoint was not written.
-    pub(crate) fn may_cut(&self, written: io::Result<()>) -> Result<(), ErrorCode> {
+    pub(crate) fn may_truncate(&self, written: io::Result<()>) -> Result<(), ErrorCode> {
         let mut inner = self.lock();
         inner.disk_result("writing the checkpoint before a cut", written)?;
         inner.is_above_checkpoint = false;
@@ -634,11 +639,11 @@ impl<E: Env> Partition<E> {
     ///
     /// # Errors
     /// Fails like [`Partition::begin_truncation`], or if the disk fails.
-    pub(crate) fn cut(
+    pub(crate) fn truncate(
         &self,
         epoch: LeaderEpoch,
         to: Offset,
-        anew: bool,
+        reset: bool,
         now: Timestamp,
     ) -> Result<SyncSet<E::Disk>, ErrorCode> {
         let mut inner = self.lock();
@@ -649,7 +654,7 @@ impl<E: Env> Partition<E> {
         let high_watermark = inner.high_watermark;
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
         // The metadata log may have grown since `begin_truncation`.
-        if is_quorum && anew && to < log.log_end() {
+        if is_quorum && reset && to < log.log_end() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         assert!(
@@ -657,24 +662,24 @@ impl<E: Env> Partition<E> {
             "RAFT-5: a cut to offset {to}, with {high_watermark} committed"
         );
         let start = log.log_start();
-        reached(if anew || to < start { Situation::BegunAnew } else { Situation::Cut });
-        let cut = if anew || to < start { log.restart_at(to, now) } else { log.truncate(to, now) };
+        reached(if reset || to < start { Situation::BegunAnew } else { Situation::Cut });
+        let truncated = if reset || to < start { log.restart_at(to, now) } else { log.truncate(to, now) };
         inner.begins_at = None;
-        let set = inner.cut_result(cut)?;
+        let set = inner.truncation_result(truncated)?;
         let end = inner.end()?;
         inner.high_watermark = inner.high_watermark.min(end);
-        if anew {
+        if reset {
             inner.high_watermark = end;
         }
         Ok(set)
     }
 
     /// Ends a truncation that has been synced or abandoned, and notifies all waiters.
-    pub(crate) fn end_cut(&self) {
+    pub(crate) fn end_truncation(&self) {
         let mut inner = self.lock();
-        inner.is_cutting = false;
+        inner.is_truncating = false;
         inner.begins_at = None;
-        inner.waiters.tell_all();
+        inner.waiters.notify_all();
     }
 }
 

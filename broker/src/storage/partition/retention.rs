@@ -22,7 +22,7 @@ impl<E: Env> Partition<E> {
     /// The log is offline, another broker leads, or `to` is below -1 or past the high watermark.
     pub(crate) fn delete_records(&self, to: i64) -> Result<Offset, ErrorCode> {
         let mut inner = self.lock();
-        let positions = inner.led()?;
+        let positions = inner.leader_positions()?;
         let to = if to == -1 { positions.high_watermark } else { Offset(to) };
         if to < Offset(0) || positions.high_watermark < to {
             return Err(ErrorCode::OffsetOutOfRange);
@@ -81,7 +81,7 @@ impl<E: Env> Partition<E> {
     /// later deletion.
     pub(crate) fn delete_segments(&self, durable_start: Offset, now: Timestamp) -> Vec<String> {
         let mut inner = self.lock();
-        let durable_start = durable_start.min(inner.kept_start);
+        let durable_start = durable_start.min(inner.checkpointed_start);
         let Ok(log) = &mut inner.log else { return Vec::new() };
         let deleted = log.delete_below_start(durable_start, now);
         inner.disk_result("deleting segments", deleted).unwrap_or_default()

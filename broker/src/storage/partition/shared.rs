@@ -107,7 +107,7 @@ impl<E: Env> Queues<E> {
     }
 
     /// Schedules a sync of the partition after the given delay, unless one is already scheduled.
-    pub(super) fn ages(&self, mark: &Mark, partition: &Arc<Partition<E>>, after: Duration) {
+    pub(super) fn enqueue_after(&self, mark: &Mark, partition: &Arc<Partition<E>>, after: Duration) {
         if 0 < self.aging.enter(mark, || (self.env.now() + after, partition.clone())) {
             self.wake_aging.notify_one();
         }
@@ -121,14 +121,14 @@ impl<E: Env> Queues<E> {
     }
 
     /// Queues a partition for its first checkpoint, unless it is already queued.
-    pub(super) fn begins(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
+    pub(super) fn enqueue_first_checkpoint(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
         if 0 < self.young.enter(mark, || partition.clone()) {
             self.wake_young.notify_one();
         }
     }
 
     /// Notifies the flusher that the high watermark of a replicated partition has advanced.
-    pub(super) fn rises(&self) {
+    pub(super) fn high_watermark_advanced(&self) {
         if !self.has_risen.load(Ordering::Relaxed) && !self.has_risen.swap(true, Ordering::Relaxed) {
             self.wake_risen.notify_one();
         }

@@ -61,7 +61,7 @@ impl<E: Env> Partition<E> {
             log_start: log.log_start(),
             log_end: log.log_end(),
             readable_end: log.completed_end(),
-            kept_end: inner.kept(),
+            kept_end: inner.persisted_end(),
             high_watermark: inner.high_watermark,
             maximal_in_sync,
             proposed: leader.and_then(|l| l.proposal()).map(|proposal| proposal.in_sync).unwrap_or_default(),

@@ -73,7 +73,7 @@ pub(crate) struct TopicTraffic {
 
 impl TopicTraffic {
     /// Adds a partition's traffic since the previous call to its topic's totals.
-    pub(crate) fn take_in(&mut self, topic: &str, partition: PartitionId, counts: TrafficCounts) {
+    pub(crate) fn update(&mut self, topic: &str, partition: PartitionId, counts: TrafficCounts) {
         let before = self.seen.insert(partition, counts).unwrap_or_default();
         if !self.topics.contains_key(topic) {
             self.topics.insert(topic.to_owned(), TrafficCounts::default());
@@ -82,7 +82,7 @@ impl TopicTraffic {
     }
 
     /// Forgets topics and partitions that no longer exist.
-    pub(crate) fn keep(&mut self, is_topic: impl Fn(&str) -> bool, is_held: impl Fn(&PartitionId) -> bool) {
+    pub(crate) fn retain(&mut self, is_topic: impl Fn(&str) -> bool, is_held: impl Fn(&PartitionId) -> bool) {
         self.topics.retain(|topic, _| is_topic(topic));
         self.seen.retain(|partition, _| is_held(partition));
     }
@@ -163,14 +163,14 @@ mod tests {
             (TopicTraffic::default(), |records| TrafficCounts { records, ..Default::default() });
         let [first, second] =
             [0, 1].map(|index| PartitionId { topic: Default::default(), index: PartitionIndex(index) });
-        traffic.take_in("t", first, all(10));
-        traffic.take_in("t", second, all(5));
+        traffic.update("t", first, all(10));
+        traffic.update("t", second, all(5));
         // The first partition is reassigned to another broker, and comes back with its counters reset.
-        traffic.keep(|_| true, |partition| *partition == second);
-        traffic.take_in("t", second, all(7));
-        traffic.take_in("t", first, all(1));
+        traffic.retain(|_| true, |partition| *partition == second);
+        traffic.update("t", second, all(7));
+        traffic.update("t", first, all(1));
         assert_eq!(traffic.topics().map(|(_, counts)| counts.records).collect::<Vec<_>>(), [18]);
-        traffic.keep(|_| false, |_| false);
+        traffic.retain(|_| false, |_| false);
         assert_eq!(traffic.topics().count(), 0);
     }
 }

@@ -15,7 +15,7 @@ use super::{Appended, Partition};
 
 /// The end of a producer's transaction.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ending {
+pub(crate) struct TransactionEnd {
     pub(crate) producer: ProducerId,
     /// The producer epoch. From transaction version 2 on, it is later than the epoch of the transaction's
     /// records.
@@ -31,7 +31,7 @@ pub(crate) struct Ending {
 /// A transaction's marker removes its guard. A batch that arrived after the marker would otherwise begin a
 /// hanging transaction.
 #[derive(Default)]
-pub(crate) struct Verified {
+pub(crate) struct VerificationGuards {
     guards: BTreeMap<(ProducerId, i16), Guard>,
     count: u64,
 }
@@ -42,7 +42,7 @@ struct Guard {
     holders: usize,
 }
 
-impl Verified {
+impl VerificationGuards {
     /// Drops all guards when the leader or its epoch changes, because markers may then be written that this
     /// broker does not see.
     pub(super) fn forget(&mut self) {
@@ -69,7 +69,7 @@ impl Verified {
     /// Removes the producer's guards up to the marker's epoch. From transaction version 2 on, the marker
     /// carries the epoch of the next transaction. That epoch's guard stays, because its verification may have
     /// begun already.
-    fn end(&mut self, ending: &Ending) {
+    fn end(&mut self, ending: &TransactionEnd) {
         let last = if 2 <= ending.version { ending.epoch.saturating_sub(1) } else { ending.epoch };
         let ended = (ending.producer, i16::MIN)..=(ending.producer, last);
         while let Some((&place, _)) = self.guards.range(ended.clone()).next() {
@@ -127,11 +127,11 @@ impl<E: Env> Partition<E> {
     /// stale.
     pub(crate) fn append_marker(
         self: &Arc<Self>,
-        ending: &Ending,
+        ending: &TransactionEnd,
         led_in: Option<LeaderEpoch>,
         now: Timestamp,
     ) -> Result<Appended, ErrorCode> {
-        let Ending { producer, epoch, marker, version } = *ending;
+        let TransactionEnd { producer, epoch, marker, version } = *ending;
         let mut inner = self.lock();
         let leader_epoch = inner.epoch;
         if led_in.is_some_and(|led_in| led_in != leader_epoch) {
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn a_guard_goes_with_the_last_request_that_is_refused() {
-        let (mut verified, producer) = (Verified::default(), ProducerId(7));
+        let (mut verified, producer) = (VerificationGuards::default(), ProducerId(7));
         let earlier = verified.take(producer, 0);
         verified.forget();
         let [first, second] = [(); 2].map(|()| verified.take(producer, 0));

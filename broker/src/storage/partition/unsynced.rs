@@ -26,20 +26,20 @@ impl<E: Env> Partition<E> {
     /// Whether the partition acknowledges unsynced records, or will once the directory lists it as unsynced.
     pub(crate) fn is_unsynced(&self) -> bool {
         let inner = self.lock();
-        inner.log.as_ref().is_ok_and(|log| inner.is_noted || !log.config().sync_each())
+        inner.log.as_ref().is_ok_and(|log| inner.is_listed_unsynced || !log.config().sync_each())
     }
 
     /// Whether the partition still syncs every write only because the directory does not list it as unsynced
     /// yet.
-    pub(crate) fn waits_for_note(&self) -> bool {
+    pub(crate) fn awaits_unsynced_listing(&self) -> bool {
         let inner = self.lock();
-        inner.log.as_ref().is_ok_and(|log| !inner.is_noted && !log.config().sync_each())
+        inner.log.as_ref().is_ok_and(|log| !inner.is_listed_unsynced && !log.config().sync_each())
     }
 
     /// Records that the directory now lists this partition as unsynced.
-    pub(crate) fn noted(&self) {
+    pub(crate) fn set_listed_unsynced(&self) {
         let mut inner = self.lock();
-        inner.is_noted = true;
+        inner.is_listed_unsynced = true;
         inner.advance();
     }
 }

@@ -11,7 +11,7 @@ pub(super) enum Reached {
     /// The records are written, so followers can fetch them.
     Written,
     /// The records are persisted, so this replica may acknowledge them.
-    Kept,
+    Persisted,
     /// The records are committed: the high watermark has reached the offset.
     Committed,
 }
@@ -42,7 +42,7 @@ impl Waiters {
     }
 
     /// Notifies the tasks whose offset has been reached.
-    pub(super) fn tell(&mut self, what: Reached, reached: Offset) {
+    pub(super) fn notify(&mut self, what: Reached, reached: Offset) {
         self.0.retain_mut(|waiter| {
             if waiter.what != what || reached < waiter.at {
                 return true;
@@ -56,7 +56,7 @@ impl Waiters {
     }
 
     /// Notifies all tasks, so that they recheck their conditions after the role or the log has changed.
-    pub(super) fn tell_all(&mut self) {
+    pub(super) fn notify_all(&mut self) {
         for waiter in self.0.drain(..) {
             if let Some(signal) = waiter.signal.upgrade() {
                 signal.notify_one();

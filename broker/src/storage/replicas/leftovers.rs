@@ -225,7 +225,7 @@ impl<E: Env> ReplicaManager<E> {
         let is_full = self.room().check(0).is_err();
         let delay_ms = partition.config().filter(|_| !is_full).map_or(0, |c| c.file_delete_delay_ms);
         partition.leave(why);
-        if partition.is_unmade() {
+        if partition.is_uncreated() {
             return;
         }
         let (topic, index, id) = (partition.topic.as_str(), partition.index, partition.topic_id);
@@ -285,7 +285,7 @@ impl<E: Env> ReplicaManager<E> {
         let files = self.disk.list(name).unwrap_or_default();
         let number = |file: &String| file.split_once('.')?.0.parse::<i64>().ok();
         let end = files.iter().filter_map(number).max().map_or(Offset(0), Offset);
-        let copy = self.find_by_id(id, index).and_then(|partition| partition.copy_end());
+        let copy = self.find_by_id(id, index).and_then(|partition| partition.replica_end());
         copy.is_some_and(|(_, now)| now < end)
     }
 

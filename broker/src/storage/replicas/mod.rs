@@ -32,7 +32,7 @@ use crate::{
     common::{NO_PANIC, published::Published, settings::Settings},
     storage::{
         flusher::Flusher,
-        partition::{Offline, Partition, trouble::Checkpointed},
+        partition::{Offline, Partition, storage_errors::Checkpointed},
         room::Room,
     },
 };
@@ -215,10 +215,10 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Looks whether the files of some partitions are in their places, from the one of that number on; says whether there are
     /// more behind them. It runs all the time, and allocates nothing.
-    pub(crate) fn check_places(&self, from: usize, count: usize) -> bool {
+    pub(crate) fn check_active_segments(&self, from: usize, count: usize) -> bool {
         let table = self.table.read().expect(NO_PANIC);
         let mut rest = table.by_name.values().flat_map(BTreeMap::values).skip(from);
-        rest.by_ref().take(count).for_each(|partition| partition.check_place());
+        rest.by_ref().take(count).for_each(|partition| partition.check_active_segment());
         rest.next().is_some()
     }
 
@@ -294,7 +294,7 @@ impl<E: Env> ReplicaManager<E> {
         planted!(
             "replica/cuts-at-high-watermark",
             if let Some((epoch, high_watermark)) = here.planted_resign(self.node, partition).await {
-                let _ = self.flusher.cut(&here, epoch, high_watermark, false).await;
+                let _ = self.flusher.truncate(&here, epoch, high_watermark, false).await;
             }
         );
         here.take_role(self.node, partition, image.min_in_sync(topic, settled), unanswered).await;
@@ -303,7 +303,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Begins a damaged copy from scratch, with nothing in it; returns what is there from now on. The caller lets one change in at
     /// a time.
-    pub(crate) async fn begin_anew(
+    pub(crate) async fn rebuild_replica(
         &self,
         image: &Image,
         topic: &TopicImage,
@@ -402,17 +402,17 @@ impl<E: Env> ReplicaManager<E> {
         // Logs that exist need less room than new ones.
         let may_make = LazyLock::new(|| self.disk.has_room(EMPTY_LOG_BYTES));
         for waiting in self.all() {
-            let Some(offline) = waiting.unopened().filter(|o| !o.is_unmade || *may_make) else { continue };
+            let Some(offline) = waiting.unopened().filter(|o| !o.is_uncreated || *may_make) else { continue };
             let Some(topic) = image.topic_by_id(waiting.topic_id) else { continue };
             let index = waiting.index;
             let Some(partition) = topic.partition(index) else { continue };
-            if offline.is_unmade && !is_forgotten {
+            if offline.is_uncreated && !is_forgotten {
                 is_forgotten = self.forget_earlier(topic.name.as_str(), &[index]).await;
                 if !is_forgotten {
                     break;
                 }
             }
-            let log = if offline.is_unmade {
+            let log = if offline.is_uncreated {
                 self.make(topic, index, offline.log_start)
             } else {
                 let Offline { recovery_point, log_start, .. } = offline;
@@ -484,5 +484,5 @@ impl<E: Env> ReplicaManager<E> {
 /// A partition that cannot be made yet.
 fn unforgotten() -> Offline {
     let why = "the checkpoints cannot be written, and speak of an earlier partition of its name";
-    Offline { is_unmade: true, ..Offline::new(why, Trouble::Full, Checkpointed::default()) }
+    Offline { is_uncreated: true, ..Offline::new(why, Trouble::Full, Checkpointed::default()) }
 }

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     common::StartError,
-    storage::partition::{Offline, trouble::Checkpointed},
+    storage::partition::{Offline, storage_errors::Checkpointed},
 };
 
 /// Logs that are synced at once when they are opened.
@@ -37,7 +37,7 @@ const WITHOUT_BEGINNING: &str = ". If no other broker has the partition, restore
                                  broker, write the offset of the next segment into the partition's line in \
                                  log-start-offset-checkpoint, and start it: the segments that are there are kept";
 /// The advice to an operator about a damaged log that no other broker has.
-const WAY_OUT: &str = ". If no other broker has the partition, restore it from a backup; or stop this broker, remove the \
+const REMEDY: &str = ". If no other broker has the partition, restore it from a backup; or stop this broker, remove the \
                        partition's line in recovery-point-offset-checkpoint (the second line counts them), and start it: \
                        what can be read up to the damage is kept";
 
@@ -244,7 +244,7 @@ impl<E: Env> ReplicaManager<E> {
                 (Ok(log), report)
             }
             Err(offline) => {
-                tracing::error!("{dir} is offline: {}{}", offline.why, offline.way_out);
+                tracing::error!("{dir} is offline: {}{}", offline.why, offline.remedy);
                 (Err(offline), Report::default())
             }
         }
@@ -276,12 +276,12 @@ impl<E: Env> ReplicaManager<E> {
                     // The next try moves it aside.
                     let why = format!("{dir} belongs to an earlier topic with this name");
                     return Err(Offline {
-                        is_unmade: true,
+                        is_uncreated: true,
                         ..Offline::unopened(why, Trouble::Failing, Checkpointed::default())
                     });
                 }
                 Err(e) if e.kind() == io::ErrorKind::InvalidFilename => {
-                    return Err(Offline { is_unmade: true, ..offline(e.to_string(), Trouble::of(&e)) });
+                    return Err(Offline { is_uncreated: true, ..offline(e.to_string(), Trouble::of(&e)) });
                 }
                 // The directory may well be this partition's.
                 Err(e) => return Err(failed(format!("{dir}/{PARTITION_FILE} cannot be read: {e}"), &e)),
@@ -297,18 +297,18 @@ impl<E: Env> ReplicaManager<E> {
                 Ok((log, report))
             });
             opened.map_err(|e| {
-                let way_out = match &e {
+                let remedy = match &e {
                     OpenError::Beheaded { .. } => WITHOUT_BEGINNING,
-                    OpenError::Damaged { .. } => WAY_OUT,
+                    OpenError::Damaged { .. } => REMEDY,
                     OpenError::Disk { source, .. } => return failed(e.to_string(), source),
                 };
-                Offline { way_out, ..offline(e.to_string(), e.trouble()) }
+                Offline { remedy, ..offline(e.to_string(), e.trouble()) }
             })
         } else if recovery_point == Offset(0) {
             self.make(topic, index, log_start).map(|log| (log, Report::default()))
         } else {
             let why = format!("{dir} is missing, and held records up to offset {recovery_point}");
-            Err(Offline { way_out: WAY_OUT, ..offline(why, Trouble::Damaged) })
+            Err(Offline { remedy: REMEDY, ..offline(why, Trouble::Damaged) })
         }
     }
 
@@ -333,7 +333,7 @@ impl<E: Env> ReplicaManager<E> {
         start: Offset,
     ) -> Result<Log<E::Disk>, Offline> {
         self.create_log(topic, index, start).map_err(|e| Offline {
-            is_unmade: true,
+            is_uncreated: true,
             ..Offline::unopened(
                 e.to_string(),
                 Trouble::of(&e),

@@ -35,26 +35,34 @@ use tokio::sync::Notify;
 use super::{Inner, Partition, replication::Role};
 
 /// The storage errors that a partition has had without going offline.
-pub(super) struct Troubles {
+pub(super) struct StorageErrors {
     /// Notified when a replica needs a retry or a repair while the broker is running.
     damaged: Arc<Notify>,
     /// The number of errors, including those that were not logged.
     count: u32,
     /// The offset of a failed read that is being retried, and the number of retries so far.
-    unread: Option<(Offset, u32)>,
+    failed_read: Option<(Offset, u32)>,
     /// An offset that is permanently unreadable here and that no other in-sync replica has.
     lost: Option<Offset>,
     /// The highest offset of the metadata log that could not be read.
-    pub(super) flaw: Option<Offset>,
+    pub(super) corrupt_offset: Option<Offset>,
     /// The offset at which the active segment was last found to have been emptied.
     hole: Option<Offset>,
     /// Set once this replica has refused to truncate acknowledged records that its leader lacked.
-    has_rescued: bool,
+    has_refused_truncation: bool,
 }
 
-impl Troubles {
-    pub(super) fn new(damaged: Arc<Notify>) -> Troubles {
-        Troubles { damaged, count: 0, unread: None, lost: None, flaw: None, hole: None, has_rescued: false }
+impl StorageErrors {
+    pub(super) fn new(damaged: Arc<Notify>) -> StorageErrors {
+        StorageErrors {
+            damaged,
+            count: 0,
+            failed_read: None,
+            lost: None,
+            corrupt_offset: None,
+            hole: None,
+            has_refused_truncation: false,
+        }
     }
 
     /// Logs only the first, second, fourth, eighth error and so on, because a client may retry indefinitely.
@@ -70,12 +78,12 @@ impl Troubles {
 pub(crate) const READ_PAUSE: Duration = Duration::from_secs(1);
 /// One read in this many verifies the checksum of its first batch. A consumer that gets a bad checksum keeps
 /// fetching the same batch, so sampling detects the corruption before the next scrub.
-const SUMS_EVERY: u32 = 50;
+const CHECKSUM_SAMPLE_INTERVAL: u32 = 50;
 /// The number of times a failed read is retried before the replica is abandoned.
-const READS_AGAIN: u32 = 5;
+const READ_RETRIES: u32 = 5;
 /// The number of times opening a log is retried before the replica is abandoned. Network storage may need
 /// time to recover.
-const OPENS_AGAIN: u32 = 10;
+const OPEN_RETRIES: u32 = 10;
 /// The number of reads that check every byte after a send has hit a read error. It is limited because they
 /// read the data twice.
 const CAREFUL_READS: u32 = 1_000;
@@ -94,7 +102,7 @@ pub(crate) struct Offline {
     pub(crate) trouble: Trouble,
     /// Whether the partition was never created here. A directory with its name then belongs to another
     /// partition.
-    pub(crate) is_unmade: bool,
+    pub(crate) is_uncreated: bool,
     /// Whether the disk failed only while creating, opening or truncating the log. Opening it is then
     /// retried.
     pub(crate) may_open: bool,
@@ -103,7 +111,7 @@ pub(crate) struct Offline {
     /// Whether file permissions prevent opening the log. The disk itself may be healthy.
     pub(crate) is_forbidden: bool,
     /// Advice for the operator, in case no other broker has the partition.
-    pub(crate) way_out: &'static str,
+    pub(crate) remedy: &'static str,
 }
 
 /// A log's entries in the directory's checkpoint files.
@@ -122,17 +130,17 @@ impl Offline {
             recovery_point,
             log_start,
             trouble,
-            is_unmade: false,
+            is_uncreated: false,
             may_open: false,
             tries: 0,
             is_forbidden: false,
-            way_out: "",
+            remedy: "",
         }
     }
 
     /// Whether every attempt to open the log has failed because of file permissions.
     pub(crate) fn stays_forbidden(&self) -> bool {
-        self.is_forbidden && OPENS_AGAIN <= self.tries
+        self.is_forbidden && OPEN_RETRIES <= self.tries
     }
 
     /// Creates the state for a log that could not be opened.
@@ -160,18 +168,18 @@ impl<E: Env> Partition<E> {
     ///
     /// It does so after a clean election (`is_clean`) and from then on. Once the other followers have caught
     /// up with that leader, this may be the last replica that has the records.
-    pub(crate) fn rescues(&self, from: Offset, leader: NodeId, is_clean: bool) -> bool {
-        let troubles = &mut self.lock().troubles;
-        troubles.has_rescued |= is_clean;
-        if troubles.has_rescued {
-            troubles.log(&format!(
+    pub(crate) fn refuses_truncation(&self, from: Offset, leader: NodeId, is_clean: bool) -> bool {
+        let errors = &mut self.lock().errors;
+        errors.has_refused_truncation |= is_clean;
+        if errors.has_refused_truncation {
+            errors.log(&format!(
                 "{}-{}: its leader, broker {leader}, lacks the acknowledged records from offset {from} on, as after a change of \
                  its files by hand. This copy keeps them until this broker stops: save its directory, and stop broker {leader} \
                  until this one leads ('When logs differ' in docs/internals/replication.md)",
                 self.topic, self.index
             ));
         }
-        troubles.has_rescued
+        errors.has_refused_truncation
     }
 
     /// Returns the reason why the log is offline, or `None` if it is online.
@@ -181,13 +189,13 @@ impl<E: Env> Partition<E> {
 
     /// Checks that the active segment has not been removed or emptied, because writes to a removed file are
     /// lost.
-    pub(crate) fn check_place(&self) {
+    pub(crate) fn check_active_segment(&self) {
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return };
         let (found, hole, last) = (log.is_in_place(), log.hole(), log.completed_end() + -1);
         let (what, e) = match found {
             Ok(true) => {
-                if let Some(from) = hole.filter(|from| inner.troubles.hole.replace(*from) != hole) {
+                if let Some(from) = hole.filter(|from| inner.errors.hole.replace(*from) != hole) {
                     inner.found_damaged(from, &io::Error::new(io::ErrorKind::InvalidData, "it was emptied"));
                 }
                 return;
@@ -196,7 +204,7 @@ impl<E: Env> Partition<E> {
             Err(e) => ("opening its last segment failed", e),
         };
         if !inner.has_lost_files(what, &e) && e.kind() == io::ErrorKind::NotFound {
-            inner.note_flaw(last, what);
+            inner.record_corruption(last, what);
         }
     }
 
@@ -218,8 +226,8 @@ impl<E: Env> Partition<E> {
 
     /// Whether the partition was never created here. A directory with its name then belongs to another
     /// partition.
-    pub(crate) fn is_unmade(&self) -> bool {
-        self.lock().log.as_ref().is_err_and(|offline| offline.is_unmade)
+    pub(crate) fn is_uncreated(&self) -> bool {
+        self.lock().log.as_ref().is_err_and(|offline| offline.is_uncreated)
     }
 
     /// Returns the offline state if the log could not be created or opened but a retry may succeed.
@@ -239,13 +247,13 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let Err(offline) = &mut inner.log else { return };
         offline.tries += 1;
-        if others && OPENS_AGAIN <= offline.tries {
+        if others && OPEN_RETRIES <= offline.tries {
             let (topic, index, why) = (&self.topic, self.index, &offline.why);
             tracing::error!(
                 "{topic}-{index}: {why}; this copy is given up, and fetched again from another broker"
             );
             (offline.trouble, offline.may_open) = (Trouble::Damaged, false);
-            inner.troubles.damaged.notify_one();
+            inner.errors.damaged.notify_one();
         }
     }
 
@@ -260,7 +268,8 @@ impl<E: Env> Partition<E> {
         found: Option<Slice<E::Disk>>,
     ) -> Result<Option<Slice<E::Disk>>, ErrorCode> {
         let Some(mut slice) = found else { return Ok(None) };
-        let is_sample = (self.reads.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(SUMS_EVERY);
+        let is_sample =
+            (self.reads.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(CHECKSUM_SAMPLE_INTERVAL);
         let is_careful = self
             .careful
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
@@ -292,7 +301,7 @@ impl<E: Env> Partition<E> {
         self.careful.store(CAREFUL_READS, Ordering::Relaxed);
         let mut inner = self.lock();
         let what = format!("{}: a part of what a reader asked for cannot be read: {e}", inner.dir());
-        inner.troubles.log(&what);
+        inner.errors.log(&what);
     }
 
     /// Verifies the batch at `from` after a follower has rejected it repeatedly, because it may be corrupt on
@@ -325,15 +334,15 @@ impl<E: Env> Partition<E> {
     }
 
     /// Whether a failed read is waiting to be retried.
-    pub(crate) fn is_unread(&self) -> bool {
+    pub(crate) fn has_read_to_retry(&self) -> bool {
         let inner = self.lock();
-        inner.log.is_ok() && inner.troubles.unread.is_some()
+        inner.log.is_ok() && inner.errors.failed_read.is_some()
     }
 
     /// Retries a failed read. After [`READ_RETRIES`] attempts, the failure is treated as permanent.
-    pub(crate) fn read_again(&self) {
+    pub(crate) fn retry_read(&self) {
         let mut inner = self.lock();
-        let (Some((from, tries)), Ok(log)) = (inner.troubles.unread, &inner.log) else { return };
+        let (Some((from, tries)), Ok(log)) = (inner.errors.failed_read, &inner.log) else { return };
         let end = log.completed_end();
         // Retention or truncation may have removed the offset meanwhile.
         let from = from.clamp(log.log_start(), end);
@@ -342,10 +351,10 @@ impl<E: Env> Partition<E> {
         });
         let Err(e) = read else {
             tracing::warn!("{}: offset {from}, which could not be read, can be read again", log.dir());
-            (inner.troubles.unread, inner.troubles.lost) = (None, None);
+            (inner.errors.failed_read, inner.errors.lost) = (None, None);
             return;
         };
-        inner.troubles.unread = Some((from, tries + 1));
+        inner.errors.failed_read = Some((from, tries + 1));
         inner.cannot_read(from, &e);
     }
 
@@ -371,7 +380,7 @@ impl<E: Env> Partition<E> {
             return;
         }
         if matches!(inner.role, Role::Quorum { .. }) {
-            inner.note_flaw(
+            inner.record_corruption(
                 scrub.next(),
                 &format!("offset {} or a later one cannot be read: {e}", scrub.next()),
             );
@@ -394,14 +403,14 @@ impl<E: Env> Inner<E> {
 
     /// Whether a part of the log is damaged, and no other broker has it.
     pub(super) fn lacks_records(&self) -> bool {
-        let lost = self.troubles.lost;
+        let lost = self.errors.lost;
         self.log.as_ref().is_ok_and(|log| lost.is_some_and(|lost| log.log_start() <= lost))
     }
 
     /// Rereads the offset that was considered lost and returns whether it is readable now. The disk failure
     /// may have been temporary.
     pub(super) fn has_found_records(&mut self) -> bool {
-        let (Some(lost), Ok(log)) = (self.troubles.lost, &self.log) else { return false };
+        let (Some(lost), Ok(log)) = (self.errors.lost, &self.log) else { return false };
         let found = log.read(lost, 0, true, log.completed_end());
         let is_sound = found
             .ok()
@@ -409,13 +418,13 @@ impl<E: Env> Inner<E> {
             .is_some_and(|mut slice| slice.check(lost).and_then(|()| slice.check_first_sum()).is_ok());
         if is_sound {
             tracing::warn!("{}: offset {lost}, which could not be read, can be read again", log.dir());
-            self.troubles.lost = None;
+            self.errors.lost = None;
         }
         is_sound
     }
 
     /// Whether a write to the metadata log is waiting for disk space.
-    pub(super) fn lacks_room(&self) -> bool {
+    pub(super) fn lacks_space(&self) -> bool {
         self.log.as_ref().is_ok_and(Log::lacks_room)
     }
 
@@ -439,7 +448,7 @@ impl<E: Env> Inner<E> {
                     log.was_refused();
                 }
                 self.take_offline(&why, trouble);
-                self.troubles.damaged.notify_one();
+                self.errors.damaged.notify_one();
             }
             _ => {
                 tracing::error!("{}: {why}; the partition is offline", self.dir());
@@ -459,7 +468,7 @@ impl<E: Env> Inner<E> {
                 self.dir()
             );
             self.take_offline(what, Trouble::Damaged);
-            self.troubles.damaged.notify_one();
+            self.errors.damaged.notify_one();
         }
         is_lost
     }
@@ -472,12 +481,12 @@ impl<E: Env> Inner<E> {
         let Ok(log) = &self.log else { return };
         // Reopening must use the offsets in the checkpoint files, because a full disk may have rejected newer
         // ones.
-        let kept = Checkpointed {
-            recovery_point: log.recovery_point().min(self.kept_recovery_point),
-            log_start: log.log_start().min(self.kept_start),
+        let checkpointed = Checkpointed {
+            recovery_point: log.recovery_point().min(self.checkpointed_recovery_point),
+            log_start: log.log_start().min(self.checkpointed_start),
         };
-        self.log = Err(Offline::new(why, trouble, kept));
-        self.waiters.tell_all();
+        self.log = Err(Offline::new(why, trouble, checkpointed));
+        self.waiters.notify_all();
     }
 
     /// Converts the result of a timestamp lookup. A batch that cannot be decompressed is the producer's
@@ -500,7 +509,7 @@ impl<E: Env> Inner<E> {
     }
 
     /// Whether another broker has all committed records, and is the leader or can be elected.
-    fn has_other_copy(&self) -> bool {
+    fn has_other_replica(&self) -> bool {
         match &self.role {
             Role::Leader(leader) => 1 < leader.in_sync().len(),
             Role::Follower(leader) => leader.is_some(),
@@ -509,12 +518,12 @@ impl<E: Env> Inner<E> {
     }
 
     /// Schedules a retry of a failed read, unless one is pending. Returns whether any retries remain.
-    fn is_read_again(&mut self, from: Offset) -> bool {
-        let (_, tries) = *self.troubles.unread.get_or_insert_with(|| {
-            self.troubles.damaged.notify_one();
+    fn schedule_read_retry(&mut self, from: Offset) -> bool {
+        let (_, tries) = *self.errors.failed_read.get_or_insert_with(|| {
+            self.errors.damaged.notify_one();
             (from, 0)
         });
-        tries < READS_AGAIN
+        tries < READ_RETRIES
     }
 
     /// Handles a failed read at or after `from`, and returns the error code for the client.
@@ -526,45 +535,45 @@ impl<E: Env> Inner<E> {
         let next = log.behind_first_segment(from);
         let trouble = Trouble::of(e);
         match trouble {
-            Trouble::Exhausted | Trouble::Full => self.troubles.log(&what),
+            Trouble::Exhausted | Trouble::Full => self.errors.log(&what),
             Trouble::Damaged if is_quorum && self.high_watermark <= from => {
                 tracing::error!("{what}; the metadata log is offline");
                 self.fail(&what);
             }
             // Readers of the metadata log retry by themselves.
             _ if is_quorum => {
-                self.note_flaw(from, &why);
+                self.record_corruption(from, &why);
                 return ErrorCode::KafkaStorageError;
             }
             Trouble::Failing | Trouble::Refused
-                if self.troubles.lost != Some(from) && self.is_read_again(from) =>
+                if self.errors.lost != Some(from) && self.schedule_read_retry(from) =>
             {
-                self.troubles.log(&format!("{what}; it is tried again"));
+                self.errors.log(&format!("{what}; it is tried again"));
             }
-            Trouble::Damaged | Trouble::Failing | Trouble::Refused if self.has_other_copy() => {
+            Trouble::Damaged | Trouble::Failing | Trouble::Refused if self.has_other_replica() => {
                 tracing::error!("{what}; this copy is given up, and fetched again from another broker");
                 self.take_offline(&what, Trouble::Damaged);
-                self.troubles.damaged.notify_one();
+                self.errors.damaged.notify_one();
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
-                let mut way_out =
+                let mut remedy =
                     "no other broker has a copy in sync: what can be read is served. docs/operations/repair.md tells \
                                    what to do with a damaged copy"
                         .to_owned();
                 if let Some(next) = next {
-                    way_out += &format!(
+                    remedy += &format!(
                         ". If no broker that is down has the records, `ottla topic trim` with --before {next} goes on behind them"
                     );
                 }
-                (self.troubles.unread, self.troubles.lost) = (None, Some(from));
-                self.troubles.log(&format!("{what}; {way_out}"));
+                (self.errors.failed_read, self.errors.lost) = (None, Some(from));
+                self.errors.log(&format!("{what}; {remedy}"));
             }
         }
         // If the only replica has lost the records, report corruption so that the client does not retry
         // forever.
         let is_lost = match trouble {
             Trouble::Damaged => true,
-            Trouble::Failing | Trouble::Refused => self.troubles.lost == Some(from),
+            Trouble::Failing | Trouble::Refused => self.errors.lost == Some(from),
             Trouble::Exhausted | Trouble::Full => false,
         };
         if is_lost && self.log.is_ok() { ErrorCode::CorruptMessage } else { ErrorCode::KafkaStorageError }
@@ -580,7 +589,7 @@ impl<E: Env> Inner<E> {
                 return ErrorCode::KafkaStorageError;
             }
             match Trouble::of(&e) {
-                Trouble::Exhausted | Trouble::Full => self.troubles.log(&what),
+                Trouble::Exhausted | Trouble::Full => self.errors.log(&what),
                 Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
                     tracing::error!("{what}; the partition is offline");
                     self.fail(&what);
@@ -592,7 +601,7 @@ impl<E: Env> Inner<E> {
 
     /// Handles the result of a follower's truncation. Truncation also reads, so a failure may be temporary or
     /// confined to one sector.
-    pub(super) fn cut_result<T>(&mut self, result: io::Result<T>) -> Result<T, ErrorCode> {
+    pub(super) fn truncation_result<T>(&mut self, result: io::Result<T>) -> Result<T, ErrorCode> {
         let doing = "cutting the log";
         let e = match result {
             Ok(done) => return Ok(done),
@@ -600,28 +609,32 @@ impl<E: Env> Inner<E> {
         };
         let why = format!("{doing} failed: {e}");
         match Trouble::of(&e) {
-            Trouble::Damaged if self.has_other_copy() => {
+            Trouble::Damaged if self.has_other_replica() => {
                 tracing::error!(
                     "{}: {why}; this copy is given up, and fetched again from another broker",
                     self.dir()
                 );
                 self.take_offline(&why, Trouble::Damaged);
             }
-            Trouble::Failing if self.has_other_copy() && e.kind() != io::ErrorKind::NotFound => {
+            Trouble::Failing if self.has_other_replica() && e.kind() != io::ErrorKind::NotFound => {
                 tracing::error!("{}: {why}; it is opened again", self.dir());
                 self.fail(&why);
                 if let Err(offline) = &mut self.log {
                     offline.may_open = true;
                 }
             }
-            _ => return self.whole_result(doing, Err(e)),
+            _ => return self.unretriable_result(doing, Err(e)),
         }
-        self.troubles.damaged.notify_one();
+        self.errors.damaged.notify_one();
         Err(ErrorCode::KafkaStorageError)
     }
 
     /// Handles the result of an operation that cannot be retried, because a failure may leave it half done.
-    pub(super) fn whole_result<T>(&mut self, doing: &str, result: io::Result<T>) -> Result<T, ErrorCode> {
+    pub(super) fn unretriable_result<T>(
+        &mut self,
+        doing: &str,
+        result: io::Result<T>,
+    ) -> Result<T, ErrorCode> {
         result.map_err(|e| {
             self.give_up_half_done(doing, &e);
             ErrorCode::KafkaStorageError

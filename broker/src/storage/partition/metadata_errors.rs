@@ -8,9 +8,12 @@ use super::{Inner, Partition};
 
 impl<E: Env> Partition<E> {
     /// Returns the highest unreadable offset of the metadata log, as long as its segment exists.
-    pub(crate) fn flaw(&self) -> Option<Offset> {
+    pub(crate) fn corrupt_offset(&self) -> Option<Offset> {
         let inner = self.lock();
-        inner.troubles.flaw.filter(|flaw| inner.log.as_ref().is_ok_and(|log| log.first_base() <= *flaw))
+        inner
+            .errors
+            .corrupt_offset
+            .filter(|corrupt_offset| inner.log.as_ref().is_ok_and(|log| log.first_base() <= *corrupt_offset))
     }
 
     /// Reads a slice of the metadata log, starting at `from`, for another node. Verifies the first batch,
@@ -22,7 +25,7 @@ impl<E: Env> Partition<E> {
         let mut bytes = BytesMut::new();
         if let Err(e) = slice.read_into(&mut bytes) {
             // The log may have been truncated meanwhile, so this error does not take it offline.
-            self.lock().note_flaw(from, &format!("reading from offset {from} on failed: {e}"));
+            self.lock().record_corruption(from, &format!("reading from offset {from} on failed: {e}"));
             return Err(ErrorCode::KafkaStorageError);
         }
         if batches(&bytes).next().is_some_and(|(_, first)| !first.is_intact()) {
@@ -33,16 +36,16 @@ impl<E: Env> Partition<E> {
     }
 
     /// Whether a write to the metadata log is waiting for disk space.
-    pub(crate) fn lacks_room(&self) -> bool {
-        self.lock().lacks_room()
+    pub(crate) fn lacks_space(&self) -> bool {
+        self.lock().lacks_space()
     }
 }
 
 impl<E: Env> Inner<E> {
     /// Records an unreadable offset of the metadata log, so that a snapshot will replace it.
-    pub(super) fn note_flaw(&mut self, at: Offset, why: &str) {
-        self.troubles.flaw = self.troubles.flaw.max(Some(at));
+    pub(super) fn record_corruption(&mut self, at: Offset, why: &str) {
+        self.errors.corrupt_offset = self.errors.corrupt_offset.max(Some(at));
         let what = format!("{}: {why}", self.dir());
-        self.troubles.log(&what);
+        self.errors.log(&what);
     }
 }

@@ -5,14 +5,14 @@ use ottla_core::limits::{STRING_LENGTH_MAX_BYTES, TAGGED_FIELDS_MAX};
 use ottla_net::wire::DecodeError;
 
 /// Reads fields of a produce request without allocating.
-pub(super) struct Walk {
+pub(super) struct Decoder {
     /// The bytes that were not read yet.
     pub(super) frame: BytesMut,
     /// Whether this is a flexible version, with compact lengths and tagged fields.
     pub(super) flexible: bool,
 }
 
-impl Walk {
+impl Decoder {
     pub(super) fn take<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let bytes = self.frame.first_chunk().copied().ok_or(DecodeError::Truncated)?;
         self.frame.advance(N);
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn a_compact_string_is_no_longer_than_any_other() {
         let length = |first, short| {
-            Walk { frame: BytesMut::from(&[first, 0x80, 2][..]), flexible: true }.length(short, true)
+            Decoder { frame: BytesMut::from(&[first, 0x80, 2][..]), flexible: true }.length(short, true)
         };
         assert!(matches!(length(0x80, true), Ok(Some(STRING_LENGTH_MAX_BYTES))));
         assert!(matches!(length(0x81, true), Err(DecodeError::Length(32_768))));

@@ -12,7 +12,7 @@ use ottla_core::{
 };
 use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
-use super::{Known, Part, Pending, State, Topic};
+use super::{Part, Pending, ProduceContext, State, Topic};
 
 /// The broker that leads a partition whose batch was refused here.
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ struct OtherLeader {
 }
 
 impl<E: Env> Pending<E> {
-    pub(super) fn encode(&self, known: &Known<'_, E>, out: &mut BytesMut) {
+    pub(super) fn encode(&self, context: &ProduceContext<'_, E>, out: &mut BytesMut) {
         let mut leaders = BTreeSet::new();
         let start = out.len();
         out.extend_from_slice(&[0; 4]);
@@ -36,22 +36,22 @@ impl<E: Env> Pending<E> {
         for topic in topics {
             let mine = parts.as_slice();
             if v < 13 {
-                let known = mine.iter().take(topic.parts).find_map(|p| p.partition.as_ref());
+                let local = mine.iter().take(topic.parts).find_map(|p| p.partition.as_ref());
                 let own = str::from_utf8(&topic.name).unwrap_or_default();
-                w.string(known.map_or(own, |p| p.topic.as_str()));
+                w.string(local.map_or(own, |p| p.topic.as_str()));
             } else {
                 w.uuid(topic.id);
             }
             w.array_length(Some(topic.parts));
             for part in parts.by_ref().take(topic.parts) {
-                let leader = part.other_leader(topic, known).filter(|_| 10 <= v);
+                let leader = part.other_leader(topic, context).filter(|_| 10 <= v);
                 part.encode(&mut w, v, leader);
                 leaders.extend(leader.map(|leader| leader.node.0));
             }
             w.no_tags();
         }
         w.i32(self.throttle_ms);
-        encode_endpoints(&mut w, leaders.iter(), &known.replicas.image(), known.listener);
+        encode_endpoints(&mut w, leaders.iter(), &context.replicas.image(), context.listener);
         let length = (out.len() - start - 4) as i32;
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
@@ -64,14 +64,14 @@ pub(crate) fn encode_endpoints<'a>(
     image: &Image,
     listener: &str,
 ) {
-    let known: Vec<&BrokerImage> = leaders.filter_map(|id| image.broker(NodeId(*id))).collect();
-    if known.is_empty() {
+    let brokers: Vec<&BrokerImage> = leaders.filter_map(|id| image.broker(NodeId(*id))).collect();
+    if brokers.is_empty() {
         return w.no_tags();
     }
     w.tagged(|tags| {
         tags.put(0, |w| {
-            w.array_length(Some(known.len()));
-            for broker in known {
+            w.array_length(Some(brokers.len()));
+            for broker in brokers {
                 let endpoint = broker.endpoint(listener);
                 w.i32(broker.node.0);
                 w.string(endpoint.map_or("", |e| &e.host));
@@ -85,12 +85,12 @@ pub(crate) fn encode_endpoints<'a>(
 
 impl<E: Env> Part<E> {
     /// Returns the leader and its epoch if the batch was refused because another broker leads the partition.
-    fn other_leader(&self, topic: &Topic, known: &Known<'_, E>) -> Option<OtherLeader> {
+    fn other_leader(&self, topic: &Topic, context: &ProduceContext<'_, E>) -> Option<OtherLeader> {
         // A deposed broker has stale metadata, and would name itself as the leader.
-        if known.is_deposed || !matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..)) {
+        if context.is_deposed || !matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..)) {
             return None;
         }
-        let image = known.replicas.image();
+        let image = context.replicas.image();
         let found = match &self.partition {
             Some(partition) => image.partition(partition.topic_id, self.index),
             None if topic.id != Uuid::ZERO => image.partition(topic.id, self.index),
@@ -104,11 +104,13 @@ impl<E: Env> Part<E> {
 
     fn encode(&self, w: &mut Writer<'_>, v: i16, leader: Option<OtherLeader>) {
         w.i32(self.index.0);
-        let (code, base, append_time, log_start, blame) = match &self.state {
-            State::Kept(appended) => {
+        let (code, base, append_time, log_start, batch_error) = match &self.state {
+            State::Persisted(appended) => {
                 (ErrorCode::None, appended.base.0, appended.append_time, appended.log_start.0, None)
             }
-            State::Refused(code, blame, log_start) => (*code, -1, -1, *log_start, blame.as_deref()),
+            State::Refused(code, batch_error, log_start) => {
+                (*code, -1, -1, *log_start, batch_error.as_deref())
+            }
             State::Read(_) | State::Staged | State::Waiting(_) => {
                 unreachable!("only what is done is answered")
             }
@@ -120,14 +122,14 @@ impl<E: Env> Part<E> {
             w.i64(log_start);
         }
         if 8 <= v {
-            let bad = if let Some(BatchError::Records(bad)) = blame { &bad[..] } else { &[] };
+            let bad = if let Some(BatchError::Records(bad)) = batch_error { &bad[..] } else { &[] };
             w.array_length(Some(bad.len()));
             for record in bad {
                 w.i32(record.index);
                 w.nullable_string(Some(record.fault.why()));
                 w.no_tags();
             }
-            w.nullable_string(blame.map(BatchError::to_string).as_deref());
+            w.nullable_string(batch_error.map(BatchError::to_string).as_deref());
         }
         match leader {
             None => w.no_tags(),
