@@ -1,6 +1,6 @@
-//! Activity tracking: what the users of a web site do, counted by page.
+//! Activity tracking: records visits to a web site and counts them by page.
 //!
-//! Each visit is a record whose key is the user, so that the visits of one user stay in order.
+//! Each visit is keyed by user, so that one user's visits stay in order.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! Change capture: each change of a table is a record, and a copy of the table is what they amount to.
+//! Change data capture: publishes each change to a table as a record, then rebuilds the table from the records.
 //!
-//! The key is the row's; a record without a value says that the row is gone.
+//! The record key is the row's primary key. A tombstone (a record with a null value) deletes the row.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! Work that is done exactly once: a payment becomes a receipt, and both count together, whenever the program ends.
+//! Exactly-once processing: each payment produces one receipt, even if the program crashes.
 //!
-//! The receipts and how far the payments are read are one transaction. After a crash the next run begins where the last
-//! transaction that was committed ends.
+//! The receipts and the consumer's offsets are committed in one transaction. After a crash, the next run resumes from
+//! the last committed transaction.
 
 use ottla_client::{
     Client,
@@ -11,7 +11,7 @@ use ottla_client::{
     transaction::{TransactionError, TransactionalProducer},
 };
 
-/// Writes the receipts of payments, and commits them together with how far the payments are read.
+/// Writes a receipt for each payment, and commits the receipts and the consumed offsets atomically.
 async fn pay(
     receipts: &mut TransactionalProducer,
     reader: &GroupConsumer,
@@ -34,10 +34,10 @@ async fn main() -> Result<(), TransactionError> {
         payments.deliver(ProducerRecord::new("payments", payment)).await?;
     }
 
-    // Each instance of a program needs a name of its own: a second producer of this name ends the first one.
+    // Each instance needs its own transactional id: a second producer with the same id fences the first.
     let mut receipts =
         TransactionalProducer::create(client.clone(), "cashier-1", ProducerConfig::default()).await?;
-    // Only transactions commit offsets: an automatic commit would cover what an aborted one has read.
+    // Disable auto-commit, which would commit the offsets of records consumed by an aborted transaction.
     let config = GroupConfig { auto_commit: None, ..GroupConfig::new("cashiers", &["payments"]) };
     let mut reader = GroupConsumer::with(client, config);
     reader.read_committed();

@@ -1,4 +1,4 @@
-//! A producer, a consumer of partitions that the program chooses, and a member of a group.
+//! A producer, a consumer with manually assigned partitions, and a group consumer.
 
 use ottla_client::{
     Client, ClientError,

@@ -1,6 +1,6 @@
-//! Messaging: orders that several workers share, each done once it is committed.
+//! Messaging: several workers share a queue of orders, and commit their offsets after processing.
 //!
-//! A worker that ends before it has committed leaves its orders to the others.
+//! If a worker stops before it commits, another worker receives its orders.
 
 use ottla_client::{
     Client, ClientError,

@@ -1,4 +1,4 @@
-//! Metrics and logs: many small records, of which a few may be lost, and a reader that begins at a time.
+//! Metrics and logs: many small records that tolerate some loss, and a consumer that starts at a timestamp.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use ottla_client::{
 #[tokio::main]
 async fn main() -> Result<(), ClientError> {
     let client = Client::to(&std::env::var("OTTLA_BOOTSTRAP").unwrap_or("127.0.0.1:9092".into()))?;
-    // One replica's acknowledgement is enough, and a tenth of a second fills larger batches.
+    // The leader's acknowledgement is enough, and lingering for 100 ms produces larger batches.
     let config = ProducerConfig {
         acks: 1,
         idempotent: false,

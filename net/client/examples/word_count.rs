@@ -1,7 +1,7 @@
-//! Stream processing: words are counted as lines come in, and each new count goes to another topic.
+//! Stream processing: counts the words of incoming lines and writes each updated count to another topic.
 //!
-//! The counts are stored before the lines are committed: a program that is started again may count the last lines twice, and
-//! misses none.
+//! Processing is at-least-once. The counts are acknowledged before the input offsets are committed, so a restart may
+//! count the last lines twice but never skips one.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,8 @@
-//! A service that works off orders until Ctrl-C.
+//! A service that processes orders until Ctrl-C, then shuts down gracefully.
 //!
-//! The service finishes the orders in hand before it ends. An order that panics goes to a topic of its own, and the others go on. If a
-//! commit fails, another worker may have the partitions by now, and does these orders again.
+//! The service finishes the orders it has polled before it exits. An order whose handler panics goes to a dead-letter
+//! topic, and processing continues. If a commit fails, another worker may already own the partitions and will process
+//! those orders again.
 
 use std::pin::pin;
 
@@ -24,7 +25,7 @@ async fn main() -> Result<(), ClientError> {
     let mut worker = GroupConsumer::with(client, config);
     let mut stop = pin!(tokio::signal::ctrl_c());
     loop {
-        // A poll that is dropped loses nothing.
+        // `poll` is cancel-safe: dropping its future loses no records.
         let orders = tokio::select! {
             orders = worker.poll_up_to(10) => orders?,
             _ = &mut stop => break,

@@ -1,9 +1,9 @@
-//! Admin calls about topics, their settings and their offsets.
+//! Admin calls for topics, configuration and offsets.
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
 //! # async fn example(client: &Client) -> Result<(), ClientError> {
-//! // Orders are kept on three brokers, for a week.
+//! // Six partitions, three replicas, and one week of retention.
 //! client.create_topic("orders", 6, 3, &[]).await?;
 //! client.alter_topic_config("orders", "retention.ms", Some("604800000")).await?;
 //! # Ok(())
@@ -55,15 +55,15 @@ const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
 impl<E: Env> Client<E> {
-    /// Creates a topic; -1 takes the broker's default.
+    /// Creates a topic. Pass -1 as the partition count or replication factor to use the broker's default.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, ErrorCode};
     /// # async fn deploy(client: &Client) -> Result<(), ClientError> {
-    /// // Each deployment of a shop runs this: 12 partitions, 3 copies, and orders are kept for a week.
+    /// // Create the topic unless it exists: 12 partitions, 3 replicas, one week of retention.
     /// let configs = [("retention.ms".to_owned(), "604800000".to_owned())];
     /// match client.create_topic("orders", 12, 3, &configs).await {
-    ///     Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) => println!("orders is there already"),
+    ///     Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) => println!("orders already exists"),
     ///     created => created?,
     /// }
     /// # Ok(())
@@ -71,7 +71,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The broker refuses, or cannot be reached.
+    /// The broker rejects the request or is unreachable.
     pub async fn create_topic(
         &self,
         name: &str,
@@ -105,7 +105,7 @@ impl<E: Env> Client<E> {
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, ErrorCode};
     /// # async fn clean_up(client: &Client) -> Result<(), ClientError> {
-    /// // A branch is merged, and its test environment goes. A topic that was never made is no failure.
+    /// // Clean up a test environment, ignoring a topic that does not exist.
     /// match client.delete_topic("orders-of-branch-117").await {
     ///     Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {}
     ///     deleted => deleted?,
@@ -115,7 +115,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The broker refuses, or cannot be reached.
+    /// The broker rejects the request or is unreachable.
     pub async fn delete_topic(&self, name: &str) -> Result<(), ClientError> {
         let state = DeleteTopicState { name: Some(Str::from(name)), ..Default::default() };
         let request = DeleteTopicsRequest {
@@ -128,12 +128,12 @@ impl<E: Env> Client<E> {
         response.responses.iter().try_for_each(|t| check(t.error_code, t.error_message.as_ref()))
     }
 
-    /// Raises a topic's number of partitions to `count`.
+    /// Increases a topic's partition count to `count`.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn widen(client: &Client) -> Result<(), ClientError> {
-    /// // Before a sale 24 workers are to share the orders. New orders of a customer may go to another partition from now on.
+    /// // Scale to 24 consumers. An existing key may map to a different partition afterwards.
     /// if client.partitions("orders").await? < 24 {
     ///     client.create_partitions("orders", 24).await?;
     /// }
@@ -142,7 +142,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The broker refuses, or cannot be reached.
+    /// The broker rejects the request or is unreachable.
     pub async fn create_partitions(&self, name: &str, count: i32) -> Result<(), ClientError> {
         let topic = CreatePartitionsTopic { name: Str::from(name), count, assignments: None };
         let request = CreatePartitionsRequest {
@@ -155,16 +155,16 @@ impl<E: Env> Client<E> {
         response.results.iter().try_for_each(|t| check(t.error_code, t.error_message.as_ref()))
     }
 
-    /// Describes topics, or all of them.
+    /// Returns the metadata of the named topics, or of all topics if `names` is `None`.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn check_copies(client: &Client) -> Result<(), ClientError> {
-    /// // A broker may be restarted once no partition lacks a copy.
+    /// // Look for under-replicated partitions before restarting a broker.
     /// for topic in client.describe_topics(None).await?.topics {
     ///     let name = topic.name.unwrap_or_default();
     ///     for partition in topic.partitions.iter().filter(|p| p.isr_nodes.len() < p.replica_nodes.len()) {
-    ///         println!("{name}-{} has {} copies in sync", partition.partition_index, partition.isr_nodes.len());
+    ///         println!("{name}-{} has {} in-sync replicas", partition.partition_index, partition.isr_nodes.len());
     ///     }
     /// }
     /// # Ok(())
@@ -179,12 +179,12 @@ impl<E: Env> Client<E> {
         self.call(ApiKey::Metadata, &request).await
     }
 
-    /// The settings of a topic.
+    /// Returns a topic's configuration.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn audit(client: &Client) -> Result<(), ClientError> {
-    /// // An auditor asks how long payments are kept.
+    /// // Look up the retention time.
     /// let configs = client.topic_configs("payments").await?;
     /// if let Some(kept) = configs.iter().find(|config| config.name == "retention.ms") {
     ///     println!("payments are kept for {} ms", kept.value.as_deref().unwrap_or("?"));
@@ -212,21 +212,21 @@ impl<E: Env> Client<E> {
         Ok(result.configs)
     }
 
-    /// Changes a setting of a topic; `None` makes it the broker's again.
+    /// Changes one setting of a topic. `None` removes the override, so that the broker's default applies.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn make_room(client: &Client) -> Result<(), ClientError> {
-    /// // Debug logs fill the disks: an hour of them is enough until the error is found.
+    /// // Shorten retention to one hour to free disk space.
     /// client.alter_topic_config("debug-logs", "retention.ms", Some("3600000")).await?;
-    /// // Later the topic keeps them as long as any other.
+    /// // Later, go back to the default.
     /// client.alter_topic_config("debug-logs", "retention.ms", None).await?;
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// The broker refuses, or cannot be reached.
+    /// The broker rejects the request or is unreachable.
     pub async fn alter_topic_config(
         &self,
         topic: &str,
@@ -236,12 +236,12 @@ impl<E: Env> Client<E> {
         self.alter_topic_configs(topic, &[(name, value)]).await
     }
 
-    /// Changes several settings of a topic, all or none.
+    /// Changes several settings of a topic atomically.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn archive(client: &Client) -> Result<(), ClientError> {
-    /// // With the policy alone, the broker's seven days would remove old prices at once.
+    /// // Changing only the policy would let the default retention of seven days delete old prices.
     /// let changes = [("cleanup.policy", Some("delete")), ("retention.ms", Some("-1"))];
     /// client.alter_topic_configs("prices", &changes).await?;
     /// # Ok(())
@@ -249,7 +249,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The broker refuses one of them, or cannot be reached.
+    /// The broker rejects one of the changes or is unreachable.
     pub async fn alter_topic_configs(
         &self,
         topic: &str,
@@ -258,21 +258,23 @@ impl<E: Env> Client<E> {
         self.alter_configs(TOPIC, topic, changes).await
     }
 
-    /// Sets a setting of a running broker, or of all of them, or returns it to what the broker was started with.
+    /// Changes a dynamic setting of one broker, or the cluster-wide default if no broker is given.
+    ///
+    /// A value of `None` removes the dynamic override.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn prepare(client: &Client) -> Result<(), ClientError> {
-    /// // Topics without a time of their own keep records for a day, on all brokers.
+    /// // Set the default retention to one day on all brokers.
     /// client.alter_broker_config(None, "log.retention.ms", Some("86400000")).await?;
-    /// // Broker 3 has a small machine, and takes fewer connections than the others.
+    /// // Lower the connection limit on broker 3 only.
     /// client.alter_broker_config(Some(3), "max.connections", Some("500")).await?;
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// There is no such broker or setting, brokers read the setting at the start, or none can be reached.
+    /// The broker or setting does not exist, the setting is read only at startup, or no broker can be reached.
     pub async fn alter_broker_config(
         &self,
         broker: Option<i32>,
@@ -282,12 +284,12 @@ impl<E: Env> Client<E> {
         self.alter_broker_configs(broker, &[(name, value)]).await
     }
 
-    /// Changes several settings of a running broker, or of all of them: all or none.
+    /// Atomically changes several dynamic settings of one broker, or the cluster-wide defaults.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn limit(client: &Client) -> Result<(), ClientError> {
-    /// // Topics keep 10 GB a partition, however old the records are.
+    /// // Retain 10 GB per partition, regardless of age.
     /// let changes = [("log.retention.bytes", Some("10000000000")), ("log.retention.ms", Some("-1"))];
     /// client.alter_broker_configs(None, &changes).await?;
     /// # Ok(())
@@ -295,7 +297,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// As [`Client::alter_broker_config`].
+    /// See [`Client::alter_broker_config`].
     pub async fn alter_broker_configs(
         &self,
         broker: Option<i32>,
@@ -328,13 +330,15 @@ impl<E: Env> Client<E> {
         response.responses.iter().try_for_each(|r| check(r.error_code, r.error_message.as_ref()))
     }
 
-    /// The offset for a timestamp, or for one of Kafka's special ones: -1 latest, -2 earliest, -3 largest
-    /// timestamp. -1 if there is no such record.
+    /// Returns the offset of the first record at or after `timestamp`, or -1 if there is none.
+    ///
+    /// Kafka's special timestamps are supported: -1 for the latest offset, -2 for the earliest, and -3 for the record
+    /// with the largest timestamp.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn count(client: &Client, midnight: i64) -> Result<(), ClientError> {
-    /// // A daily report counts the readings since midnight. An offset of -1 means that there is none.
+    /// // Count the readings since midnight.
     /// let first = client.list_offset("readings", 0, midnight).await?;
     /// let end = client.list_offset("readings", 0, -1).await?;
     /// println!("{} readings today", if first < 0 { 0 } else { end - first });
@@ -394,13 +398,14 @@ impl<E: Env> Client<E> {
         self.0.offsets.ask(self.env(), (topic.to_owned(), partition, timestamp, is_committed), call).await
     }
 
-    /// Deletes the records below `offset`, or below the high watermark where that is -1; returns where the
-    /// partition now starts.
+    /// Deletes the records before `offset` and returns the new log start offset.
+    ///
+    /// An `offset` of -1 stands for the high watermark.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn free(client: &Client, archived: i64) -> Result<(), ClientError> {
-    /// // The archive has all visits below this offset: the brokers' disks need not keep them.
+    /// // Delete the records that have been archived.
     /// let start = client.delete_records("visits", 0, archived).await?;
     /// println!("visits-0 begins at offset {start}");
     /// # Ok(())
@@ -408,7 +413,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The partition refuses, or its leader cannot be reached.
+    /// The partition's leader rejects the request or is unreachable.
     pub async fn delete_records(&self, topic: &str, partition: i32, offset: i64) -> Result<i64, ClientError> {
         let (connection, _) = self.leader(topic, partition).await?;
         let partitions = vec![DeleteRecordsPartition { partition_index: partition, offset }];

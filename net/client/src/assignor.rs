@@ -1,10 +1,12 @@
-//! How the leader of a classic group shares out partitions, and how members say what they want and get: Kafka's
-//! consumer protocol (`ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`, version 1).
+//! Partition assignment strategies for classic consumer groups.
+//!
+//! This module also encodes and decodes the subscriptions and assignments that members exchange
+//! (`ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`, version 1).
 //!
 //! ```
 //! use ottla_client::{assignor::Assignor, group::GroupConfig};
 //!
-//! // Packers keep their partitions while a colleague joins.
+//! // Move as few partitions as possible when a member joins.
 //! let config = GroupConfig { assignor: Assignor::CooperativeSticky, ..GroupConfig::new("packers", &["orders"]) };
 //! assert_eq!(config.assignor.name(), "cooperative-sticky");
 //! ```
@@ -16,43 +18,43 @@ use ottla_net::wire::{DecodeError, Reader, Writer};
 
 use crate::{ClientError, sticky};
 
-/// Partitions by topic.
+/// Partition numbers, by topic name.
 ///
 /// ```
 /// let share = ottla_client::assignor::Partitions::from([("orders".into(), vec![0, 2])]);
 /// ```
 pub type Partitions = BTreeMap<String, Vec<i32>>;
 
-/// A strategy, by the name that all of Kafka's clients know it by.
+/// A partition assignment strategy (`partition.assignment.strategy`).
 ///
 /// ```
 /// # use ottla_client::{assignor::Assignor, group::GroupConfig};
-/// // Workers with large caches give up as few partitions as they can when another one starts.
+/// // Sticky assignment suits consumers with large per-partition caches.
 /// let config = GroupConfig { assignor: Assignor::CooperativeSticky, ..GroupConfig::new("billing", &["orders"]) };
 /// assert_ne!(config.assignor, Assignor::default());
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Assignor {
-    /// Of each topic, each member gets partitions that stand side by side.
+    /// Gives each member a contiguous range of each topic's partitions.
     #[default]
     Range,
-    /// All partitions of all topics, one to each member in turn.
+    /// Assigns the partitions of all topics to the members in turn.
     RoundRobin,
-    /// Members keep what they have as far as the shares are even, and give up only what goes to another (KIP-429). While the group
-    /// rebalances they read nothing.
+    /// Preserves existing assignments as far as balance allows, and revokes only the partitions that change owner
+    /// (KIP-429). Members do not consume while the group rebalances.
     CooperativeSticky,
 }
 
 impl Assignor {
-    /// Kafka's name.
+    /// Returns the strategy's name in the Kafka protocol.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, assignor::Assignor};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // The members of a group agree on a strategy that all of them know.
+    /// // A group uses a strategy that all its members support.
     /// let group = client.describe_group("billing").await?;
     /// if !group.members.is_empty() && group.protocol != Assignor::Range.name() {
-    ///     println!("billing shares out its partitions by {}", group.protocol);
+    ///     println!("billing uses the assignor {}", group.protocol);
     /// }
     /// # Ok(())
     /// # }
@@ -65,14 +67,14 @@ impl Assignor {
         }
     }
 
-    /// The strategy of a name.
+    /// Looks up a strategy by its protocol name.
     ///
     /// ```
     /// # use ottla_client::assignor::Assignor;
-    /// // An operator chooses the strategy in the settings of a service.
+    /// // Parse a name from the application's configuration.
     /// let chosen = Assignor::by_name("roundrobin");
     /// assert_eq!(chosen, Some(Assignor::RoundRobin));
-    /// // A word that no client knows is refused when the service starts.
+    /// // Unknown names return `None`.
     /// assert_eq!(Assignor::by_name("fair"), None);
     /// ```
     pub fn by_name(name: &str) -> Option<Assignor> {
@@ -91,12 +93,14 @@ impl Assignor {
         }
     }
 
-    /// Shares out the partitions of `counts` among members with their topics; every member is in the result.
+    /// Assigns partitions to members, given each member's subscribed topics and each topic's partition count.
+    ///
+    /// Every member appears in the result, even if it gets no partitions.
     ///
     /// ```
     /// # use std::collections::{BTreeMap, BTreeSet};
     /// # use ottla_client::assignor::Assignor;
-    /// // Three partitions of orders and two workers: the second one has less to do.
+    /// // With three partitions and two members, the first member gets two.
     /// let orders = BTreeSet::from(["orders".to_owned()]);
     /// let workers = BTreeMap::from([("worker-1".to_owned(), orders.clone()), ("worker-2".to_owned(), orders)]);
     /// let shares = Assignor::Range.assign(&workers, &BTreeMap::from([("orders".to_owned(), 3)]));
@@ -175,11 +179,11 @@ pub(crate) struct Subscription {
     pub(crate) generation: i32,
 }
 
-/// A member's topics, as its metadata say them.
+/// Encodes a subscription as the member metadata of a JoinGroup request.
 ///
 /// ```
 /// # use ottla_client::assignor::{subscribed, subscription};
-/// // A test plays a worker that joins a group for orders and returns.
+/// // Subscribe to two topics.
 /// let metadata = subscription(&["orders".to_owned(), "returns".to_owned()]);
 /// assert!(subscribed(&metadata).is_ok_and(|topics| topics.contains("returns")));
 /// ```
@@ -205,24 +209,24 @@ pub(crate) fn subscription_with(topics: &[String], owned: &Partitions, generatio
     out.freeze()
 }
 
-/// The topics of a member's metadata, whatever their version adds.
+/// Decodes the subscribed topics from member metadata, ignoring fields added by later versions.
 ///
 /// ```
 /// # use ottla_client::{Bytes, ClientError, assignor::{subscribed, subscription}};
 /// # fn main() -> Result<(), ClientError> {
-/// // A monitor shows what each member of a group wants to read.
+/// // List a member's topics.
 /// # let metadata = subscription(&["orders".to_owned()]);
 /// for topic in subscribed(&metadata)? {
 ///     println!("worker-1 reads {topic}");
 /// }
-/// // Groups of other programs than consumers have metadata of another kind.
+/// // Groups of other protocol types use a different metadata format.
 /// assert_eq!(subscribed(&Bytes::from_static(b"?")), Err(ClientError::Decode));
 /// # Ok(())
 /// # }
 /// ```
 ///
 /// # Errors
-/// The metadata is no consumer's.
+/// The metadata is not a consumer subscription.
 pub fn subscribed(metadata: &Bytes) -> Result<BTreeSet<String>, ClientError> {
     subscribed_with(metadata).map(|subscription| subscription.topics)
 }
@@ -280,11 +284,11 @@ fn read_partitions(r: &mut Reader) -> Result<Partitions, DecodeError> {
     Ok(partitions)
 }
 
-/// Partitions as an assignment carries them.
+/// Encodes partitions as the assignment in a SyncGroup request.
 ///
 /// ```
 /// # use ottla_client::assignor::{Partitions, assigned, assignment};
-/// // A test plays the leader of a group, and gives a worker two partitions of the orders.
+/// // Assign two partitions to a member.
 /// let share = Partitions::from([("orders".to_owned(), vec![0, 3])]);
 /// let bytes = assignment(&share);
 /// assert_eq!(assigned(&bytes), Ok(share));
@@ -311,19 +315,19 @@ pub(crate) fn joins_again(assignment: &Bytes) -> bool {
     assignment.ends_with(JOINS_AGAIN)
 }
 
-/// The partitions of an assignment; an empty one has none.
+/// Decodes the partitions of an assignment. Empty input decodes to no partitions.
 ///
 /// ```
 /// # use ottla_client::{Bytes, assignor::{Partitions, assigned, assignment}};
 /// # let bytes = assignment(&Partitions::from([("orders".to_owned(), vec![0, 3])]));
-/// // A monitor shows the partitions that a worker has. One that has just joined has none.
+/// // A member that has only just joined has an empty assignment.
 /// let partitions = assigned(&bytes).unwrap_or_default();
 /// assert_eq!(partitions["orders"], [0, 3]);
 /// assert_eq!(assigned(&Bytes::new()), Ok(Partitions::new()));
 /// ```
 ///
 /// # Errors
-/// The assignment is no consumer's.
+/// The bytes are not a consumer assignment.
 pub fn assigned(assignment: &Bytes) -> Result<Partitions, ClientError> {
     if assignment.is_empty() {
         return Ok(Partitions::new());

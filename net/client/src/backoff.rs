@@ -1,9 +1,9 @@
-//! Pauses between tries.
+//! Exponential backoff between retries.
 //!
 //! ```
 //! use ottla_client::{ClientConfig, backoff::Backoff};
 //!
-//! // A service calls its bank with the pauses that its client takes between two tries.
+//! // Reuse the client's backoff settings for the application's own retries.
 //! let mut backoff = Backoff::new(&ClientConfig::new("broker-1"));
 //! assert!(backoff.pause(0) < backoff.pause(0));
 //! ```
@@ -14,13 +14,14 @@ use ottla_base::{env::Env, types::Mono};
 
 use crate::ClientConfig;
 
-/// Each pause is twice as long as the one before, up to a longest one (KIP-580). The first are short: who is asked while a
-/// partition gets another leader is refused for some milliseconds.
+/// Exponential backoff with jitter: each delay doubles, up to a maximum (KIP-580).
+///
+/// The first delays are short because a leader change makes requests fail for only a few milliseconds.
 ///
 /// ```
 /// # use std::time::Duration;
 /// # use ottla_client::{ClientConfig, backoff::Backoff};
-/// // A bank is away. The pauses between two tries of a payment grow, so that the bank can come back.
+/// // A `random` value of 20 adds no jitter.
 /// let mut backoff = Backoff::new(&ClientConfig::new("broker-1"));
 /// let pauses = [(); 3].map(|()| backoff.pause(20));
 /// assert_eq!(pauses, [10, 20, 40].map(Duration::from_millis));
@@ -33,12 +34,12 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// The pauses of a client.
+    /// Creates a backoff that starts at `config.retry_backoff` and grows to `config.retry_backoff_max`.
     ///
     /// ```
     /// # use std::time::Duration;
     /// # use ottla_client::{ClientConfig, backoff::Backoff};
-    /// // A sensor with a battery tries less often than a server.
+    /// // A battery-powered device should retry rarely.
     /// let config = ClientConfig {
     ///     retry_backoff: Duration::from_secs(30),
     ///     retry_backoff_max: Duration::from_secs(600),
@@ -53,13 +54,15 @@ impl Backoff {
         Backoff { first, next: first, longest }
     }
 
-    /// The next pause, a fifth longer or shorter as `random` has it: those who were refused together do not come together.
+    /// Returns the next delay, with up to 20% of jitter in either direction derived from `random`.
+    ///
+    /// The jitter keeps clients that failed together from retrying together.
     ///
     /// ```
     /// # use std::time::Duration;
     /// # use ottla_client::{ClientConfig, backoff::Backoff};
     /// # let config = ClientConfig::new("broker-1");
-    /// // Two cash desks lost the bank at the same moment. Each has a random number of its own.
+    /// // Two clients with different random numbers retry at different times.
     /// let (mut first, mut second) = (Backoff::new(&config), Backoff::new(&config));
     /// assert_eq!(first.pause(0), Duration::from_millis(8));
     /// assert_eq!(second.pause(40), Duration::from_millis(12));
@@ -70,7 +73,7 @@ impl Backoff {
         pause * (80 + (random % 41) as u32) / 100
     }
 
-    /// Waits for the next pause, but not past `deadline`.
+    /// Sleeps for the next delay, but not past `deadline`.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -80,7 +83,7 @@ impl Backoff {
     /// # let client = Client::to("broker-1")?;
     /// # let mut tries = 0;
     /// # let mut bank_answers = || { tries += 1; 2 < tries };
-    /// // A payment waits for its bank, but not longer than a customer does.
+    /// // Retry an external service for up to ten seconds.
     /// let deadline = client.env().now() + Duration::from_secs(10);
     /// let mut backoff = Backoff::new(client.config());
     /// while !bank_answers() && client.env().now() < deadline {
@@ -105,14 +108,14 @@ impl Backoff {
         }
     }
 
-    /// A try succeeded.
+    /// Returns to the initial delay. Call this after a successful attempt.
     ///
     /// ```
     /// # use std::time::Duration;
     /// # use ottla_client::{ClientConfig, backoff::Backoff};
     /// # let mut backoff = Backoff::new(&ClientConfig::new("broker-1"));
     /// let (first, second) = (backoff.pause(20), backoff.pause(20));
-    /// // The bank has taken a payment: after its next failure the pauses are short again.
+    /// // After a success, the next failure is retried quickly again.
     /// backoff.reset();
     /// assert_eq!((first, second, backoff.pause(20)), (first, 2 * first, first));
     /// ```

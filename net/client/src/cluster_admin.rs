@@ -1,9 +1,9 @@
-//! Admin calls about the cluster: its brokers, its quorum, who leads partitions and where they are.
+//! Admin calls for brokers, the metadata quorum, leader elections and partition reassignments.
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
 //! # async fn example(client: &Client) -> Result<(), ClientError> {
-//! // A deployment waits while a broker is out of service.
+//! // Check for fenced brokers before a deployment.
 //! let cluster = client.describe_cluster().await?;
 //! let fenced = cluster.brokers.iter().filter(|broker| broker.is_fenced).count();
 //! println!("{fenced} of {} brokers are fenced", cluster.brokers.len());
@@ -37,7 +37,7 @@ use ottla_net::{
 
 use crate::{Client, ClientError, check};
 
-/// A partition, by its topic and its number.
+/// A topic name and a partition number.
 ///
 /// ```
 /// let first: ottla_client::cluster_admin::Place = ("orders".into(), 0);
@@ -55,14 +55,14 @@ pub type Outcome = (Place, Result<(), ClientError>);
 const TIMEOUT_MS: i32 = 30_000;
 
 impl<E: Env> Client<E> {
-    /// The brokers of the cluster, fenced ones included.
+    /// Describes the cluster's brokers, including fenced ones.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // A fenced broker is registered, and does not answer the controller: somebody has to look at its machine.
+    /// // A fenced broker is registered but out of service, for example because its heartbeats stopped.
     /// for broker in client.describe_cluster().await?.brokers.iter().filter(|broker| broker.is_fenced) {
-    ///     println!("broker {} at {} is away", broker.broker_id, broker.host);
+    ///     println!("broker {} at {} is fenced", broker.broker_id, broker.host);
     /// }
     /// # Ok(())
     /// # }
@@ -78,12 +78,12 @@ impl<E: Env> Client<E> {
         Ok(response)
     }
 
-    /// How the quorum of the metadata log stands.
+    /// Describes the metadata quorum: its leader, voters and observers, and their replication progress.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // Before a controller is restarted, the others must have all of the metadata.
+    /// // Before restarting a controller, check that the other voters have caught up.
     /// let quorum = client.describe_quorum().await?;
     /// let metadata = &quorum.topics[0].partitions[0];
     /// for voter in &metadata.current_voters {
@@ -95,7 +95,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// No broker can be reached, or nobody leads the quorum.
+    /// No broker can be reached, or the quorum has no leader.
     pub async fn describe_quorum(&self) -> Result<DescribeQuorumResponse, ClientError> {
         let partition = describe_quorum::request::PartitionData { partition_index: 0 };
         let topic = describe_quorum::request::TopicData {
@@ -111,13 +111,14 @@ impl<E: Env> Client<E> {
         Ok(response)
     }
 
-    /// Lets a node vote that has caught up with the metadata: its id, the id of its log directory, and where its
-    /// controller listens, as name, host and port.
+    /// Adds a voter to the metadata quorum. The node must have caught up with the metadata log.
+    ///
+    /// Takes the node id, the id of its log directory, and its controller listener as `(name, host, port)`.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn grow(client: &Client) -> Result<(), ClientError> {
-    /// // Node 4 was started, and follows the metadata. The quorum knows the id of its directory.
+    /// // Node 4 is running as an observer, so the quorum knows its directory id.
     /// let quorum = client.describe_quorum().await?;
     /// let observers = &quorum.topics[0].partitions[0].observers;
     /// if let Some(node) = observers.iter().find(|node| node.replica_id == 4) {
@@ -128,7 +129,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The controller cannot be reached, or refuses: its sentence says why.
+    /// The controller is unreachable or rejects the request. The error message gives the reason.
     pub async fn add_voter(
         &self,
         node: i32,
@@ -148,12 +149,12 @@ impl<E: Env> Client<E> {
         check(response.error_code, response.error_message.as_ref())
     }
 
-    /// Lets a voter go.
+    /// Removes a voter from the metadata quorum.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn shrink(client: &Client) -> Result<(), ClientError> {
-    /// // The machine of node 2 is lost. Another node gets a vote once that of node 2 is gone.
+    /// // Node 2 has failed permanently. Remove it before adding its replacement.
     /// let quorum = client.describe_quorum().await?;
     /// let voters = &quorum.topics[0].partitions[0].current_voters;
     /// if let Some(node) = voters.iter().find(|node| node.replica_id == 2) {
@@ -164,7 +165,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The controller cannot be reached, or refuses: its sentence says why.
+    /// The controller is unreachable or rejects the request. The error message gives the reason.
     pub async fn remove_voter(&self, node: i32, directory: Uuid) -> Result<(), ClientError> {
         let request =
             RemoveRaftVoterRequest { cluster_id: None, voter_id: node, voter_directory_id: directory };
@@ -172,12 +173,12 @@ impl<E: Env> Client<E> {
         check(response.error_code, response.error_message.as_ref())
     }
 
-    /// Forgets a broker that has stopped for good.
+    /// Unregisters a broker that has been shut down permanently.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn retire(client: &Client) -> Result<(), ClientError> {
-    /// // Broker 1 has given its partitions to others, and was stopped: monitoring need not wait for it.
+    /// // Broker 1 was stopped after its partitions were reassigned.
     /// let cluster = client.describe_cluster().await?;
     /// if cluster.brokers.iter().any(|broker| broker.broker_id == 1 && broker.is_fenced) {
     ///     client.unregister_broker(1).await?;
@@ -187,24 +188,25 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The controller cannot be reached, or refuses: its sentence says why.
+    /// The controller is unreachable or rejects the request. The error message gives the reason.
     pub async fn unregister_broker(&self, node: i32) -> Result<(), ClientError> {
         let request = UnregisterBrokerRequest { broker_id: node };
         let response: UnregisterBrokerResponse = self.call(ApiKey::UnregisterBroker, &request).await?;
         check(response.error_code, response.error_message.as_ref())
     }
 
-    /// Moves partitions to these brokers, the first of which is to lead; `None` gives up the move that a partition is
-    /// in.
+    /// Starts reassigning partitions to the given brokers, and returns an outcome for each partition.
+    ///
+    /// The first broker of each list is the preferred leader. `None` cancels the partition's ongoing reassignment.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn replace(client: &Client) -> Result<(), ClientError> {
-    /// // Broker 4 replaces broker 3, and takes its copy of the payments. Brokers 1 and 2 keep theirs.
+    /// // Replace the replica on broker 3 with one on broker 4.
     /// let moves = [(("payments".to_owned(), 0), Some(vec![1, 2, 4]))];
     /// for ((topic, partition), outcome) in client.reassign(&moves).await? {
     ///     if let Err(why) = outcome {
-    ///         println!("{topic}-{partition} stays where it is: {why}");
+    ///         println!("{topic}-{partition} was not reassigned: {why}");
     ///     }
     /// }
     /// # Ok(())
@@ -241,13 +243,13 @@ impl<E: Env> Client<E> {
         Ok(outcomes)
     }
 
-    /// The partitions that are being moved.
+    /// Lists the reassignments in progress.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{Client, ClientError, Env};
     /// # async fn wait(client: &Client) -> Result<(), ClientError> {
-    /// // A broker that gives its partitions away must run until the last one is copied.
+    /// // Keep the old broker running until all reassignments have completed.
     /// while !client.reassignments().await?.is_empty() {
     ///     client.env().sleep(Duration::from_secs(10)).await;
     /// }
@@ -271,16 +273,18 @@ impl<E: Env> Client<E> {
         Ok(moving)
     }
 
-    /// Elects leaders: the preferred ones or, `unclean`, any replica that is there, with the loss of what it lacks.
-    /// `None` means all partitions.
+    /// Triggers a leader election for the given partitions, or for all partitions if `places` is `None`.
+    ///
+    /// Elects the preferred leader unless `unclean` is set. An unclean election may choose any live replica, and
+    /// **loses the records that this replica does not have**.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn balance(client: &Client) -> Result<(), ClientError> {
-    /// // A broker that was restarted leads nothing at first. An election gives it back its share of the work.
+    /// // Return leadership to a broker after its restart.
     /// for ((topic, partition), outcome) in client.elect(None, false).await? {
     ///     match outcome {
-    ///         Ok(()) => println!("{topic}-{partition} has its first broker as the leader"),
+    ///         Ok(()) => println!("{topic}-{partition} has its preferred leader"),
     ///         Err(why) => println!("{topic}-{partition} keeps its leader: {why}"),
     ///     }
     /// }

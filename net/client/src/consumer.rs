@@ -1,12 +1,14 @@
-//! The simple consumer: assigned partitions, positions that the caller may set, fetch sessions. Every leader of what
-//! is assigned has a connection and a fetch of its own, so that none waits for another.
+//! A consumer with manually assigned partitions, which does not join a group.
+//!
+//! The consumer uses a separate connection and fetch session for each leader, so a slow broker does not delay the
+//! others.
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
 //! use ottla_client::consumer::{Consumer, ConsumerConfig, Position};
 //!
 //! # async fn example(client: Client) -> Result<(), ClientError> {
-//! // A report reads all orders that are there, and ends.
+//! // Read the topic from start to end, then stop.
 //! let mut orders = Consumer::new(client, ConsumerConfig::default());
 //! orders.subscribe("orders", Position::Earliest).await?;
 //! while !orders.is_at_end() {
@@ -38,31 +40,30 @@ use self::fetch::{Opening, Source};
 pub use self::record::{ConsumerRecord, Position};
 use crate::{Client, ClientError, TokioEnv, assignor::Partitions, backoff::Backoff};
 
-/// How a consumer behaves. By default an answer has a byte or comes after 500 ms, with at most 1 MiB of each partition and 50 MiB
-/// in all, checksums are verified, and a position that is out of range goes to the start.
+/// Configuration of a [`Consumer`].
 ///
 /// ```
 /// use std::time::Duration;
 /// use ottla_client::consumer::ConsumerConfig;
 ///
-/// // A report has time: the broker answers once 64 KiB are there, or after two seconds.
+/// // Favour throughput: the broker responds when it has 64 KiB, or after two seconds.
 /// let max_wait = Duration::from_secs(2);
 /// let config = ConsumerConfig { min_bytes: 64 * 1024, max_wait, ..ConsumerConfig::default() };
 /// assert!(config.min_bytes < config.partition_max_bytes);
 /// ```
 #[derive(Clone, Copy, Debug)]
 pub struct ConsumerConfig {
-    /// The broker answers once it has so many bytes, ...
+    /// How much data the broker waits for before it responds (`fetch.min.bytes`). Default: 1.
     pub min_bytes: i32,
-    /// ... or after so long.
+    /// How long the broker waits for `min_bytes` (`fetch.max.wait.ms`). Default: 500 ms.
     pub max_wait: Duration,
-    /// Most bytes of one answer.
+    /// The size limit of a fetch response (`fetch.max.bytes`). Default: 50 MiB.
     pub max_bytes: i32,
-    /// Most bytes of one partition in one answer.
+    /// The size limit per partition in a fetch response (`max.partition.fetch.bytes`). Default: 1 MiB.
     pub partition_max_bytes: i32,
-    /// A position that is out of range goes to the start, not to the end.
+    /// Whether an out-of-range position resets to the earliest offset rather than the latest. Default: true.
     pub reset_to_earliest: bool,
-    /// Checksums are verified.
+    /// Whether to verify batch checksums (`check.crcs`). Default: true.
     pub check_crcs: bool,
 }
 
@@ -150,13 +151,14 @@ impl At {
     }
 }
 
-/// A consumer of assigned partitions. Each of its futures may be dropped at any time, as `select!` does: nothing is lost or
-/// read twice by that.
+/// A consumer of manually assigned partitions.
+///
+/// All methods are cancel-safe: dropping a future, as `select!` does, neither loses nor duplicates records.
 ///
 /// ```no_run
 /// # use ottla_client::{Client, ClientError, consumer::{Consumer, ConsumerConfig, Position}};
 /// # async fn chart(client: Client) -> Result<(), ClientError> {
-/// // A chart shows all temperatures that are kept, and then each new one.
+/// // Read all retained records, then follow new ones.
 /// let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
 /// for partition in 0..client.partitions("temperatures").await? {
 ///     consumer.assign("temperatures", partition, Position::Earliest).await?;
@@ -203,14 +205,14 @@ impl<E: Env> fmt::Debug for Consumer<E> {
 }
 
 impl<E: Env> Consumer<E> {
-    /// A consumer on a client.
+    /// Creates a consumer with no assigned partitions.
     ///
     /// ```
     /// # use ottla_client::{Client, ClientError, consumer::{Consumer, ConsumerConfig, Position}};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), ClientError> {
     /// # let client = Client::to("127.0.0.1:9092")?;
-    /// // An audit keeps in its own database how far it has come, and goes on there.
+    /// // Resume from an offset that the application stored in its own database.
     /// let mut audit = Consumer::new(client, ConsumerConfig::default());
     /// audit.assign("payments", 0, Position::Offset(1042)).await?;
     /// assert_eq!(audit.position("payments", 0), Some(1042));
@@ -236,13 +238,12 @@ impl<E: Env> Consumer<E> {
         }
     }
 
-    /// From now on gives only records that count: those of open and aborted transactions are left out
-    /// (`isolation.level=read_committed`).
+    /// Switches to `isolation.level=read_committed`: records of open and aborted transactions are not returned.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
     /// # async fn balance(consumer: &mut Consumer) -> Result<(), ClientError> {
-    /// // A transfer that was aborted changes no balance.
+    /// // Aborted transfers must not affect the balance.
     /// consumer.read_committed();
     /// for transfer in consumer.poll().await? {
     ///     println!("{:?}: {:?}", transfer.key, transfer.value);
@@ -261,7 +262,7 @@ impl<E: Env> Consumer<E> {
         }
     }
 
-    /// Adds all partitions of a topic that are not assigned yet. Call it again to take up partitions that the topic gets later.
+    /// Assigns all partitions of a topic that are not assigned yet. Call it again to pick up partitions added later.
     ///
     /// # Errors
     /// The topic does not exist, or a position cannot be looked up.
@@ -269,7 +270,7 @@ impl<E: Env> Consumer<E> {
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
     /// # async fn report(consumer: &mut Consumer) -> Result<(), ClientError> {
-    /// // The report reads all payments, and needs no group.
+    /// // Read the whole topic without a consumer group.
     /// consumer.subscribe("payments", Position::Earliest).await?;
     /// let payments = consumer.poll().await?;
     /// # Ok(())
@@ -285,7 +286,7 @@ impl<E: Env> Consumer<E> {
         Ok(())
     }
 
-    /// Adds a partition, or moves in it.
+    /// Assigns a partition, or changes its position if it is already assigned.
     ///
     /// # Errors
     /// The position cannot be looked up.
@@ -293,7 +294,7 @@ impl<E: Env> Consumer<E> {
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
     /// # async fn today(consumer: &mut Consumer, midnight: i64) -> Result<(), ClientError> {
-    /// // The report covers today's payments, in all three partitions.
+    /// // Read all three partitions from midnight onwards.
     /// for partition in 0..3 {
     ///     consumer.assign("payments", partition, Position::Timestamp(midnight)).await?;
     /// }
@@ -317,7 +318,7 @@ impl<E: Env> Consumer<E> {
         Ok(())
     }
 
-    /// Reads a partition that is assigned from another position on.
+    /// Changes the position of an assigned partition.
     ///
     /// # Errors
     /// The partition is not assigned, or the position cannot be looked up.
@@ -325,7 +326,7 @@ impl<E: Env> Consumer<E> {
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
     /// # async fn count_again(consumer: &mut Consumer, midnight: i64) -> Result<(), ClientError> {
-    /// // The exchange rate of today was wrong: the day's payments are summed up once more.
+    /// // Reprocess today's payments.
     /// consumer.seek("payments", 0, Position::Timestamp(midnight)).await?;
     /// let payments = consumer.poll().await?;
     /// # Ok(())
@@ -340,12 +341,12 @@ impl<E: Env> Consumer<E> {
         self.assign(topic, partition, to).await
     }
 
-    /// Reads a partition no more until it is [resumed](Consumer::resume) or given up; its position stays.
+    /// Pauses a partition until it is [resumed](Consumer::resume) or unassigned. Its position is preserved.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
     /// # async fn work(consumer: &mut Consumer) -> Result<(), ClientError> {
-    /// // The mail server is down: mails stay in their topic, and payments go on.
+    /// // While the mail server is down, consume only the other partitions.
     /// consumer.pause("mails", 0);
     /// for payment in consumer.poll().await? {
     ///     println!("{}: {:?}", payment.topic, payment.value);
@@ -361,13 +362,13 @@ impl<E: Env> Consumer<E> {
         self.paused.insert((topic.to_owned(), partition));
     }
 
-    /// Goes on reading a partition.
+    /// Resumes a paused partition.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
     /// # async fn work(consumer: &mut Consumer, is_mail_server_up: bool) -> Result<(), ClientError> {
     /// if is_mail_server_up {
-    ///     // Mails go on where they were paused.
+    ///     // Consumption continues where it was paused.
     ///     consumer.resume("mails", 0);
     /// }
     /// let records = consumer.poll().await?;
@@ -378,12 +379,12 @@ impl<E: Env> Consumer<E> {
         self.paused.remove(&(topic.to_owned(), partition));
     }
 
-    /// How many records of a partition are still to come, as of the last answer of its leader; `None` before that.
+    /// Returns a partition's lag as of the last fetch response, or `None` before the first response.
     ///
     /// ```no_run
     /// # use ottla_client::consumer::Consumer;
     /// # fn report(consumer: &Consumer) {
-    /// // Prometheus collects the number, and an alert is due while it grows.
+    /// // Export the lag as a Prometheus gauge.
     /// if let Some(lag) = consumer.lag("orders", 0) {
     ///     println!("orders_behind{{partition=\"0\"}} {lag}");
     /// }
@@ -394,7 +395,7 @@ impl<E: Env> Consumer<E> {
         Some((end - self.position(topic, partition)?).max(0))
     }
 
-    /// Whether all records have been given that its partitions had when their leaders answered last.
+    /// Returns whether every assigned partition has been consumed to its end, as of the last fetch responses.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
@@ -411,14 +412,14 @@ impl<E: Env> Consumer<E> {
         read.all(|(topic, partition)| self.lag(topic, *partition) == Some(0))
     }
 
-    /// All records from here on, as a stream; a failure is an item, and the next one goes on behind it.
+    /// Returns the records as a stream. An error is yielded as an item and does not end the stream.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::{Consumer, ConsumerRecord}};
     /// # async fn preview(consumer: &mut Consumer) -> Result<Vec<ConsumerRecord>, ClientError> {
     /// use ottla_client::{StreamExt, TryStreamExt};
     ///
-    /// // A preview shows the next ten orders that have a key.
+    /// // Collect the next ten orders that have a key.
     /// let orders = consumer.stream().try_filter(|order| std::future::ready(order.key.is_some()));
     /// let preview = orders.take(10).try_collect().await?;
     /// # Ok(preview)
@@ -449,14 +450,13 @@ impl<E: Env> Consumer<E> {
         }
     }
 
-    /// Sets how long its calls try again while a leader is away, before they fail. The default of 10 s outlasts the restart of a
-    /// broker.
+    /// Sets how long calls retry while a leader is unavailable. The default of 10 s covers a broker restart.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::consumer::Consumer;
     /// # fn probe(consumer: &mut Consumer) {
-    /// // A monitor counts each failure, however short.
+    /// // Report every failure immediately.
     /// consumer.set_patience(Duration::ZERO);
     /// # }
     /// ```
@@ -470,12 +470,12 @@ impl<E: Env> Consumer<E> {
         self.assigned.insert((topic.to_owned(), partition), at);
     }
 
-    /// Gives up all partitions, and records that nobody has taken.
+    /// Unassigns all partitions and discards buffered records.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::{Consumer, Position}};
     /// # async fn choose(consumer: &mut Consumer) -> Result<(), ClientError> {
-    /// // The user of a dashboard turns from orders to returns.
+    /// // Switch to a different topic.
     /// consumer.unassign();
     /// consumer.assign("returns", 0, Position::Latest).await?;
     /// # Ok(())
@@ -500,13 +500,13 @@ impl<E: Env> Consumer<E> {
         self.paused.retain(|(topic, index)| of.get(topic).is_some_and(|own| own.contains(index)));
     }
 
-    /// Gives up a partition, and its records that nobody has taken.
+    /// Unassigns one partition and discards its buffered records.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
     /// # async fn archive(consumer: &mut Consumer) -> Result<(), ClientError> {
     /// println!("{} readings are archived", consumer.poll().await?.len());
-    /// // A partition that is archived up to its end is done; the others go on.
+    /// // Stop fetching partitions that have been read to the end.
     /// for partition in 0..3 {
     ///     if consumer.lag("temperatures", partition) == Some(0) {
     ///         consumer.unassign_one("temperatures", partition);
@@ -523,14 +523,14 @@ impl<E: Env> Consumer<E> {
         self.ready.retain(|r| r.partition != partition || *r.topic != *topic);
     }
 
-    /// The offset of the next record that a partition will give.
+    /// Returns the offset of the next record to be consumed from a partition.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
     /// # async fn count(consumer: &mut Consumer) -> Result<(), ClientError> {
     /// // The topic has one partition.
     /// let payments = consumer.poll().await?;
-    /// // The count and the position are saved together: after a crash no payment is missing or counted twice.
+    /// // Store the count and the position atomically, so that a crash neither skips nor repeats a payment.
     /// if let Some(next) = consumer.position("payments", 0) {
     ///     println!("UPDATE counts SET payments = payments + {}, next = {next}", payments.len());
     /// }
@@ -549,10 +549,11 @@ impl<E: Env> Consumer<E> {
         first.map(|r| At { topic_id, ..At::new(r.offset, r.leader_epoch) }).or(behind)
     }
 
-    /// The next record; `None` if none came within the configured wait.
+    /// Returns the next record, or `None` if none arrives within [`ConsumerConfig::max_wait`].
     ///
     /// # Errors
-    /// A partition cannot be read, or its leader has been away for [10 s](Consumer::set_patience). The next call tries again.
+    /// A partition cannot be read, or its leader has been unavailable for [10 s](Consumer::set_patience). The next
+    /// call retries.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
@@ -571,15 +572,15 @@ impl<E: Env> Consumer<E> {
         Ok(self.ready.pop_front())
     }
 
-    /// All records of one fetch.
+    /// Returns all records of the next fetch.
     ///
     /// # Errors
-    /// As [`Consumer::next`].
+    /// See [`Consumer::next`].
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
     /// # async fn copy(consumer: &mut Consumer) -> Result<(), ClientError> {
-    /// // A database takes many rows at once faster than one after the other.
+    /// // Insert the records into a database as one batch.
     /// let orders = consumer.poll().await?;
     /// println!("INSERT of {} rows", orders.len());
     /// # Ok(())
@@ -589,15 +590,15 @@ impl<E: Env> Consumer<E> {
         self.poll_up_to(usize::MAX).await
     }
 
-    /// At most `max` records of one fetch; the next poll gives the others.
+    /// Returns at most `max` records. The rest of the fetch stays buffered for the next poll.
     ///
     /// # Errors
-    /// As [`Consumer::next`].
+    /// See [`Consumer::next`].
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Consumer};
     /// # async fn print(consumer: &mut Consumer) -> Result<(), ClientError> {
-    /// // The printer takes five labels at a time.
+    /// // Process five orders at a time.
     /// for order in consumer.poll_up_to(5).await? {
     ///     println!("label for {:?}", order.key);
     /// }

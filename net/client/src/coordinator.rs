@@ -42,10 +42,10 @@ impl UpTo {
 const ONE_KEY: i16 = 3;
 
 impl<E: Env> Client<E> {
-    /// Where the coordinator of a group listens.
+    /// Returns the address of a group's coordinator.
     ///
     /// # Errors
-    /// No broker can be reached, or there is no coordinator now.
+    /// No broker can be reached, or the coordinator is not available.
     ///
     /// ```no_run
     /// # async fn look(client: &ottla_client::Client) -> Result<(), ottla_client::ClientError> {
@@ -143,7 +143,7 @@ impl<E: Env> Coordinator<E> {
         self.judge(result, code)
     }
 
-    /// As [`ask`](Self::ask). If a call of this API was dropped before its answer came, this one waits for that answer instead of asking
+    /// See [`ask`](Self::ask). If a call of this API was dropped before its answer came, this one waits for that answer instead of asking
     /// again: the coordinator would take a second join for another change of the group.
     pub(crate) async fn ask_once<Q: Message, A: Message>(
         &mut self,

@@ -1,9 +1,9 @@
-//! Admin calls about groups.
+//! Admin calls for consumer groups.
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
 //! # async fn example(client: &Client) -> Result<(), ClientError> {
-//! // An alert tells how many orders wait for the packers.
+//! // Compute a group's total lag.
 //! let waiting: i64 = client.lag("packers").await?.values().sum();
 //! println!("{waiting} orders wait");
 //! # Ok(())
@@ -50,15 +50,15 @@ use crate::{
 /// ```
 pub type Offsets = BTreeMap<(String, i32), i64>;
 
-/// A group of either protocol.
+/// The description of a consumer group, for either protocol.
 ///
 /// ```no_run
 /// # use ottla_client::{Client, ClientError};
 /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-/// // An alert for a service that should always run.
+/// // Alert if the group has no members.
 /// let group = client.describe_group("billing").await?;
 /// if group.members.is_empty() {
-///     println!("nobody writes bills: the group is {}", group.state);
+///     println!("no members: the group is {}", group.state);
 /// }
 /// # Ok(())
 /// # }
@@ -67,9 +67,9 @@ pub type Offsets = BTreeMap<(String, i32), i64>;
 pub struct GroupDescription {
     /// `classic` or `consumer`.
     pub kind: &'static str,
-    /// The group's state, by Kafka's names.
+    /// The group's state, such as `Stable` or `Empty`.
     pub state: String,
-    /// The name of the assignor that shares out the partitions.
+    /// The name of the group's partition assignor.
     pub protocol: String,
     /// The group's members.
     pub members: Vec<GroupMember>,
@@ -80,7 +80,7 @@ pub struct GroupDescription {
 /// ```no_run
 /// # use ottla_client::{Client, ClientError, group_admin::GroupMember};
 /// # async fn find(client: &Client) -> Result<(), ClientError> {
-/// // Bills of partition 3 are late. An operator looks for the process that reads its orders.
+/// // Find the process that consumes partition 3.
 /// let group = client.describe_group("billing").await?;
 /// let reads = |member: &&GroupMember| member.assigned.get("orders").is_some_and(|own| own.contains(&3));
 /// if let Some(member) = group.members.iter().find(reads) {
@@ -95,21 +95,21 @@ pub struct GroupMember {
     pub id: String,
     /// The member's `group.instance.id`.
     pub instance: Option<String>,
-    /// The name that the member's client gives itself.
+    /// The member's `client.id`.
     pub client_id: String,
-    /// Where it connects from.
+    /// The host that the member connects from.
     pub client_host: String,
-    /// The partitions that the member reads.
+    /// The partitions assigned to the member.
     pub assigned: Partitions,
 }
 
 impl<E: Env> Client<E> {
-    /// All groups of the cluster.
+    /// Lists all groups in the cluster.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn tidy(client: &Client) -> Result<(), ClientError> {
-    /// // Tests leave groups behind in which nobody is any more.
+    /// // Delete empty groups left behind by tests.
     /// for group in client.list_groups().await? {
     ///     if group.group_id.starts_with("test-") && group.group_state == "Empty" {
     ///         client.delete_group(&group.group_id).await?;
@@ -120,7 +120,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// A broker cannot be reached, or loads groups at this moment.
+    /// A broker is unreachable or is still loading its groups.
     pub async fn list_groups(&self) -> Result<Vec<ListedGroup>, ClientError> {
         let responses: Vec<ListGroupsResponse> =
             self.call_all(ApiKey::ListGroups, &ListGroupsRequest::default()).await?;
@@ -132,7 +132,7 @@ impl<E: Env> Client<E> {
         Ok(groups)
     }
 
-    /// A group and its members.
+    /// Describes a group and its members.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, ErrorCode};
@@ -188,12 +188,12 @@ impl<E: Env> Client<E> {
         }
     }
 
-    /// Deletes a group without members, and its offsets.
+    /// Deletes an empty group and its committed offsets.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, ErrorCode};
     /// # async fn retire(client: &Client) -> Result<(), ClientError> {
-    /// // The old billing service was replaced. If one of its processes still runs, its offsets stay.
+    /// // If a consumer is still running, the call fails and the offsets are preserved.
     /// match client.delete_group("billing-v1").await {
     ///     Err(ClientError::Broker(ErrorCode::NonEmptyGroup, _)) => println!("billing-v1 still runs: stop it first"),
     ///     deleted => deleted?,
@@ -212,13 +212,13 @@ impl<E: Env> Client<E> {
         check(result.error_code, None)
     }
 
-    /// Returns the offsets that a group has committed, to look at. A program that goes on from there uses
+    /// Returns a group's committed offsets, for monitoring. To resume consuming from them, use
     /// [`Client::stable_offsets`].
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn note(client: &Client) -> Result<(), ClientError> {
-    /// // Before a risky release a script notes how far the bills are written, so that the group can be set back to there.
+    /// // Save the offsets before a release, so that the group can be reset to them.
     /// for ((topic, partition), offset) in client.committed("billing").await? {
     ///     println!("{topic},{partition},{offset}");
     /// }
@@ -232,13 +232,14 @@ impl<E: Env> Client<E> {
         self.fetch_offsets(group, false).await
     }
 
-    /// Returns the offsets at which a group goes on: no open transaction changes them, and no coordinator has later ones.
+    /// Returns committed offsets that are safe to resume from: no open transaction can change them, and no other
+    /// coordinator has newer ones.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{Client, ClientError, consumer::{Consumer, ConsumerConfig, Position}};
     /// # async fn resume(client: &Client) -> Result<(), ClientError> {
-    /// // The only cashier needs no membership: it assigns itself the payments behind its last receipt.
+    /// // Resume from the committed offsets without joining the group.
     /// let offsets = client.retry_for(Duration::from_secs(60), || client.stable_offsets("cashier")).await?;
     /// let mut payments = Consumer::new(client.clone(), ConsumerConfig::default());
     /// for ((topic, partition), offset) in offsets {
@@ -249,7 +250,8 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The group's coordinator cannot be reached, or a transaction with offsets of the group is open. Both pass.
+    /// The coordinator is unreachable, or an open transaction has pending offsets for the group. Both errors are
+    /// retriable.
     pub async fn stable_offsets(&self, group: &str) -> Result<Offsets, ClientError> {
         self.fetch_offsets(group, true).await
     }
@@ -267,16 +269,17 @@ impl<E: Env> Client<E> {
         Ok(known.map(|(topic, p)| ((topic, p.partition_index), p.committed_offset)).collect())
     }
 
-    /// Returns how many records of each partition follow what a group has committed there. Partitions without a commit are left
-    /// out, and the end of a transaction counts as a record. [`GroupConsumer::lag`] tells a member the same of what it reads, without
-    /// asking a broker.
+    /// Returns a group's lag in each partition: the end offset minus the committed offset.
+    ///
+    /// Partitions without a committed offset are omitted, and transaction markers count as records. A member can get
+    /// its own lag without a request from [`GroupConsumer::lag`].
     ///
     /// [`GroupConsumer::lag`]: crate::group::GroupConsumer::lag
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // Orders pile up when bills take too long: above 10,000 another worker is needed.
+    /// // Warn when the total lag exceeds 10,000 records.
     /// let waiting: i64 = client.lag("billing").await?.values().sum();
     /// if 10_000 < waiting {
     ///     println!("{waiting} orders wait for their bills");
@@ -286,7 +289,8 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// A partition has no leader, or a broker cannot be reached. Admin calls try once: [`Client::retry_for`] outlasts a restart.
+    /// A partition has no leader, or a broker is unreachable. Admin calls make one attempt; use [`Client::retry_for`]
+    /// to wait out a restart.
     pub async fn lag(&self, group: &str) -> Result<Offsets, ClientError> {
         let mut lag = self.committed(group).await?;
         for ((topic, partition), offset) in &mut lag {
@@ -295,12 +299,12 @@ impl<E: Env> Client<E> {
         Ok(lag)
     }
 
-    /// Commits offsets for a group that nobody is in.
+    /// Sets the committed offsets of a group that has no members.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, group_admin::Offsets};
     /// # async fn repeat(client: &Client, midnight: i64) -> Result<(), ClientError> {
-    /// // All bills since midnight are wrong. The workers were stopped, and are to begin there again.
+    /// // With the consumers stopped, reset the group to midnight.
     /// let mut offsets = Offsets::new();
     /// for partition in 0..client.partitions("orders").await? {
     ///     let first = client.list_offset("orders", partition, midnight).await?;

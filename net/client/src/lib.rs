@@ -1,20 +1,21 @@
-//! A Kafka client in Rust, without librdkafka or any other C: producer, consumer, groups and administration, for Ottla and Apache
-//! Kafka. Programs that compress much with zstd gain by the feature `libzstd`, which builds the reference library in C.
+//! A pure Rust client for Ottla and Apache Kafka, with producers, consumers, consumer groups, transactions and admin
+//! calls. The optional `libzstd` feature speeds up zstd compression by building the reference C library.
 //!
-//! A program that runs on tokio needs this crate alone:
+//! A tokio application needs only this crate:
 //!
 #![doc = concat!("```no_run\n", include_str!("../examples/greetings.rs"), "```\n")]
 //!
-//! | to | use |
+//! | Task | API |
 //! |---|---|
-//! | send records | [`producer::Producer`] |
-//! | read partitions that the program chooses | [`consumer::Consumer`] |
-//! | share topics with other processes | [`group::GroupConsumer`] |
-//! | let records count together or not at all | [`transaction::TransactionalProducer`] |
-//! | create topics, look at groups and the cluster | the methods of [`Client`] |
+//! | Produce records | [`producer::Producer`] |
+//! | Consume manually assigned partitions | [`consumer::Consumer`] |
+//! | Consume as part of a group | [`group::GroupConsumer`] |
+//! | Write records atomically | [`transaction::TransactionalProducer`] |
+//! | Manage topics, groups and the cluster | the methods of [`Client`] |
 //!
-//! `net/client/examples` has a program for each use of a log, and a service that ends well. All types take the environment as a
-//! parameter, which is tokio's unless somebody says otherwise: the same program runs in Ottla's simulator.
+//! `net/client/examples` has programs for common use cases, including a service with graceful shutdown. The client
+//! types are generic over an [`Env`], which defaults to tokio, so the same application code can run in Ottla's
+//! simulator.
 
 mod address;
 pub mod admin;
@@ -51,7 +52,7 @@ pub use bytes::Bytes;
 pub use futures_util::stream::{Stream, StreamExt, TryStreamExt};
 use ottla_base::types::Mono;
 pub use ottla_base::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
-/// The requests and answers of Kafka's protocol, for [`connection::Connection`] and [`Client::call`].
+/// The Kafka protocol's request and response types, for [`connection::Connection`] and [`Client::call`].
 pub use ottla_net::messages;
 pub use ottla_net::{env::TokioEnv, wire::Str};
 use ottla_net::{
@@ -70,15 +71,15 @@ use metadata::Cluster;
 use reach::Waiter;
 use soon::Left;
 
-/// Why a call failed.
+/// An error returned by the client.
 ///
 /// ```
 /// # use ottla_client::{ClientError, ErrorCode};
-/// // A shop answers a customer whose order was not confirmed.
+/// // Choose a message for a customer whose order was not acknowledged.
 /// let answer = |why: &ClientError| match why {
 ///     ClientError::Broker(ErrorCode::MessageTooLarge, _) => "the order has too many lines",
 ///     ClientError::Connect(_) => "the shop is closed for a moment",
-///     // The order may be stored: a customer who sends it again may pay twice.
+///     // The order may have been written, so sending it again could duplicate it.
 ///     ClientError::Disconnected | ClientError::Timeout => "look at your orders before you try again",
 ///     _ => "please call us",
 /// };
@@ -88,26 +89,26 @@ use soon::Left;
 pub enum ClientError {
     /// No broker could be reached.
     Connect(String),
-    /// The connection ended before the answer came: the request may or may not have been served.
+    /// The connection closed before the response arrived. The request may or may not have taken effect.
     Disconnected,
-    /// No answer came in time: the request may or may not have been served.
+    /// No response arrived in time. The request may or may not have taken effect.
     Timeout,
-    /// The broker answered with an error.
+    /// The broker returned this error code and message.
     Broker(ErrorCode, String),
-    /// The broker answered with bytes that are no answer.
+    /// The response could not be decoded.
     Decode,
-    /// The broker does not serve what is asked.
+    /// The broker does not support this API, or the required version of it.
     Unsupported(ApiKey),
-    /// The program asks for what cannot be: the sentence names it.
+    /// An argument, setting or call sequence is invalid. The message gives the details.
     Misuse(String),
 }
 
 impl ClientError {
-    /// Whether the same call may succeed later.
+    /// Returns whether the same call may succeed if retried.
     ///
     /// ```
     /// # use ottla_client::{ClientError, ErrorCode};
-    /// // A nightly job tells its scheduler whether to start it again: 75 stands for a failure that may pass.
+    /// // Exit with 75 (EX_TEMPFAIL) so that a scheduler runs the job again.
     /// let exit_code = |why: &ClientError| if why.is_retriable() { 75 } else { 1 };
     /// assert_eq!(exit_code(&ClientError::Connect("broker-1:9092: connection refused".into())), 75);
     /// assert_eq!(exit_code(&ClientError::Broker(ErrorCode::TopicAlreadyExists, "orders".into())), 1);
@@ -120,7 +121,7 @@ impl ClientError {
         }
     }
 
-    /// Whether a record that was given up with this error may be stored all the same.
+    /// Returns whether a record that failed with this error may nevertheless have been written.
     ///
     /// ```
     /// # use ottla_client::ClientError;
@@ -202,12 +203,12 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
     })
 }
 
-/// Fails with the broker's code unless that is none.
+/// Converts an error code from a response into a `Result`.
 ///
 /// ```
 /// # use ottla_client::{ClientError, check};
 /// # use ottla_client::messages::generated::metadata::{MetadataResponse, response::MetadataResponseTopic};
-/// // A service looks for its topics before it starts. An answer has a code for each of them.
+/// // A Metadata response has an error code for each topic.
 /// let all_there = |described: &MetadataResponse| -> Result<(), ClientError> {
 ///     described.topics.iter().try_for_each(|topic| check(topic.error_code, topic.name.as_ref()))
 /// };
@@ -217,7 +218,7 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
 /// ```
 ///
 /// # Errors
-/// The code and the message.
+/// Returns [`ClientError::Broker`] with the code and message unless the code is 0 (`NONE`).
 pub fn check(code: i16, message: Option<&Str>) -> Result<(), ClientError> {
     match ErrorCode::from_code(code) {
         ErrorCode::None => Ok(()),
@@ -225,14 +226,14 @@ pub fn check(code: i16, message: Option<&Str>) -> Result<(), ClientError> {
     }
 }
 
-/// How a client behaves.
+/// Configuration of a [`Client`].
 ///
 /// ```
 /// # use std::time::Duration;
 /// # use ottla_client::{Client, ClientConfig, ClientError};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), ClientError> {
-/// // A customer at the checkout does not wait half a minute for an answer.
+/// // An interactive service needs a shorter timeout than the default.
 /// let config = ClientConfig {
 ///     client_id: "checkout".into(),
 ///     request_timeout: Duration::from_secs(5),
@@ -245,25 +246,25 @@ pub fn check(code: i16, message: Option<&Str>) -> Result<(), ClientError> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
-    /// `host:port` of some brokers.
+    /// The `host:port` addresses used to discover the cluster (`bootstrap.servers`).
     pub bootstrap: Vec<String>,
-    /// The name that the client gives itself.
+    /// The name sent with each request (`client.id`).
     pub client_id: String,
-    /// Longest wait for an answer, 30 s by default. Nobody waits that long for a broker that hangs: its connections end
-    /// once the cluster has fenced it, which takes about 10 s.
+    /// How long to wait for a response. Default: 30 s. Requests to a hung broker fail sooner, because the client
+    /// closes its connections once the cluster has fenced it, after about 10 s.
     pub request_timeout: Duration,
-    /// The first wait between two tries.
+    /// The initial delay between retries (`retry.backoff.ms`).
     pub retry_backoff: Duration,
-    /// The longest.
+    /// The maximum delay between retries (`retry.backoff.max.ms`).
     pub retry_backoff_max: Duration,
 }
 
 impl ClientConfig {
-    /// A client of the brokers at `bootstrap`, comma-separated. A port that is missing is 9092.
+    /// Creates a default configuration from a comma-separated list of brokers. The default port is 9092.
     ///
     /// ```
     /// # use ottla_client::ClientConfig;
-    /// // An operator names two brokers of the cluster, in case one is away when the service starts.
+    /// // List two brokers, in case one is down at startup.
     /// let config = ClientConfig::new("broker-1, broker-2:9093");
     /// assert_eq!(config.bootstrap, ["broker-1:9092", "broker-2:9093"]);
     /// ```
@@ -281,8 +282,8 @@ impl ClientConfig {
         }
     }
 
-    /// Checks the addresses, as [`Client::to`] and [`Client::with`] do. A program with another environment calls this before
-    /// [`Client::new`].
+    /// Validates the bootstrap addresses. [`Client::to`] and [`Client::with`] do this for you; call it yourself
+    /// before [`Client::new`].
     ///
     /// ```
     /// # use ottla_client::ClientConfig;
@@ -290,7 +291,7 @@ impl ClientConfig {
     /// ```
     ///
     /// # Errors
-    /// No address is given, or one is none.
+    /// The list is empty or contains an invalid address.
     pub fn check(&self) -> Result<(), ClientError> {
         match self.bootstrap.iter().find(|given| !address::is_one(given)) {
             _ if self.bootstrap.is_empty() => {
@@ -302,12 +303,12 @@ impl ClientConfig {
     }
 }
 
-/// A client of a cluster. Cloning is cheap. Its connections end with the last clone.
+/// A handle to a cluster. Clones are cheap and share connections, which close when the last clone is dropped.
 ///
 /// ```no_run
 /// # use ottla_client::{Client, ClientError, group::GroupConsumer, producer::{Producer, ProducerConfig, ProducerRecord}};
 /// # async fn bill() -> Result<(), ClientError> {
-/// // One client serves all that a program reads and writes.
+/// // Share one client among all producers and consumers.
 /// let client = Client::to("broker-1,broker-2")?;
 /// let bills = Producer::create(client.clone(), ProducerConfig::default())?;
 /// let mut orders = GroupConsumer::join(client, "billing", &["orders"]);
@@ -327,15 +328,15 @@ impl<E: Env> fmt::Debug for Client<E> {
 }
 
 impl Client<TokioEnv> {
-    /// A client of the brokers at `bootstrap`, comma-separated, in a program that runs on tokio. It connects when it is first
-    /// used.
+    /// Creates a client on the current tokio runtime from a comma-separated list of brokers. It connects on first
+    /// use.
     ///
     /// ```
     /// # use ottla_client::{Client, ClientError};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), ClientError> {
     /// let client = Client::to("broker-1,broker-2")?;
-    /// // A wrong address in the settings of a service shows when it starts, and not with the first order.
+    /// // An invalid address is rejected immediately.
     /// let refused = Client::to("SSL://broker-1:9093").err();
     /// assert!(matches!(refused, Some(ClientError::Misuse(_))));
     /// # Ok(())
@@ -343,12 +344,12 @@ impl Client<TokioEnv> {
     /// ```
     ///
     /// # Errors
-    /// An address is none, or the program does not run on tokio.
+    /// An address is invalid, or the caller is not inside a tokio runtime.
     pub fn to(bootstrap: &str) -> Result<Client, ClientError> {
         Client::with(ClientConfig::new(bootstrap))
     }
 
-    /// The same with a configuration.
+    /// Creates a client on the current tokio runtime with the given configuration.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -363,7 +364,7 @@ impl Client<TokioEnv> {
     /// ```
     ///
     /// # Errors
-    /// An address is none, or the program does not run on tokio.
+    /// An address is invalid, or the caller is not inside a tokio runtime.
     pub fn with(config: ClientConfig) -> Result<Client, ClientError> {
         config.check()?;
         let env = TokioEnv::current().ok_or_else(|| {
@@ -399,13 +400,13 @@ impl<E: Env> Drop for Inner<E> {
 const NO_PANIC: &str = "no task panics under the lock";
 
 impl<E: Env> Client<E> {
-    /// A client; it connects when it is first used.
+    /// Creates a client in the given environment. It connects on first use.
     ///
     /// ```
     /// # use ottla_client::{Client, ClientConfig, Env, TokioEnv};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() {
-    /// // The billing service runs on tokio, and its tests run in a simulated network.
+    /// // The same function works on tokio and in the simulator.
     /// fn connect<E: Env>(env: E) -> Client<E> {
     ///     Client::new(env, ClientConfig { client_id: "billing".into(), ..ClientConfig::new("broker-1") })
     /// }
@@ -430,13 +431,13 @@ impl<E: Env> Client<E> {
         }))
     }
 
-    /// The environment.
+    /// Returns the environment, which provides the client's clock, tasks and network.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, consumer::{Consumer, Position}};
     /// # async fn draw(client: &Client, consumer: &mut Consumer) -> Result<(), ClientError> {
     /// use ottla_client::Env;
-    /// // A chart of the last hour begins with the readings that are an hour old.
+    /// // Start reading one hour ago.
     /// let an_hour_ago = client.env().wall().0 - 3_600_000;
     /// consumer.assign("readings", 0, Position::Timestamp(an_hour_ago)).await?;
     /// # Ok(())
@@ -446,8 +447,8 @@ impl<E: Env> Client<E> {
         &self.0.env
     }
 
-    /// How often producers, consumers and other calls of this client have tried something again since it was made. The reason of
-    /// each is logged at the level `debug`.
+    /// Returns the total number of retries by this client, including its producers and consumers. The cause of each
+    /// retry is logged at `debug` level.
     ///
     /// ```
     /// # use ottla_client::Client;
@@ -466,14 +467,14 @@ impl<E: Env> Client<E> {
         self.0.env.remark(format_args!("retry: tries again after: {why}"));
     }
 
-    /// The configuration.
+    /// Returns the client's configuration.
     ///
     /// ```
     /// # use ottla_client::{Client, ClientError};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), ClientError> {
     /// # let client = Client::to("broker-1,broker-2")?;
-    /// // The first line of a service's log names the cluster that it writes to.
+    /// // Log the bootstrap servers at startup.
     /// let line = format!("orders go to {}", client.config().bootstrap.join(" or "));
     /// assert_eq!(line, "orders go to broker-1:9092 or broker-2:9092");
     /// # Ok(())
@@ -487,35 +488,35 @@ impl<E: Env> Client<E> {
         self.0.cluster.lock().expect(NO_PANIC)
     }
 
-    /// Asks any broker.
+    /// Sends a request to any available broker and returns the response.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, check};
     /// use ottla_client::messages::{ApiKey, generated::update_features::*};
     /// # async fn upgrade(client: &Client) -> Result<(), ClientError> {
-    /// // All brokers run a new release now: the cluster may use its kind of transactions.
+    /// // Raise a feature level after upgrading all brokers.
     /// let level =
     ///     request::FeatureUpdateKey { feature: "transaction.version".into(), max_version_level: 2, ..Default::default() };
     /// let request = UpdateFeaturesRequest { feature_updates: vec![level], ..Default::default() };
-    /// let answer: UpdateFeaturesResponse = client.call(ApiKey::UpdateFeatures, &request).await?;
-    /// check(answer.error_code, answer.error_message.as_ref())?;
+    /// let response: UpdateFeaturesResponse = client.call(ApiKey::UpdateFeatures, &request).await?;
+    /// check(response.error_code, response.error_message.as_ref())?;
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// None can be reached, or the call fails.
+    /// No broker can be reached, or the request fails.
     pub async fn call<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
         let connection = self.any().await?;
         self.explained(&connection, connection.call(key, request).await).await
     }
 
-    /// Aborts the open transaction of a transactional id, and ends its producer: it can write no more.
+    /// Aborts the open transaction of a transactional id and fences its producer. An unknown id is created.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn retire(client: &Client) -> Result<(), ClientError> {
-    /// // A cash desk was switched off amid a payment, and readers of receipts wait for the end of its transaction.
+    /// // A producer died in a transaction, which now blocks `read_committed` consumers.
     /// let cashier = client.describe_transaction("cashier-7").await?;
     /// if cashier.transaction_state == "Ongoing" {
     ///     client.terminate_transaction("cashier-7").await?;
@@ -525,26 +526,26 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The coordinator does not answer in time. An id that nobody has used is no error: it is made.
+    /// The coordinator does not respond in time.
     pub async fn terminate_transaction(&self, id: &str) -> Result<(), ClientError> {
         transaction::terminate(self, id).await
     }
 
-    /// Tries a call again while it fails with what may pass, for so long.
+    /// Retries `call` after retriable errors, for up to `time`.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{Client, ClientError};
     /// # async fn start(client: &Client) -> Result<(), ClientError> {
-    /// // A deployment starts brokers and services together: the first tries find nobody.
+    /// // Wait for brokers that are still starting.
     /// let cluster = client.retry_for(Duration::from_secs(60), || client.describe_cluster()).await?;
-    /// println!("{} brokers are there", cluster.brokers.len());
+    /// println!("{} brokers are registered", cluster.brokers.len());
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// The last failure.
+    /// Returns the error of the last attempt.
     pub async fn retry_for<T, F>(&self, time: Duration, call: impl FnMut() -> F) -> Result<T, ClientError>
     where
         F: Future<Output = Result<T, ClientError>>,
@@ -552,13 +553,13 @@ impl<E: Env> Client<E> {
         self.retry(self.0.env.now() + time, call).await
     }
 
-    /// Tries a call again while it fails with what may pass, until `deadline`.
+    /// Retries `call` after retriable errors, until `deadline`.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{Client, ClientError, Env};
     /// # async fn deploy(client: &Client) -> Result<(), ClientError> {
-    /// // One minute is for all topics together. A setting that is made twice does no harm.
+    /// // All topics share one deadline. The call is idempotent, so retrying is safe.
     /// let deadline = client.env().now() + Duration::from_secs(60);
     /// for topic in ["orders", "payments"] {
     ///     client.retry(deadline, || client.alter_topic_config(topic, "retention.ms", Some("604800000"))).await?;
@@ -568,7 +569,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The last failure.
+    /// Returns the error of the last attempt.
     pub async fn retry<T, F>(&self, deadline: Mono, mut call: impl FnMut() -> F) -> Result<T, ClientError>
     where
         F: Future<Output = Result<T, ClientError>>,

@@ -20,11 +20,11 @@ use ottla_net::{
 
 use crate::{Client, ClientError, check, coordinator::UpTo};
 
-/// A topic as the cluster described it last.
+/// The cached metadata of a topic.
 ///
 /// ```
 /// # use ottla_client::TopicInfo;
-/// // An alert counts the partitions that take no orders now. The leader of such a one is -1.
+/// // Count the offline partitions, whose leader is -1.
 /// let leaderless = |topic: &TopicInfo| topic.leaders.iter().filter(|(leader, _)| *leader < 0).count();
 /// let orders = TopicInfo { leaders: vec![(1, 7), (-1, 8), (3, 7)], ..TopicInfo::default() };
 /// assert_eq!(leaderless(&orders), 1);
@@ -178,16 +178,16 @@ impl<E: Env> Client<E> {
         cluster.topics.get(topic).filter(|_| !cluster.doubtful.contains(topic)).cloned()
     }
 
-    /// Returns the metadata of a topic, and asks a broker if none is known; the broker may create the topic.
+    /// Returns a topic's metadata, fetching it if it is not cached. The broker may auto-create the topic.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{Client, ClientError};
     /// # async fn start(client: &Client) -> Result<(), ClientError> {
-    /// // A new sensor makes its topic when it starts. The first answer says that there is none: the brokers make it meanwhile.
+    /// // Auto-creation is asynchronous, so retry until the topic exists.
     /// let wait = Duration::from_secs(10);
     /// let readings = client.retry_for(wait, || client.topic("readings-of-pump-12")).await?;
-    /// println!("{} partitions take its readings", readings.leaders.len());
+    /// println!("the topic has {} partitions", readings.leaders.len());
     /// # Ok(())
     /// # }
     /// ```
@@ -198,7 +198,7 @@ impl<E: Env> Client<E> {
         self.find_topic(topic, true).await
     }
 
-    /// How many partitions a topic has. Unlike [`Client::topic`] this creates none.
+    /// Returns a topic's partition count. Unlike [`Client::topic`], this never auto-creates the topic.
     ///
     /// # Errors
     /// No broker can be reached, or the topic does not exist.
@@ -229,12 +229,12 @@ impl<E: Env> Client<E> {
             .ok_or_else(|| ClientError::Broker(ErrorCode::UnknownTopicOrPartition, topic.to_owned()))
     }
 
-    /// Asks for topics again; the broker may create those that do not exist.
+    /// Refreshes the metadata of the given topics. The broker may auto-create missing ones.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, consumer::{Consumer, Position}};
     /// # async fn widen(client: &Client, consumer: &mut Consumer, known: i32) -> Result<(), ClientError> {
-    /// // A dashboard runs for months. Once a minute it looks for partitions that were added meanwhile.
+    /// // Call this periodically to pick up new partitions.
     /// let described = client.refresh(&["readings"]).await?;
     /// for partition in known..described.topics[0].partitions.len() as i32 {
     ///     consumer.assign("readings", partition, Position::Earliest).await?;
@@ -261,15 +261,16 @@ impl<E: Env> Client<E> {
         }
     }
 
-    /// The name of a topic, asked for if it is not known; `None` if there is none of that id.
+    /// Returns the name of the topic with this id, or `None` if there is none. Fetches metadata if the id is not
+    /// cached.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, TopicInfo};
     /// # async fn start(client: &Client, noted: &TopicInfo) -> Result<(), ClientError> {
-    /// // A service has noted offsets with the id of their topic. After a restart it looks whether the topic is still the same.
+    /// // Saved offsets are valid only if the topic has not been deleted or recreated.
     /// match client.topic_name(noted.id).await? {
-    ///     Some(name) => println!("{name} is read on from the offsets that were noted"),
-    ///     None => println!("the topic was deleted: its offsets mean nothing now"),
+    ///     Some(name) => println!("resuming {name} from the saved offsets"),
+    ///     None => println!("the topic was deleted: the saved offsets are invalid"),
     /// }
     /// # Ok(())
     /// # }

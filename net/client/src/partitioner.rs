@@ -1,19 +1,21 @@
-//! The partition that a record goes to: by the hash of its key as Java's client computes it, or, without a
-//! key, one partition until its batch is full (KIP-480).
+//! Chooses the partition for a record.
+//!
+//! Keys are hashed as in the Java client. Records without a key stick to one partition until its batch is full
+//! (KIP-480).
 //!
 //! ```
 //! use ottla_client::partitioner::partition_of;
 //!
-//! // All orders of one customer are in one partition, whichever client has written them.
+//! // The Java client maps this key to the same partition.
 //! let partition = partition_of(b"customer-7", 6);
 //! assert!((0..6).contains(&partition));
 //! ```
 
-/// MurmurHash2 with Java client's seed.
+/// Computes MurmurHash2 with the Java client's seed.
 ///
 /// ```
 /// # use ottla_client::partitioner::murmur2;
-/// // Sixteen caches share the customers by the hash that a Java service computes too.
+/// // Shard customers over sixteen caches.
 /// let cache = murmur2(b"customer-42") % 16;
 /// assert_eq!(cache, 9);
 /// ```
@@ -36,11 +38,11 @@ pub fn murmur2(key: &[u8]) -> u32 {
     hash ^ (hash >> 15)
 }
 
-/// The partition of a key.
+/// Returns the partition for a key.
 ///
 /// ```
 /// # use ottla_client::partitioner::partition_of;
-/// // Support looks for the orders of one customer. One of the twelve partitions has all of them.
+/// // Find which of twelve partitions holds a customer's orders.
 /// let partition = partition_of(b"customer-42", 12);
 /// assert_eq!(partition, 9);
 /// ```

@@ -1,4 +1,4 @@
-//! The producer: batches by partition, sends one batch of a partition at a time, tries again.
+//! A producer that batches records by partition and retries failures, with one batch in flight per partition.
 //!
 //! ```no_run
 //! use ottla_client::{Client, producer::{Producer, ProducerConfig, ProducerRecord}};
@@ -13,12 +13,12 @@
 //! # }
 //! ```
 //!
-//! [`Producer::deliver`] waits until a record is stored. To have many under way, [`Producer::post`] gives back a [`Receipt`] for
-//! each, which is awaited later.
+//! [`Producer::deliver`] waits until a record is acknowledged. To keep many records in flight, use
+//! [`Producer::post`], which returns a [`Receipt`] to await later.
 //!
-//! With idempotence a batch that is sent again keeps its sequence number, so it is stored once. A batch
-//! that was given up may or may not be stored; the producer then takes a new id, because the sequence of
-//! the old one is in doubt.
+//! With idempotence, a retried batch keeps its sequence number, so it is written only once. A batch that finally
+//! fails may or may not have been written. The producer then obtains a new producer id, because the next sequence
+//! number of the old one is unknown.
 
 mod placing;
 mod queues;
@@ -40,37 +40,40 @@ pub use self::record::{Delivery, DeliveryReport, ProducerRecord, Receipt};
 use self::{placing::Handed, queues::State, reports::Reports};
 use crate::{Client, ClientError, TokioEnv, transaction::Identified};
 
-/// How a producer behaves. By default records are stored once, in order, on all replicas (acks -1, idempotent), in batches of at
-/// most 64 KiB that wait for 5 ms, uncompressed; a record is tried for 120 s, and 32 MiB wait at most.
+/// Configuration of a [`Producer`]. By default, records are written once, in order, to all in-sync replicas.
 ///
-/// Records are taken while brokers are away. Until a broker has told of a topic, each of its records fails after 10 s: the topic is
-/// missing, or no broker answers. Partitions that are added later are found within 5 minutes.
+/// The producer buffers records while brokers are unavailable. If it has never received a topic's metadata, because
+/// the topic is missing or no broker responds, records for that topic fail after 10 s. New partitions are discovered
+/// within 5 minutes.
 ///
 /// ```
 /// use std::time::Duration;
 /// use ottla_client::{Codec, producer::ProducerConfig};
 ///
-/// // Page views are small and many: larger batches, compressed, cost less. Each view is still stored once.
+/// // Larger, compressed batches suit many small records. Idempotence stays enabled.
 /// let linger = Duration::from_millis(50);
 /// let config = ProducerConfig { codec: Codec::Zstd, linger, ..ProducerConfig::default() };
 /// assert!(config.idempotent);
 /// ```
 #[derive(Clone, Copy, Debug)]
 pub struct ProducerConfig {
-    /// 0, 1, or -1 for all.
+    /// The required acknowledgements: 0 for none, 1 for the leader, or -1 for all in-sync replicas. Default: -1.
     pub acks: i16,
-    /// Longest wait for a batch to fill.
+    /// How long to wait for a batch to fill (`linger.ms`). Default: 5 ms.
     pub linger: Duration,
-    /// A batch is full at this size, in bytes before compression.
+    /// The size of a full batch, in bytes before compression (`batch.size`). Default: 64 KiB.
     pub batch_bytes: usize,
-    /// How batches are compressed.
+    /// The compression codec (`compression.type`). Default: none.
     pub codec: Codec,
-    /// Each record is stored once, in order.
+    /// Whether to prevent retries from duplicating or reordering records (`enable.idempotence`). Default: true.
     pub idempotent: bool,
-    /// A record that is not stored after so long is given up, unless others of its partition are stored meanwhile: over a slow
-    /// link each waits for those before it. Each call of a transactional producer tries for as long.
+    /// How long to retry a record before it fails. Default: 120 s.
+    ///
+    /// A record does not time out while others in its partition are being acknowledged, so a queue can drain over a
+    /// slow link. Each call of a transactional producer also retries for this long.
     pub delivery_timeout: Duration,
-    /// Most bytes that wait to be stored, or sent where acks is 0. A record that is larger is refused.
+    /// The limit on unacknowledged bytes, or unsent bytes with `acks=0` (`buffer.memory`). A record larger than this
+    /// is rejected. Default: 32 MiB.
     pub buffer_bytes: usize,
 }
 
@@ -88,14 +91,16 @@ impl Default for ProducerConfig {
     }
 }
 
-/// A producer. Cloning is cheap; clones share batches and sequence numbers. Records that were taken when the last clone is
-/// dropped are still sent, for as long as the program runs.
+/// Sends records to topics.
+///
+/// Clones are cheap and share batches and sequence numbers. Records still buffered when the last clone is dropped are
+/// sent in the background, provided that the program keeps running.
 ///
 /// ```no_run
 /// # use ottla_client::{Client, ClientError, producer::{Producer, ProducerConfig, ProducerRecord}};
 /// # async fn serve() -> Result<(), ClientError> {
 /// let producer = Producer::create(Client::to("127.0.0.1:9092")?, ProducerConfig::default())?;
-/// // Each request to a web site has a task and a clone: the page views of all share batches.
+/// // Give each task a clone. Their records are batched together.
 /// for page in ["/home", "/flights"] {
 ///     let producer = producer.clone();
 ///     tokio::spawn(async move { producer.deliver(ProducerRecord::new("page-views", page)).await });
@@ -150,7 +155,7 @@ impl<E: Env> fmt::Debug for Producer<E> {
 }
 
 impl<E: Env> Producer<E> {
-    /// The earlier form of [`Producer::create`], which only warns of settings that do not go together.
+    /// Creates a producer, and only logs a warning if the configuration is invalid. Prefer [`Producer::create`].
     ///
     /// ```
     /// # use ottla_client::{Client, producer::{Producer, ProducerConfig}};
@@ -158,7 +163,7 @@ impl<E: Env> Producer<E> {
     ///     orders: Producer,
     /// }
     ///
-    /// // The defaults go together: the shop opens without a check that could fail.
+    /// // The default configuration is always valid.
     /// fn open(client: Client) -> Shop {
     ///     Shop { orders: Producer::new(client, ProducerConfig::default()) }
     /// }
@@ -185,17 +190,17 @@ impl<E: Env> Producer<E> {
         Producer(Arc::new(Handle(Arc::new(Inner { client, config, state, room, settled, within }))))
     }
 
-    /// A producer on a client.
+    /// Validates the configuration and creates a producer.
     ///
     /// # Errors
-    /// There is no such number of acks, or idempotence is wanted without the acknowledgement of all replicas.
+    /// `acks` is not 0, 1 or -1, or idempotence is enabled and `acks` is not -1.
     ///
     /// ```
     /// # use ottla_client::{Client, ClientError, producer::{Producer, ProducerConfig}};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), ClientError> {
     /// # let client = Client::to("127.0.0.1:9092")?;
-    /// // Settings that do not go together are found when the service starts, not with its first payment.
+    /// // Conflicting settings are rejected before any record is sent.
     /// let config = ProducerConfig { acks: 1, idempotent: true, ..ProducerConfig::default() };
     /// let refused = Producer::create(client, config).err();
     /// assert!(matches!(refused, Some(ClientError::Misuse(_))));
@@ -213,7 +218,10 @@ impl<E: Env> Producer<E> {
         Err(ClientError::Misuse(why.into()))
     }
 
-    /// The earlier form of [`Producer::post`]. It also waits for a topic that is not known yet, and tells failures in two places.
+    /// Buffers a record, first waiting for the topic's metadata if necessary.
+    ///
+    /// Both this call and the returned report can fail. Prefer [`Producer::post`], which reports all errors in one
+    /// place.
     ///
     /// # Errors
     /// The topic or the partition does not exist, the record is larger than the buffer, or no broker can be reached.
@@ -221,7 +229,7 @@ impl<E: Env> Producer<E> {
     /// ```no_run
     /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
     /// # async fn view(producer: &Producer) -> Result<(), ClientError> {
-    /// // A missing topic is an error here. The visitor does not wait for the broker: a task logs what is lost later.
+    /// // A missing topic fails here. Delivery failures are logged in the background.
     /// let report = producer.send(ProducerRecord::new("page-views", "/flights")).await?;
     /// tokio::spawn(async move {
     ///     if let Ok(Err(why)) = report.await {
@@ -239,12 +247,13 @@ impl<E: Env> Producer<E> {
         Ok(report)
     }
 
-    /// Takes a record, and waits only while the buffer is full. The receipt tells where the record is stored, or why it is not.
+    /// Buffers a record, waiting only if the buffer is full. The receipt resolves to the record's partition and
+    /// offset, or to an error.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
     /// # async fn sell(producer: &Producer) -> Result<(), ClientError> {
-    /// // The order and the invoice are under way at the same time.
+    /// // Both records are in flight at the same time.
     /// let order = producer.post(ProducerRecord::new("orders", "2 books")).await;
     /// let invoice = producer.post(ProducerRecord::new("invoices", "2 books: 24.00")).await;
     /// order.await?;
@@ -261,17 +270,18 @@ impl<E: Env> Producer<E> {
         self.0.0.find_place(record).await
     }
 
-    /// Sends a record, and waits until it is stored.
+    /// Sends a record and waits for its acknowledgement.
     ///
     /// # Errors
-    /// The record cannot be sent, or was given up: [`ClientError::may_be_stored`] tells whether it may be stored all the same.
+    /// The record is rejected or its delivery fails. Use [`ClientError::may_be_stored`] to check whether it may still
+    /// have been written.
     ///
     /// ```no_run
     /// # use ottla_client::producer::{Producer, ProducerRecord};
     /// # async fn pay(producer: &Producer) {
     /// match producer.deliver(ProducerRecord::new("payments", "24.00").with_key("order-12")).await {
     ///     Ok(_) => println!("Thank you for your payment."),
-    ///     // The payment may be stored all the same: nobody should pay twice.
+    ///     // The payment may have been written despite the error.
     ///     Err(why) => println!("Please look at your order before you pay again: {why}"),
     /// }
     /// # }
@@ -280,13 +290,12 @@ impl<E: Env> Producer<E> {
         self.post(record).await.await
     }
 
-    /// The reason why records are not stored yet, if a try has failed and another one follows. An example is that too few
-    /// replicas are in sync.
+    /// Returns the last retriable error if records are waiting for a retry, for example `NOT_ENOUGH_REPLICAS`.
     ///
     /// ```no_run
     /// # use ottla_client::producer::Producer;
     /// # fn health(payments: &Producer) {
-    /// // The health page of a shop says why payments take long, while none has failed yet.
+    /// // Show why delivery is delayed before any record has failed.
     /// match payments.hindrance() {
     ///     Some(why) => println!("payments wait: {why}"),
     ///     None => println!("payments: ok"),
@@ -299,14 +308,14 @@ impl<E: Env> Producer<E> {
         placed.chain(state.unplaced.values().map(|unplaced| &unplaced.hindrance)).flatten().next().cloned()
     }
 
-    /// Waits until every record that was taken before is stored or given up.
+    /// Waits until every previously buffered record has been acknowledged or has failed.
     ///
     /// ```no_run
     /// # use ottla_client::producer::{Producer, ProducerRecord};
     /// # async fn measure(producer: &Producer) {
     /// drop(producer.post(ProducerRecord::new("temperatures", "20.1")).await);
     /// drop(producer.post(ProducerRecord::new("humidities", "45")).await);
-    /// // The sensor's radio sleeps until the next measurement: nothing may wait in a batch meanwhile.
+    /// // Send everything before the device goes to sleep.
     /// producer.flush().await;
     /// # }
     /// ```
@@ -319,13 +328,14 @@ impl<E: Env> Producer<E> {
         self.0.0.settle_all().await;
     }
 
-    /// Takes no more records, also from clones, and waits until all are stored or given up.
+    /// Closes the producer and all its clones, and waits until every buffered record has been acknowledged or has
+    /// failed.
     ///
     /// ```no_run
     /// # use ottla_client::producer::{Producer, ProducerRecord};
     /// # async fn stop(producer: Producer) {
     /// drop(producer.post(ProducerRecord::new("page-views", "/flights")).await);
-    /// // The web server stops: the end of `main` would lose the last page views.
+    /// // Returning from `main` without this would lose the buffered records.
     /// producer.close().await;
     /// # }
     /// ```

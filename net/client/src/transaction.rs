@@ -1,4 +1,4 @@
-//! Transactions: records of several partitions, and the offsets of what they were made from, that count together or not at all.
+//! Transactions: atomic writes to several partitions, optionally together with consumer offsets.
 //!
 //! ```no_run
 //! use ottla_client::{
@@ -14,29 +14,33 @@
 //! producer.send(ProducerRecord::new("debits", "Ada: 10")).await?;
 //! producer.send(ProducerRecord::new("credits", "Bob: 10")).await?;
 //! match producer.commit().await {
-//!     // Both records count, and only now: readers of what is committed see them a moment later.
+//!     // Both records are committed. `read_committed` consumers see them shortly afterwards.
 //!     Ok(()) => {}
-//!     // None does: try again, in another transaction. A group's member reads their sources again after `rewind`.
+//!     // Abort, then retry in a new transaction. A group consumer must `rewind` to read its input again.
 //!     Err(TransactionError::Abort(_)) => producer.abort().await?,
-//!     // Another producer has the name, or nobody knows the outcome: make a new one.
+//!     // The producer was fenced, or the outcome is unknown. Create a new producer.
 //!     Err(e) => return Err(e),
 //! }
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! Of all producers with one transactional id the latest may write: it ends what those before it have left open. For a program
-//! that reads, works and writes, [`TransactionalProducer::send_offsets`] commits how far it has read with what it has written:
-//! after a crash nothing is done twice, and nothing is left out. Such a program keeps four rules:
+//! Creating a producer fences earlier producers with the same transactional id and aborts their open transaction.
 //!
-//! - The member has no `auto_commit`, which would commit what an aborted transaction has read.
-//! - A transaction uses the [`Membership`] of its first poll. A later one says nothing of partitions that went to others meanwhile.
-//! - After an abort, and with a new producer, the member calls [`rewind`](crate::group::GroupConsumer::rewind).
-//! - A `commit` or `abort` that was dropped is called again. After a dropped `send_offsets` the transaction can only be aborted.
+//! In a consume-transform-produce loop, [`TransactionalProducer::send_offsets`] commits the input offsets together
+//! with the output, so that a crash neither duplicates nor skips records. Such a loop must follow four rules:
 //!
-//! If a program dies within a transaction, the partitions whose offsets it has sent wait until that transaction ends: when a
-//! producer of the same id is made, or after its [time-out](TransactionalProducer::create_with_timeout). While no broker answers,
-//! each call tries for [`ProducerConfig::delivery_timeout`].
+//! - Disable `auto_commit`, which would commit offsets consumed by an aborted transaction.
+//! - Use the [`Membership`] from the transaction's first poll. A later one would hide that partitions were revoked in
+//!   between.
+//! - Call [`rewind`](crate::group::GroupConsumer::rewind) after an abort and after replacing the producer.
+//! - If a `commit` or `abort` future is dropped, call it again. If a `send_offsets` future is dropped, the
+//!   transaction can only be aborted.
+//!
+//! If the application dies in a transaction, the group cannot resume the partitions whose offsets it sent until that
+//! transaction ends. This happens when a producer with the same id is created, or when the transaction [times
+//! out](TransactionalProducer::create_with_timeout). While no broker responds, each call retries for
+//! [`ProducerConfig::delivery_timeout`].
 
 use std::{
     fmt,
@@ -78,7 +82,7 @@ const OFFSETS: UpTo = UpTo(ApiKey::TxnOffsetCommit, 5);
 /// A transaction that is open for longer is aborted, where the program says no other time.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Why a transaction did not go on, and what helps.
+/// An error in a transaction. The variant determines how to recover.
 ///
 /// ```no_run
 /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
@@ -88,28 +92,31 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 ///         eprintln!("no money has moved, and the customer may try again: {why}");
 ///         transfers.abort().await
 ///     }
-///     // The transfer counts, or the service needs another producer.
+///     // Either the commit succeeded, or the producer must be replaced.
 ///     ended => ended,
 /// }
 /// # }
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransactionError {
-    /// The transaction can only be aborted; the producer goes on with the next one.
+    /// An abortable error. Abort the transaction; the producer can then begin another.
     Abort(ClientError),
-    /// The producer is over: another one has its transactional id, or nobody knows what became of the transaction. A new
-    /// producer of the same id begins once that is decided. [`ClientError::Misuse`] alone ends nothing: the call did nothing.
+    /// A fatal error: the producer was fenced, or the transaction's outcome is unknown. Create a new producer with
+    /// the same id, which waits until the outcome is decided.
+    ///
+    /// The exception is [`ClientError::Misuse`]: the call had no effect, and the producer remains usable.
     End(ClientError),
 }
 
 impl TransactionError {
-    /// Whether others have ended the producer: a later one has its transactional id, or its coordinator has aborted its
-    /// transaction, which took too long or was aborted by an operator. Where it happens again and again, two instances of a
-    /// program have the same id.
+    /// Returns whether the producer was fenced.
+    ///
+    /// Either a newer producer has the same transactional id, or the coordinator aborted the transaction after a
+    /// timeout or at an operator's request. Repeated fencing usually means that two instances share an id.
     ///
     /// ```
     /// # use ottla_client::{ClientError, ErrorCode, transaction::TransactionError};
-    /// // A metric counts these ends. Where it grows and grows, two instances of the service have the same id.
+    /// // Count fencing errors in a metric.
     /// let mut fenced = 0;
     /// let why = TransactionError::End(ClientError::Broker(ErrorCode::ProducerFenced, String::new()));
     /// if why.is_fenced() {
@@ -143,7 +150,7 @@ impl fmt::Display for TransactionError {
 impl std::error::Error for TransactionError {}
 
 impl From<ClientError> for TransactionError {
-    /// A call outside of any transaction has failed, or the program asks for what cannot be.
+    /// Wraps an error that occurred outside a transaction, or an invalid use of the API.
     fn from(why: ClientError) -> TransactionError {
         TransactionError::End(why)
     }
@@ -187,12 +194,12 @@ impl Identified {
     }
 }
 
-/// A producer whose records count by transactions.
+/// A producer that writes records in transactions.
 ///
 /// ```no_run
 /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
 /// # async fn sell(sales: &mut TransactionalProducer) -> Result<(), TransactionError> {
-/// // A customer gets a bill for each order, and for nothing else.
+/// // Write the order and its bill atomically.
 /// sales.begin()?;
 /// let order = sales.post(ProducerRecord::new("orders", "2 books")).await;
 /// let bill = sales.post(ProducerRecord::new("bills", "24.00")).await;
@@ -224,15 +231,17 @@ impl<E: Env> fmt::Debug for TransactionalProducer<E> {
 }
 
 impl<E: Env> TransactionalProducer<E> {
-    /// A producer of this transactional id. What others of the same id have left open is aborted, and they can write no more.
+    /// Creates a producer with this transactional id. Earlier producers with the same id are fenced, and their open
+    /// transaction is aborted.
     ///
     /// # Errors
-    /// The configuration forbids transactions, the cluster has none or those of an older protocol, or no coordinator answers.
+    /// The configuration is incompatible with transactions, the cluster supports no transactions or only the older
+    /// protocol, or no coordinator responds.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, producer::ProducerConfig, transaction::TransactionalProducer};
     /// # async fn start(client: Client, instance: u32) -> Result<(), ClientError> {
-    /// // Each instance of the service has an id of its own, and the same one after a restart.
+    /// // Each instance needs a unique id that is stable across restarts.
     /// let id = format!("billing-{instance}");
     /// let bills = TransactionalProducer::create(client, &id, ProducerConfig::default()).await?;
     /// # Ok(())
@@ -246,17 +255,19 @@ impl<E: Env> TransactionalProducer<E> {
         TransactionalProducer::create_with_timeout(client, id, config, TIMEOUT).await
     }
 
-    /// The same, with another `timeout` than 60 s (`transaction.timeout.ms`). A transaction that is open for longer is aborted by
-    /// its coordinator, and can no longer be committed. Readers of what is committed wait for each transaction.
+    /// Creates a producer with a transaction timeout other than the default of 60 s (`transaction.timeout.ms`).
+    ///
+    /// The coordinator aborts a transaction that stays open longer. An open transaction blocks `read_committed`
+    /// consumers of its partitions.
     ///
     /// # Errors
-    /// As [`create`](TransactionalProducer::create), or the brokers allow less.
+    /// The timeout exceeds the broker's maximum. See also [`create`](TransactionalProducer::create).
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{Client, ClientError, producer::ProducerConfig, transaction::TransactionalProducer};
     /// # async fn start(client: Client) -> Result<(), ClientError> {
-    /// // The import of a price list is one transaction, and takes some minutes.
+    /// // Allow ten minutes for a bulk import in one transaction.
     /// let timeout = Duration::from_secs(600);
     /// let config = ProducerConfig::default();
     /// let prices = TransactionalProducer::create_with_timeout(client, "price-import", config, timeout).await?;
@@ -304,13 +315,13 @@ impl<E: Env> TransactionalProducer<E> {
     /// Begins a transaction.
     ///
     /// # Errors
-    /// One is open.
+    /// A transaction is already open.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, transaction::{TransactionError, TransactionalProducer}};
     /// # async fn write_bill(_: &TransactionalProducer, _: &str) -> Result<(), ClientError> { Ok(()) }
     /// # async fn write_bills(bills: &mut TransactionalProducer) -> Result<(), TransactionError> {
-    /// // Each customer's bill is a transaction: one that fails takes no others with it.
+    /// // Use one transaction per customer, so that a failure affects only one bill.
     /// for customer in ["Ada", "Bob"] {
     ///     bills.begin()?;
     ///     match write_bill(bills, customer).await {
@@ -340,13 +351,15 @@ impl<E: Env> TransactionalProducer<E> {
         Err(ClientError::Misuse(why.into()))
     }
 
-    /// Takes a record of the open transaction. Nobody needs to wait until it is stored: a transaction of which a record was given up
-    /// cannot be committed. The first record of a topic waits until a broker has told that the topic is there.
+    /// Adds a record to the open transaction.
+    ///
+    /// There is no need to wait for an acknowledgement: if any record fails, the commit fails too. The first record
+    /// for a topic waits for that topic's metadata.
     ///
     /// ```no_run
     /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
     /// # async fn transfer(transfers: &mut TransactionalProducer) -> Result<(), TransactionError> {
-    /// // Money that leaves an account arrives in another one.
+    /// // Write the debit and the credit atomically.
     /// transfers.begin()?;
     /// transfers.send(ProducerRecord::new("debits", "Ada: 10")).await?;
     /// transfers.send(ProducerRecord::new("credits", "Bob: 10")).await?;
@@ -355,7 +368,7 @@ impl<E: Env> TransactionalProducer<E> {
     /// ```
     ///
     /// # Errors
-    /// The record is refused, or no transaction is open.
+    /// The record is rejected, or no transaction is open.
     pub async fn send(&self, record: ProducerRecord) -> Result<(), TransactionError> {
         self.needs_transaction(None).map_err(judged)?;
         self.producer
@@ -369,14 +382,14 @@ impl<E: Env> TransactionalProducer<E> {
         }
     }
 
-    /// The same with a receipt, which tells where the record is stored; it waits for no broker. A transaction of which a record
-    /// was refused cannot be committed either.
+    /// Adds a record to the open transaction without waiting for a broker, and returns a receipt for its partition
+    /// and offset. If the record is rejected, the transaction cannot be committed.
     ///
     /// ```no_run
     /// # use futures_util::future::try_join_all;
     /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
     /// # async fn order(orders: &mut TransactionalProducer, items: Vec<String>) -> Result<(), TransactionError> {
-    /// // Readers see an order with all its items, or nothing of it.
+    /// // `read_committed` consumers see all items of the order or none.
     /// let mut receipts = Vec::new();
     /// for item in items {
     ///     receipts.push(orders.post(ProducerRecord::new("items", item).with_key("order-12")).await);
@@ -396,8 +409,10 @@ impl<E: Env> TransactionalProducer<E> {
         receipt
     }
 
-    /// Commits offsets of a group with the transaction: those of the next records to be read. `member` says who has read them
-    /// ([`GroupConsumer::membership`](crate::group::GroupConsumer::membership)): one that has lost its partitions is refused.
+    /// Adds consumer offsets to the open transaction. Each offset is that of the next record to consume.
+    ///
+    /// `member` identifies the consumer (see [`GroupConsumer::membership`](crate::group::GroupConsumer::membership)).
+    /// The coordinator rejects a member that has lost its partitions.
     ///
     /// # Errors
     /// The offsets cannot be committed.
@@ -406,7 +421,7 @@ impl<E: Env> TransactionalProducer<E> {
     /// # use ottla_client::{group::{Commits, GroupConsumer}, producer::ProducerRecord};
     /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
     /// # async fn bill(orders: &mut GroupConsumer, bills: &mut TransactionalProducer) -> Result<(), TransactionError> {
-    /// // Each order gets one bill, also after a crash: the next run begins with the first order that has none.
+    /// // Each order gets exactly one bill. After a crash, the next run starts at the first unbilled order.
     /// for order in orders.poll().await? {
     ///     bills.begin()?;
     ///     bills.send(ProducerRecord::new("bills", order.value.unwrap_or_default())).await?;
@@ -469,15 +484,15 @@ impl<E: Env> TransactionalProducer<E> {
         Ok(())
     }
 
-    /// Commits the transaction: waits until all its records are stored, and then they count.
+    /// Waits until all records of the transaction are acknowledged, then commits it.
     ///
     /// # Errors
-    /// [`TransactionError::Abort`] if a record was given up; [`TransactionError::End`] if the outcome is not known.
+    /// [`TransactionError::Abort`] if a record failed, or [`TransactionError::End`] if the outcome is unknown.
     ///
     /// ```no_run
     /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
     /// # async fn sell(sales: &mut TransactionalProducer) -> Result<(), TransactionError> {
-    /// // The customer hears of the order once it counts.
+    /// // Confirm the order only after the commit.
     /// sales.commit().await?;
     /// println!("Your order is on its way.");
     /// # Ok(())
@@ -495,17 +510,18 @@ impl<E: Env> TransactionalProducer<E> {
         }
     }
 
-    /// Aborts the transaction: none of its records counts.
+    /// Aborts the transaction. `read_committed` consumers never see its records.
     ///
     /// # Errors
-    /// The producer is over; its transaction is aborted all the same, by the next one of its id or by time.
+    /// The producer is no longer usable. The transaction is still aborted, either by the next producer with the same
+    /// id or by its timeout.
     ///
     /// ```no_run
     /// # use ottla_client::{producer::ProducerRecord, transaction::{TransactionError, TransactionalProducer}};
     /// # async fn sell(sales: &mut TransactionalProducer, stock: u32) -> Result<(), TransactionError> {
     /// let order = sales.post(ProducerRecord::new("orders", "2 books")).await;
     /// if stock < 2 {
-    ///     // The books were sold meanwhile: the order never was.
+    ///     // Out of stock: discard the order.
     ///     return sales.abort().await;
     /// }
     /// # Ok(())

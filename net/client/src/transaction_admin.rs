@@ -1,9 +1,9 @@
-//! Transactions as an operator sees them: which are there, and what holds up readers (KIP-664).
+//! Admin calls to inspect transactions and abort hanging ones (KIP-664).
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
 //! # async fn example(client: &Client) -> Result<(), ClientError> {
-//! // Readers of bills stand still: an operator looks for a transaction that no coordinator knows.
+//! // Unblock consumers that are stuck at a hanging transaction.
 //! for hanging in client.hanging_transactions("bills", 0).await? {
 //!     client.abort_hanging(&hanging).await?;
 //! }
@@ -54,14 +54,15 @@ fn incomplete(why: &str) -> ClientError {
     )
 }
 
-/// An open transaction of a partition that no coordinator will end: readers of what is committed get nothing behind it.
+/// A hanging transaction: one that is open in a partition, but that no coordinator will complete. `read_committed`
+/// consumers cannot read past it.
 ///
 /// ```no_run
 /// # use ottla_client::{Client, ClientError, transaction_admin::Hanging};
 /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-/// // Receipts arrive no more, though payments are made. An operator looks for the offset at which readers stand still.
+/// // Find the offset at which consumers are blocked.
 /// for Hanging { topic, partition, from, producer, .. } in client.hanging_transactions("receipts", 0).await? {
-///     println!("{topic}-{partition} stands still at offset {from}, because of producer {producer}");
+///     println!("{topic}-{partition} is blocked at offset {from} by producer {producer}");
 /// }
 /// # Ok(())
 /// # }
@@ -72,26 +73,26 @@ pub struct Hanging {
     pub topic: String,
     /// The partition.
     pub partition: i32,
-    /// Where the transaction begins.
+    /// The transaction's first offset.
     pub from: i64,
     /// The producer's id.
     pub producer: i64,
     /// The producer's epoch.
     pub epoch: i32,
-    /// The epoch of the coordinator that the partition has heard of last.
+    /// The latest coordinator epoch that the partition has seen.
     pub coordinator_epoch: i32,
 }
 
 impl<E: Env> Client<E> {
-    /// The transactional ids of all coordinators.
+    /// Lists the transactional ids of all coordinators, with their states.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // Before a maintenance all cashiers should have ended their transactions.
+    /// // Check for open transactions before maintenance.
     /// for listed in client.list_transactions().await? {
     ///     if listed.transaction_state == "Ongoing" {
-    ///         println!("{} is at work", listed.transactional_id);
+    ///         println!("{} has an open transaction", listed.transactional_id);
     ///     }
     /// }
     /// # Ok(())
@@ -99,7 +100,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// A broker cannot be reached, or still reads its log, or a coordinator is missing: the list would be incomplete.
+    /// The list would be incomplete, because a broker is unreachable or a coordinator is loading or unavailable.
     pub async fn list_transactions(&self) -> Result<Vec<Listed>, ClientError> {
         let request = ListTransactionsRequest { duration_filter: -1, ..Default::default() };
         let before = self.coordinators().await?;
@@ -131,12 +132,12 @@ impl<E: Env> Client<E> {
         Ok(leaders)
     }
 
-    /// The state of a transactional id.
+    /// Describes the state of a transactional id.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, Env};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // A cashier seems to hang. The time since its transaction began tells more.
+    /// // Show how long the transaction has been open.
     /// let cashier = client.describe_transaction("cashier-1").await?;
     /// if cashier.transaction_state == "Ongoing" {
     ///     println!("for {} ms", client.env().wall().0 - cashier.transaction_start_time_ms);
@@ -159,12 +160,12 @@ impl<E: Env> Client<E> {
         check(state.error_code, Some(&state.transactional_id)).map(|()| state)
     }
 
-    /// The producers that have written to a partition.
+    /// Describes the producers that have written to a partition.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // Readers of committed receipts get none behind the first open transaction.
+    /// // `read_committed` consumers cannot read past the first open transaction.
     /// for producer in client.describe_producers("receipts", 0).await? {
     ///     if 0 <= producer.current_txn_start_offset {
     ///         println!("producer {} since offset {}", producer.producer_id, producer.current_txn_start_offset);
@@ -191,12 +192,12 @@ impl<E: Env> Client<E> {
         Ok(told.active_producers)
     }
 
-    /// The open transactions of a partition that no coordinator knows.
+    /// Finds a partition's open transactions that no coordinator knows about.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn watch(client: &Client) -> Result<(), ClientError> {
-    /// // An hourly check: such a transaction holds up the readers of receipts until an operator aborts it.
+    /// // Check periodically, because a hanging transaction blocks consumers until an operator aborts it.
     /// for partition in 0..client.partitions("receipts").await? {
     ///     let hanging = client.hanging_transactions("receipts", partition).await?;
     ///     println!("receipts-{partition}: {} transactions hang", hanging.len());
@@ -206,7 +207,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// A broker cannot be reached, or a coordinator is missing.
+    /// A broker is unreachable, or a coordinator is unavailable.
     pub async fn hanging_transactions(
         &self,
         topic: &str,
@@ -254,12 +255,12 @@ impl<E: Env> Client<E> {
         Ok(hanging.collect())
     }
 
-    /// Aborts an open transaction in its partition.
+    /// Aborts a hanging transaction by writing an abort marker to its partition.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError};
     /// # async fn free(client: &Client) -> Result<(), ClientError> {
-    /// // Readers of receipts stand still. The records of these transactions never count.
+    /// // `read_committed` consumers will skip the records of these transactions.
     /// for hanging in client.hanging_transactions("receipts", 0).await? {
     ///     client.abort_hanging(&hanging).await?;
     /// }
@@ -268,7 +269,7 @@ impl<E: Env> Client<E> {
     /// ```
     ///
     /// # Errors
-    /// The partition's leader refuses: a coordinator may have ended the transaction.
+    /// The partition's leader rejects the request, for example because a coordinator has completed the transaction.
     pub async fn abort_hanging(&self, hanging: &Hanging) -> Result<(), ClientError> {
         let (connection, _) = self.leader(&hanging.topic, hanging.partition).await?;
         let topic = WritableTxnMarkerTopic {

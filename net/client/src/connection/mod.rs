@@ -1,13 +1,13 @@
-//! One connection to a broker: requests are sent as they come, answers are matched by correlation id.
+//! A connection to one broker. Requests are pipelined, and responses are matched by correlation id.
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
 //! use ottla_client::{connection::Connection, messages::ApiKey};
 //!
 //! # async fn example(client: &Client) -> Result<(), ClientError> {
-//! // A probe asks one broker, and no other in its place.
+//! // Query one specific broker.
 //! let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
-//! println!("broker 2 takes Produce up to version {}", broker.version(ApiKey::Produce)?);
+//! println!("broker 2 supports Produce up to version {}", broker.version(ApiKey::Produce)?);
 //! # Ok(())
 //! # }
 //! ```
@@ -39,16 +39,19 @@ use tokio::sync::oneshot;
 use self::line::Line;
 use crate::{ClientConfig, ClientError, TokioEnv, soon::Soon};
 
-/// A connection to a broker. It lives until either side closes it, or nobody has it and all answers have come.
+/// A connection to a broker.
+///
+/// The connection stays open until either side closes it, or until it has been dropped and all pending responses have
+/// arrived.
 ///
 /// ```no_run
 /// # use ottla_client::{Client, ClientError, connection::Connection};
 /// use ottla_client::messages::{ApiKey, generated::metadata::{MetadataRequest, MetadataResponse}};
 /// # async fn probe(client: &Client) -> Result<(), ClientError> {
-/// // After an upgrade of broker 2 a script asks that one, and not any broker as a client does.
+/// // Ask broker 2 for its view of the cluster. `Client::call` could pick any broker.
 /// let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
-/// let told: MetadataResponse = broker.call(ApiKey::Metadata, &MetadataRequest::default()).await?;
-/// println!("broker 2 knows {} others", told.brokers.len().saturating_sub(1));
+/// let response: MetadataResponse = broker.call(ApiKey::Metadata, &MetadataRequest::default()).await?;
+/// println!("broker 2 knows {} others", response.brokers.len().saturating_sub(1));
 /// # Ok(())
 /// # }
 /// ```
@@ -81,21 +84,21 @@ impl<E: Env> Drop for Untaken<E> {
 pub(crate) type OpeningSoon<E> = Soon<Untaken<E>>;
 
 impl<E: Env> Connection<E> {
-    /// Connects, and learns what the broker serves.
+    /// Connects to a broker and fetches the API versions that it supports.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, connection::Connection};
     /// # async fn probe(client: &Client) {
-    /// // A load balancer asks whether this broker takes connections.
+    /// // A health check: does this broker accept connections?
     /// match Connection::open(client.env(), "broker-2:9092", client.config()).await {
     ///     Ok(broker) => broker.close(),
-    ///     Err(why) => println!("broker 2 gets no more clients: {why}"),
+    ///     Err(why) => println!("broker 2 is unreachable: {why}"),
     /// }
     /// # }
     /// ```
     ///
     /// # Errors
-    /// The broker cannot be reached within the request's time-out, or does not answer.
+    /// The broker is unreachable or does not respond within the request timeout.
     pub async fn open(
         env: &E,
         address: &str,
@@ -154,13 +157,13 @@ impl<E: Env> Connection<E> {
         Ok(())
     }
 
-    /// Whether either side has closed it.
+    /// Returns whether either side has closed the connection.
     ///
     /// ```no_run
     /// # use std::sync::Arc;
     /// # use ottla_client::{Client, ClientError, TokioEnv, connection::Connection};
     /// # async fn keep(client: &Client, broker: &mut Arc<Connection<TokioEnv>>) -> Result<(), ClientError> {
-    /// // A monitor keeps one connection to each broker. A broker that was restarted has closed its own.
+    /// // Reconnect after a broker restart.
     /// if broker.is_closed() {
     ///     *broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
     /// }
@@ -177,14 +180,14 @@ impl<E: Env> Connection<E> {
         !state.waiting.is_empty() && time <= self.0.env.now().since(state.owes_since)
     }
 
-    /// Closes it: whoever waits for an answer is told.
+    /// Closes the connection. Pending requests fail.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, connection::Connection};
     /// # async fn probe(client: &Client) -> Result<(), ClientError> {
     /// let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
-    /// println!("broker 2 answers");
-    /// // Clones that other tasks have are closed too, and their callers get an error.
+    /// println!("broker 2 is reachable");
+    /// // This also affects other tasks that share the connection.
     /// broker.close();
     /// # Ok(())
     /// # }
@@ -198,20 +201,20 @@ impl<E: Env> Connection<E> {
         self.0.finish();
     }
 
-    /// The latest version that both sides know.
+    /// Returns the highest version of an API that both the client and the broker support.
     ///
     /// ```no_run
     /// # use ottla_client::{TokioEnv, connection::Connection};
     /// use ottla_client::messages::ApiKey;
     /// # fn choose(broker: &Connection<TokioEnv>) {
-    /// // Workers may take the new protocol for groups once the brokers serve it.
+    /// // Use the new group protocol if the broker supports it.
     /// let protocol = if broker.version(ApiKey::ConsumerGroupHeartbeat).is_ok() { "consumer" } else { "classic" };
     /// println!("group.protocol={protocol}");
     /// # }
     /// ```
     ///
     /// # Errors
-    /// There is none.
+    /// The client and the broker have no version in common.
     pub fn version(&self, key: ApiKey) -> Result<i16, ClientError> {
         let ours = key.spec().versions;
         let theirs = self.0.versions.lock().expect(crate::NO_PANIC).get(&(key as i16)).copied();
@@ -225,16 +228,16 @@ impl<E: Env> Connection<E> {
         self.0.features.lock().expect(crate::NO_PANIC).get(name).copied().unwrap_or(0)
     }
 
-    /// Asks in the latest version.
+    /// Sends a request at the highest common version and waits for the response.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
     /// use ottla_client::messages::{ApiKey, generated::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse}};
     /// # async fn watch(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
-    /// // Each broker knows its own disks alone.
+    /// // Each broker reports only its own log directories.
     /// let request = DescribeLogDirsRequest::default();
-    /// let told: DescribeLogDirsResponse = broker.call(ApiKey::DescribeLogDirs, &request).await?;
-    /// for disk in &told.results {
+    /// let response: DescribeLogDirsResponse = broker.call(ApiKey::DescribeLogDirs, &request).await?;
+    /// for disk in &response.results {
     ///     println!("{} has {} bytes left", disk.log_dir, disk.usable_bytes);
     /// }
     /// # Ok(())
@@ -242,18 +245,18 @@ impl<E: Env> Connection<E> {
     /// ```
     ///
     /// # Errors
-    /// There is no such version, or no answer.
+    /// There is no common version, or no response arrives.
     pub async fn call<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
         self.call_version(key, self.version(key)?, request).await
     }
 
-    /// Asks in one version.
+    /// Sends a request at the given version and waits for the response.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
     /// use ottla_client::messages::{ApiKey, generated::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse}};
     /// # async fn find(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
-    /// // Later versions than 3 ask for several groups at once, and answer in another field.
+    /// // Versions above 3 look up several groups at once and use different fields.
     /// let request = FindCoordinatorRequest { key: "billing".into(), ..Default::default() };
     /// let found: FindCoordinatorResponse = broker.call_version(ApiKey::FindCoordinator, 3, &request).await?;
     /// println!("billing is coordinated by {}:{}", found.host, found.port);
@@ -262,7 +265,7 @@ impl<E: Env> Connection<E> {
     /// ```
     ///
     /// # Errors
-    /// There is no answer.
+    /// No response arrives.
     pub async fn call_version<Q: Message, A: Message>(
         &self,
         key: ApiKey,
@@ -272,25 +275,26 @@ impl<E: Env> Connection<E> {
         self.call_within(key, version, request, self.0.config.request_timeout).await
     }
 
-    /// Asks, and waits for at most `within` once the network has taken the request; then the connection is closed, for answers
-    /// come in order.
+    /// Sends a request and waits up to `within` for the response, counted from when the request has been written.
+    ///
+    /// A timeout closes the connection, because responses arrive in order and later ones would be blocked too.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
     /// use ottla_client::messages::{ApiKey, generated::metadata::{MetadataRequest, MetadataResponse}};
     /// # async fn probe(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
-    /// // A broker that needs more than two seconds for its metadata is reported.
+    /// // Fail if the broker takes more than two seconds.
     /// let (version, request) = (broker.version(ApiKey::Metadata)?, MetadataRequest::default());
     /// let within = Duration::from_secs(2);
-    /// let told: MetadataResponse = broker.call_within(ApiKey::Metadata, version, &request, within).await?;
-    /// println!("{} brokers are up", told.brokers.len());
+    /// let response: MetadataResponse = broker.call_within(ApiKey::Metadata, version, &request, within).await?;
+    /// println!("{} brokers are up", response.brokers.len());
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// There is no answer in time.
+    /// No response arrives in time.
     pub async fn call_within<Q: Message, A: Message>(
         &self,
         key: ApiKey,
@@ -317,26 +321,28 @@ impl<E: Env> Connection<E> {
         }
     }
 
-    /// Asks, and waits for at most `within`, but no longer than `silence` after the last byte that arrived: an answer may
-    /// take long over a slow link, while nothing at all comes over one that is dead. Then the connection is closed.
+    /// Sends a request with both an overall timeout (`within`) and an idle timeout (`silence`).
+    ///
+    /// The idle timeout restarts with every byte received, which distinguishes a slow link from a dead one. Either
+    /// timeout closes the connection.
     ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
     /// use ottla_client::messages::{ApiKey, generated::metadata::{MetadataRequest, MetadataResponse}};
     /// # async fn list(broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
-    /// // A ship asks for all topics by satellite: the answer may take five minutes, with no silence longer than ten seconds.
+    /// // On a slow link, allow five minutes in total but only ten seconds without data.
     /// let api = (ApiKey::Metadata, broker.version(ApiKey::Metadata)?);
     /// let (silence, within) = (Duration::from_secs(10), Duration::from_secs(300));
     /// let request = MetadataRequest { topics: None, ..Default::default() };
-    /// let told: MetadataResponse = broker.call_while_heard(api, &request, silence, within).await?;
-    /// println!("{} topics", told.topics.len());
+    /// let response: MetadataResponse = broker.call_while_heard(api, &request, silence, within).await?;
+    /// println!("{} topics", response.topics.len());
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// There is no answer in time, or a silence.
+    /// Either timeout expires, or the connection closes.
     pub async fn call_while_heard<Q: Message, A: Message>(
         &self,
         (key, version): (ApiKey, i16),
@@ -358,13 +364,13 @@ impl<E: Env> Connection<E> {
         }
     }
 
-    /// Sends a request; the receiver gets the answer's frame, where one is expected.
+    /// Queues a request without waiting. If a response is expected, returns a receiver for its raw frame.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, Env, TokioEnv, connection::Connection};
     /// use ottla_client::messages::{ApiKey, generated::metadata::MetadataRequest};
     /// # async fn measure(env: &TokioEnv, broker: &Connection<TokioEnv>) -> Result<(), ClientError> {
-    /// // A probe measures how long a broker takes, and does not read the answer.
+    /// // Measure the round trip without decoding the response.
     /// let (version, began) = (broker.version(ApiKey::Metadata)?, env.now());
     /// if let Some(answer) = broker.post(ApiKey::Metadata, version, &MetadataRequest::default(), true)? {
     ///     answer.await.map_err(|_| ClientError::Disconnected)?;
@@ -417,13 +423,14 @@ impl<E: Env> Connection<E> {
         Ok(waiting)
     }
 
-    /// Waits until the network has taken everything that was posted before. For requests without an answer.
+    /// Waits until all previously posted requests have been written to the socket. Use this for requests that get no
+    /// response.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, TokioEnv, connection::Connection};
     /// use ottla_client::messages::{ApiKey, generated::produce::ProduceRequest};
     /// # async fn send(broker: &Connection<TokioEnv>, readings: &ProduceRequest) -> Result<(), ClientError> {
-    /// // A sensor sends its readings with acks=0, and switches its radio off once they are on their way.
+    /// // With acks=0, the write is the only event to wait for.
     /// broker.post(ApiKey::Produce, broker.version(ApiKey::Produce)?, readings, false)?;
     /// broker.written().await?;
     /// println!("the radio may be switched off");
@@ -432,7 +439,7 @@ impl<E: Env> Connection<E> {
     /// ```
     ///
     /// # Errors
-    /// The connection was closed before.
+    /// The connection closed before the requests were written.
     pub async fn written(&self) -> Result<(), ClientError> {
         let given = self.0.state().given;
         loop {

@@ -13,11 +13,11 @@ use ottla_net::{messages::generated::fetch::response::AbortedTransaction, wire::
 use super::At;
 use crate::ClientError;
 
-/// A record as it was stored.
+/// A record read from a partition.
 ///
 /// ```
 /// # use ottla_client::consumer::ConsumerRecord;
-/// // An account's history has a line for each payment.
+/// // Format a record with its topic, partition and offset.
 /// fn line(payment: &ConsumerRecord) -> String {
 ///     let text = String::from_utf8_lossy(payment.value.as_deref().unwrap_or_default());
 ///     format!("{}-{}-{}: {text}", payment.topic, payment.partition, payment.offset)
@@ -35,20 +35,20 @@ pub struct ConsumerRecord {
     pub partition: i32,
     /// The offset.
     pub offset: i64,
-    /// The epoch of the leader that appended it.
+    /// The epoch of the leader that appended the record.
     pub leader_epoch: i32,
-    /// Milliseconds since 1970.
+    /// The timestamp, in milliseconds since the Unix epoch.
     pub timestamp: i64,
     /// The key.
     pub key: Option<Bytes>,
-    /// The value.
+    /// The value, or `None` for a tombstone.
     pub value: Option<Bytes>,
     /// The headers.
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
 impl ConsumerRecord {
-    /// The place that a group commits once it is done up to this record: the partition, and the offset of the next one.
+    /// Returns what to commit after processing this record: its topic and partition, and its offset plus one.
     ///
     /// ```
     /// # use ottla_client::{consumer::ConsumerRecord, group::Commits};
@@ -66,7 +66,7 @@ impl ConsumerRecord {
 /// ```
 /// use ottla_client::consumer::Position;
 ///
-/// // The user of a tool says `--from start`, `--from end` or `--from 1042`.
+/// // Parse `--from start`, `--from end` or `--from 1042`.
 /// let position = |from: &str| match from {
 ///     "start" => Some(Position::Earliest),
 ///     "end" => Some(Position::Latest),
@@ -76,13 +76,13 @@ impl ConsumerRecord {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Position {
-    /// The first record that is kept.
+    /// The oldest retained record.
     Earliest,
-    /// Behind the last record.
+    /// The end of the partition, so that only new records are read.
     Latest,
     /// The given offset.
     Offset(i64),
-    /// The first record at or after this time, in milliseconds since 1970.
+    /// The first record at or after this time, in milliseconds since the Unix epoch.
     Timestamp(i64),
 }
 

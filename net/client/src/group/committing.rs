@@ -83,17 +83,17 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// Commits offsets that the program chooses. Tries again for as long as a request may take.
+    /// Commits the given offsets, retrying until the request timeout expires.
     ///
     /// # Errors
-    /// A partition is not the member's, or as those of [`GroupConsumer::commit`].
+    /// A partition is not assigned to this member. See also [`GroupConsumer::commit`].
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::{Commits, GroupConsumer}};
     /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
     /// for order in packer.poll().await? {
     ///     println!("packed: {:?}", order.value);
-    ///     // Parcels are dear: after a crash at most one is packed again.
+    ///     // Commit after each record, so that a crash repeats at most one.
     ///     let next = Commits::from([((order.topic.to_string(), order.partition), order.offset + 1)]);
     ///     packer.commit_offsets(&next).await?;
     /// }
@@ -128,12 +128,13 @@ impl<E: Env> GroupConsumer<E> {
         self.commit_at_places(places).await
     }
 
-    /// Commits the position of every partition: what polls have returned is done. Tries again for as long as a request may take
-    /// ([`ClientConfig::request_timeout`](crate::ClientConfig)).
+    /// Commits the current position of every assigned partition, marking all polled records as processed.
+    ///
+    /// Retries until [`ClientConfig::request_timeout`](crate::ClientConfig) expires.
     ///
     /// # Errors
-    /// The coordinator cannot be reached, a rebalance outlasts that time, or the member has lost its place: others may have its
-    /// partitions. The next polls tell what is still the member's.
+    /// The coordinator is unreachable, a rebalance outlasts the timeout, or the member was removed from the group.
+    /// Other members may now own its partitions; later polls update the assignment.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
@@ -141,7 +142,7 @@ impl<E: Env> GroupConsumer<E> {
     /// for order in packer.poll().await? {
     ///     println!("packed: {:?}", order.value);
     /// }
-    /// // An order that is not committed comes again after a crash: the commit is the last step.
+    /// // Commit after processing: uncommitted records are delivered again after a crash.
     /// packer.commit().await?;
     /// # Ok(())
     /// # }

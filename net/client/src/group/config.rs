@@ -7,80 +7,81 @@ use crate::{
     consumer::{ConsumerConfig, Position},
 };
 
-/// How members and coordinator agree on who reads what.
+/// The rebalance protocol (`group.protocol`).
 ///
 /// ```
 /// use ottla_client::group::{GroupConfig, Protocol};
 ///
-/// // Fifty workers share the orders. With this protocol they do not all stop whenever one of them starts or ends.
+/// // In a large group, avoid stopping every member whenever one joins or leaves.
 /// let protocol = Protocol::Consumer;
 /// let config = GroupConfig { protocol, ..GroupConfig::new("workers", &["orders"]) };
 /// assert_ne!(config.protocol, Protocol::default());
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
-    /// One of the members assigns; all stop for it.
+    /// The group leader computes the assignment, and all members stop consuming during a rebalance.
     #[default]
     Classic,
-    /// The coordinator assigns; each gives up only what goes to another.
+    /// The coordinator computes the assignment, and revokes only the partitions that change owner (KIP-848).
     Consumer,
 }
 
-/// How a member behaves.
+/// Configuration of a group consumer.
 ///
 /// ```
 /// use ottla_client::{consumer::Position, group::GroupConfig};
 ///
-/// // A server that is restarted as `dashboard-0` within the session gets the same partitions back.
+/// // A static member keeps its partitions if it restarts within the session timeout.
 /// let instance = Some("dashboard-0".into());
-/// // Dashboards show what happens now: a new group begins with the next page view.
+/// // Without committed offsets, read only new records.
 /// let from = Position::Latest;
 /// let config = GroupConfig { instance, from, ..GroupConfig::new("dashboards", &["page-views"]) };
 /// assert_eq!(config.session_timeout.as_secs(), 45);
 /// ```
 #[derive(Clone, Debug)]
 pub struct GroupConfig {
-    /// The group.
+    /// The group id (`group.id`).
     pub group: String,
-    /// The topics that it reads. Partitions that are added later are found within 5 minutes, and within seconds with
+    /// The topics to subscribe to. New partitions are discovered within 5 minutes, or within seconds with
     /// [`Protocol::Consumer`].
     pub topics: Vec<String>,
-    /// A regular expression: the member also reads every topic whose whole name it matches. Only with the
-    /// consumer protocol.
+    /// A regular expression. The member also subscribes to every topic whose entire name matches. Requires
+    /// [`Protocol::Consumer`].
     pub pattern: Option<String>,
-    /// The protocol.
+    /// The rebalance protocol.
     pub protocol: Protocol,
-    /// `group.instance.id`: a member that comes back under it within its session keeps its partitions. With
-    /// [`Protocol::Consumer`] one that ended without leaving comes back once its session is over.
+    /// The static member id (`group.instance.id`). A member that rejoins with the same id within the session timeout
+    /// keeps its partitions. With [`Protocol::Consumer`], a member that exited without leaving can rejoin only after
+    /// its old session has expired.
     pub instance: Option<String>,
-    /// How the leader shares out, with the classic protocol.
+    /// The assignment strategy for the classic protocol.
     pub assignor: Assignor,
-    /// The coordinator's assignor that it wants, with the consumer protocol; `None` leaves it to the coordinator.
+    /// The server-side assignor for the consumer protocol. `None` lets the coordinator choose.
     pub remote_assignor: Option<String>,
-    /// After so long without a heartbeat the group gives a member up, with the classic protocol; with the other one the
-    /// coordinator has that time.
+    /// How long the coordinator waits for a heartbeat before it removes the member. Applies to the classic protocol;
+    /// with the consumer protocol, the coordinator sets the timeout.
     pub session_timeout: Duration,
-    /// The longest time between two polls, and the longest that a rebalance waits for the member.
+    /// The maximum time between polls, and how long a rebalance waits for this member (`max.poll.interval.ms`).
     pub rebalance_timeout: Duration,
-    /// Time between two heartbeats, a third of the session at most; with the consumer protocol the coordinator says it, and this
-    /// is the longest.
+    /// The time between heartbeats, capped at a third of the session timeout. With the consumer protocol, the
+    /// coordinator sets the interval and this is an upper bound.
     pub heartbeat_interval: Duration,
-    /// Time between two automatic commits of what earlier polls returned; `None` leaves commits to the caller.
+    /// How often to commit the offsets of records returned by earlier polls. `None` disables auto-commit.
     pub auto_commit: Option<Duration>,
-    /// Where a partition begins for which nothing was committed. Partitions that are added to a topic while the member reads it
-    /// begin at their first record.
+    /// Where to start in a partition that has no committed offset (`auto.offset.reset`). Partitions added while the
+    /// member is consuming the topic always start at their first record.
     pub from: Position,
-    /// How it fetches.
+    /// The fetch settings.
     pub fetch: ConsumerConfig,
 }
 
 impl GroupConfig {
-    /// A member with the defaults of Kafka's clients: a session of 45 s, 5 minutes between two polls, a commit every 5 s. It begins
-    /// at the earliest records.
+    /// Creates a configuration with Kafka's default timings: a 45 s session timeout, at most 5 minutes between polls,
+    /// and auto-commit every 5 s. Partitions without a committed offset start at the earliest record.
     ///
     /// ```
     /// # use ottla_client::group::GroupConfig;
-    /// // Parcels are packed for orders and for exchanges. An order counts as packed once the program says so.
+    /// // Subscribe to two topics and commit manually.
     /// let mut config = GroupConfig::new("packers", &["orders", "exchanges"]);
     /// config.auto_commit = None;
     /// assert_eq!(config.topics.len(), 2);
@@ -104,12 +105,12 @@ impl GroupConfig {
     }
 }
 
-/// A change of a member's partitions.
+/// A change to a member's assignment.
 ///
 /// ```
 /// # use std::collections::BTreeMap;
 /// # use ottla_client::{assignor::Partitions, group::Change};
-/// // A service keeps the stock of each partition in memory, and forgets what is another member's to count.
+/// // Drop the in-memory state of partitions that this member no longer owns.
 /// let mut stock = BTreeMap::from([(("parcels".to_owned(), 0), 12), (("parcels".to_owned(), 1), 7)]);
 /// let mut on_change = |change: Change<'_>| {
 ///     if let Change::Revoked(gone) | Change::Lost(gone) = change {
@@ -121,31 +122,30 @@ impl GroupConfig {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change<'a> {
-    /// The partitions are the member's own from now on.
+    /// The partitions have been assigned to this member.
     Assigned(&'a Partitions),
-    /// The member gives the partitions up, for others to take. An automatic commit, if configured, comes
-    /// before.
+    /// The partitions are being revoked. If auto-commit is enabled, their offsets are committed first.
     Revoked(&'a Partitions),
-    /// The member has lost the partitions: others may have them already.
+    /// The partitions were lost without an orderly revocation. Other members may already own them.
     Lost(&'a Partitions),
 }
 
-/// Called at every change of a member's partitions.
+/// A rebalance listener, called whenever the member's assignment changes.
 ///
 /// ```
 /// let logs: ottla_client::group::Listener = Box::new(|change| println!("{change:?}"));
 /// ```
 pub type Listener = Box<dyn FnMut(Change<'_>) + Send>;
 
-/// Offsets to commit, each behind the last record that is done, by topic and partition.
+/// Offsets to commit, by topic and partition. Each is the offset of the last processed record plus one.
 ///
 /// ```
-/// // Order 41 is done.
+/// // The record at offset 41 has been processed.
 /// let done = ottla_client::group::Commits::from([(("orders".into(), 0), 42)]);
 /// ```
 pub type Commits = BTreeMap<(String, i32), i64>;
 
-/// Says how far a member's partitions are done that it is about to give up.
+/// A callback that returns the offsets to commit for partitions that are about to be revoked.
 ///
 /// ```
 /// # use ottla_client::group::{Commits, Finish};
@@ -153,12 +153,12 @@ pub type Commits = BTreeMap<(String, i32), i64>;
 /// ```
 pub type Finish = Box<dyn FnMut(&Partitions) -> Commits + Send>;
 
-/// A member as its group knows it.
+/// A member's identity in its group, like `ConsumerGroupMetadata` in the Java client.
 ///
 /// ```no_run
 /// # use ottla_client::{ClientError, group::GroupConsumer};
 /// # async fn work(worker: &mut GroupConsumer) -> Result<(), ClientError> {
-/// // Each line of the log says who has done the work, and when in the life of the group.
+/// // Log which member processed the records, and in which generation.
 /// let orders = worker.poll().await?;
 /// let by = worker.membership();
 /// println!("{} orders, group {}, member {}, generation {}", orders.len(), by.group, by.member, by.generation);
@@ -167,24 +167,24 @@ pub type Finish = Box<dyn FnMut(&Partitions) -> Commits + Send>;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
-    /// The group.
+    /// The group id.
     pub group: String,
     /// The member's id.
     pub member: String,
-    /// The generation that it is in, or its member epoch.
+    /// The generation (classic protocol) or member epoch (consumer protocol).
     pub generation: i32,
-    /// Its `group.instance.id`.
+    /// The member's `group.instance.id`.
     pub instance: Option<String>,
 }
 
 impl Membership {
-    /// Stands for a program that reads partitions of its own choice, and keeps its offsets under this name.
+    /// Creates the identity of a consumer that assigns partitions manually and uses `group` only to store offsets.
     ///
     /// ```no_run
     /// # use ottla_client::{group::{Commits, Membership}, producer::ProducerRecord};
     /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
     /// # async fn report(reports: &mut TransactionalProducer, sum: String, next: i64) -> Result<(), TransactionError> {
-    /// // A nightly report reads one partition, which no group shares out. The next run begins at `Client::stable_offsets`.
+    /// // A nightly job commits without joining the group. Its next run starts at `Client::stable_offsets`.
     /// reports.begin()?;
     /// reports.send(ProducerRecord::new("reports", sum)).await?;
     /// let read = Commits::from([(("payments".to_owned(), 0), next)]);

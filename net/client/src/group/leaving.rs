@@ -6,19 +6,21 @@ use super::{GroupConfig, GroupConsumer, Protocol, classic, committing::Tries, in
 use crate::{Client, ClientError, coordinator::Coordinator};
 
 impl<E: Env> GroupConsumer<E> {
-    /// Leaves the group: what was done is committed if commits are automatic, or if the program says how far that is
-    /// ([`before_revocation`](GroupConsumer::before_revocation)). A static member stays in the group
-    /// until its session ends, and may come back.
+    /// Leaves the group.
+    ///
+    /// Offsets are committed first if auto-commit is enabled or a
+    /// [`before_revocation`](GroupConsumer::before_revocation) callback is set. A static member stays in the group
+    /// until its session expires, so that it can rejoin.
     ///
     /// # Errors
-    /// The coordinator cannot be reached, or refuses: the session ends by time.
+    /// The coordinator is unreachable or rejects the request. The member is then removed when its session expires.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(mut packer: GroupConsumer) -> Result<(), ClientError> {
     /// let orders = packer.poll().await?;
     /// println!("packed: {}", orders.len());
-    /// // The shift ends: what is packed is committed, and others read on without a pause.
+    /// // Commit and hand the partitions over without waiting for the session timeout.
     /// packer.leave().await?;
     /// # Ok(())
     /// # }
@@ -27,17 +29,17 @@ impl<E: Env> GroupConsumer<E> {
         self.leave_and(true).await
     }
 
-    /// The same without a commit: the records that it was given last are another member's to read again.
+    /// Leaves the group without committing. The next owner of each partition receives the uncommitted records again.
     ///
     /// # Errors
-    /// As [`GroupConsumer::leave`].
+    /// See [`GroupConsumer::leave`].
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(mut packer: GroupConsumer, is_printer_broken: bool) -> Result<(), ClientError> {
     /// let orders = packer.poll().await?;
     /// if is_printer_broken {
-    ///     // Another packer gets these orders.
+    ///     // Let another member process these orders.
     ///     return packer.leave_uncommitted().await;
     /// }
     /// # Ok(())

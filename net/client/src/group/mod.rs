@@ -1,21 +1,21 @@
-//! The group consumer: it shares topics with the other members of its group, by the classic protocol or by the
+//! A consumer that shares partitions with the other members of its group, using either the classic protocol or the
 //! consumer protocol (KIP-848).
 //!
 //! ```text
-//! poll ─► join ─► its partitions ─► positions ─► fetch, fetch, ...
-//!          ▲                                      │  the coordinator says: rebalance, or: who are you?
-//!          └────────── commit, give up ◄──────────┘
+//! poll ─► join ─► get assignment ─► positions ─► fetch, fetch, ...
+//!          ▲                                      │  rebalance, or unknown member id
+//!          └────────── commit, revoke ◄───────────┘
 //! ```
 //!
-//! [`GroupConsumer::poll`] does all the work: rebalances, automatic commits, heartbeats. Between two polls a task of its own
-//! keeps the member's place, for as long as a rebalance may take.
+//! [`GroupConsumer::poll`] drives rebalances, auto-commits and heartbeats. Between polls, a background task
+//! sends heartbeats for up to [`GroupConfig::rebalance_timeout`].
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
 //! use ottla_client::group::GroupConsumer;
 //!
 //! # async fn example(client: Client) -> Result<(), ClientError> {
-//! // Each order goes to one of the packers. What a poll has given is committed within a later poll, or by `leave`.
+//! // Each order goes to one member. Polled records are committed by a later poll, or by `leave`.
 //! let mut orders = GroupConsumer::join(client, "packers", &["orders"]);
 //! for order in orders.poll().await? {
 //!     println!("pack {:?}", order.value);
@@ -55,9 +55,11 @@ use crate::{
     metadata::about,
 };
 
-/// A member of a group. Each of its futures may be dropped at any time, as `select!` does. A member that is dropped leaves its
-/// group, if the program goes on long enough to say so: at the end of `main` call [`leave`](GroupConsumer::leave), or the others
-/// wait for its session.
+/// A member of a consumer group.
+///
+/// All methods are cancel-safe, so they can be used in `select!`. A dropped consumer leaves its group in the
+/// background, provided that the program keeps running. Call [`leave`](GroupConsumer::leave) before `main` returns,
+/// or the other members must wait for the session timeout.
 ///
 /// ```no_run
 /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
@@ -69,7 +71,7 @@ use crate::{
 ///         _ = &mut stop => break,
 ///     }
 /// }
-/// // The other mailers go on with its orders at once.
+/// // Let the other members take over immediately.
 /// mailer.leave().await
 /// # }
 /// ```
@@ -137,12 +139,12 @@ impl<E: Env> fmt::Debug for GroupConsumer<E> {
 }
 
 impl<E: Env> GroupConsumer<E> {
-    /// A member that joins with its first poll.
+    /// Creates a consumer with a rebalance listener. It joins the group on the first poll.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, group::{GroupConfig, GroupConsumer}};
     /// # async fn pack(client: Client) -> Result<(), ClientError> {
-    /// // An order is committed once its parcel is packed, and the log tells who packs what.
+    /// // Commit manually, and log every assignment change.
     /// let config = GroupConfig { auto_commit: None, ..GroupConfig::new("packers", &["orders"]) };
     /// let mut packer = GroupConsumer::new(client, config, Box::new(|change| println!("{change:?}")));
     /// loop {
@@ -198,12 +200,12 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// A member without a listener, and with the defaults of Kafka's clients.
+    /// Creates a consumer with the defaults of [`GroupConfig::new`]. It joins the group on the first poll.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
     /// # async fn count(client: Client) -> Result<(), ClientError> {
-    /// // Each instance of a web site's statistics counts a part of the page views.
+    /// // Each instance counts the page views in its own partitions.
     /// let mut statistics = GroupConsumer::join(client, "statistics", &["page-views"]);
     /// let mut count = 0;
     /// loop {
@@ -216,12 +218,12 @@ impl<E: Env> GroupConsumer<E> {
         GroupConsumer::new(client, GroupConfig::new(group, topics), Box::new(|_| {}))
     }
 
-    /// The same with a configuration.
+    /// Creates a consumer with the given configuration and no rebalance listener.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, group::{GroupConfig, GroupConsumer}};
     /// # async fn count(client: Client) -> Result<(), ClientError> {
-    /// // Statistics begin today, whatever the topic has of earlier days.
+    /// // A new group skips the existing records.
     /// let from = ottla_client::consumer::Position::Latest;
     /// let config = GroupConfig { from, ..GroupConfig::new("statistics", &["page-views"]) };
     /// let mut statistics = GroupConsumer::with(client, config);
@@ -233,7 +235,7 @@ impl<E: Env> GroupConsumer<E> {
         GroupConsumer::new(client, config, Box::new(|_| {}))
     }
 
-    /// From now on reads these topics, and gives up what is of no other.
+    /// Replaces the subscribed topics. Partitions of topics that are no longer subscribed are revoked.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
@@ -256,14 +258,16 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// From now on `finish` says, before the member gives partitions up, how far they are done: that is committed first, so that
-    /// their next reader begins there. It is asked again if a poll was dropped before the commit was answered.
+    /// Sets a callback that returns the offsets to commit before partitions are revoked.
+    ///
+    /// The next owner starts at those offsets. `finish` is called again if a poll is cancelled before the commit is
+    /// acknowledged.
     ///
     /// ```no_run
     /// # use std::sync::{Arc, Mutex};
     /// # use ottla_client::group::{Commits, GroupConsumer};
     /// # fn begin(packer: &mut GroupConsumer) {
-    /// // Tasks pack the parcels, and note here how far each partition is done.
+    /// // Worker tasks record their progress in this map.
     /// let packed = Arc::new(Mutex::new(Commits::new()));
     /// let noted = packed.clone();
     /// packer.before_revocation(move |partitions| {
@@ -277,15 +281,16 @@ impl<E: Env> GroupConsumer<E> {
         self.finish = Some(Box::new(finish));
     }
 
-    /// The member's place in its group now: a transaction commits offsets in its name. A transaction over several polls keeps the
-    /// membership of its first one.
+    /// Returns the member's current identity, for committing offsets in a transaction.
+    ///
+    /// A transaction that spans several polls must use the membership from its first poll.
     ///
     /// ```no_run
     /// # use ottla_client::group::{Commits, GroupConsumer};
     /// # use ottla_client::transaction::{TransactionError, TransactionalProducer};
     /// # async fn bill(bills: &mut TransactionalProducer, orders: &GroupConsumer, read: &Commits)
     /// # -> Result<(), TransactionError> {
-    /// // If another member has the partitions by now, the bills are not written twice: the transaction fails.
+    /// // If another member now owns the partitions, the transaction fails instead of writing duplicates.
     /// bills.send_offsets(&orders.membership(), read).await?;
     /// bills.commit().await?;
     /// # Ok(())
@@ -300,13 +305,13 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// From now on gives only records that count: those of open and aborted transactions are left out.
+    /// Switches to `isolation.level=read_committed`: records of open and aborted transactions are not returned.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
     /// # async fn notify(client: Client) -> Result<(), ClientError> {
     /// let mut notifier = GroupConsumer::join(client, "notifiers", &["transfers"]);
-    /// // Customers get no message about a transfer that was aborted.
+    /// // Do not notify customers of aborted transfers.
     /// notifier.read_committed();
     /// loop {
     ///     for transfer in notifier.poll().await? {
@@ -319,7 +324,8 @@ impl<E: Env> GroupConsumer<E> {
         self.consumer.read_committed();
     }
 
-    /// Returns the member's id. With [`Protocol::Classic`] the coordinator gives it: it is empty before the member has joined.
+    /// Returns the member id. With [`Protocol::Classic`] the coordinator assigns it, so it is empty until the member
+    /// joins.
     ///
     /// ```
     /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
@@ -337,8 +343,8 @@ impl<E: Env> GroupConsumer<E> {
         &self.member
     }
 
-    /// The generation that it was in last, or its member epoch; -1 if it was in none. [`is_in`](GroupConsumer::is_in) tells whether
-    /// it still is.
+    /// Returns the most recent generation or member epoch, or -1 if the member has not joined yet. Use
+    /// [`is_in`](GroupConsumer::is_in) to check whether it is still current.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
@@ -355,12 +361,13 @@ impl<E: Env> GroupConsumer<E> {
         self.generation
     }
 
-    /// Whether it is in a generation; while the group rebalances it is in none.
+    /// Returns whether the member belongs to a generation of its group. This is false while it rejoins in a
+    /// rebalance.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn test(dashboard: &mut GroupConsumer) -> Result<(), ClientError> {
-    /// // The dashboard begins at the end of its topic: a test views no page before the dashboard has its place.
+    /// // This consumer starts at the latest offset, so wait until it has joined before producing test records.
     /// while !dashboard.is_in() {
     ///     dashboard.poll().await?;
     /// }
@@ -388,14 +395,16 @@ impl<E: Env> GroupConsumer<E> {
         self.trouble = trouble;
     }
 
-    /// The failure of its last poll that is tried again: no broker answers, say, or one of its topics is missing. Such
-    /// trouble is no error of `poll` or of the stream; after 10 s it is also logged as a warning.
+    /// Returns the retriable error of the last poll, such as an unreachable broker or a missing topic.
+    ///
+    /// `poll` and the stream retry these errors instead of returning them. An error that persists for 10 s is also
+    /// logged as a warning.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
     /// let orders = packer.poll().await?;
-    /// // A quiet night is no trouble, and a missing topic is.
+    /// // Distinguish an idle topic from a failure.
     /// if let Some(why) = packer.trouble() {
     ///     eprintln!("no orders come in: {why}");
     /// }
@@ -406,12 +415,12 @@ impl<E: Env> GroupConsumer<E> {
         self.trouble.as_ref()
     }
 
-    /// Returns the member's partitions.
+    /// Returns the partitions assigned to this member.
     ///
     /// ```no_run
     /// # use ottla_client::group::GroupConsumer;
     /// # fn report(packer: &GroupConsumer) {
-    /// // The status page shows how far this member is behind.
+    /// // Show the lag of each assigned partition.
     /// for (topic, partitions) in packer.assignment() {
     ///     for partition in partitions {
     ///         println!("{topic}-{partition}: {:?}", packer.lag(topic, *partition));
@@ -423,18 +432,20 @@ impl<E: Env> GroupConsumer<E> {
         &self.assigned
     }
 
-    /// The next records, all that one fetch has brought: [`poll_up_to`](GroupConsumer::poll_up_to) gives fewer. Those of earlier
-    /// polls count as done: automatic commits cover them. Empty if none came within the configured wait, while the group
-    /// rebalances, and while something fails that the next poll tries again: see [`trouble`](GroupConsumer::trouble).
+    /// Returns all records of the next fetch. Use [`poll_up_to`](GroupConsumer::poll_up_to) to limit their number.
+    ///
+    /// Polling marks the records of earlier polls as processed, so auto-commit may commit them. The result is empty
+    /// if no records arrive within the configured wait, during a rebalance, or after a retriable error (see
+    /// [`trouble`](GroupConsumer::trouble)).
     ///
     /// # Errors
-    /// Another try does not help: the group refuses the member, or a partition cannot be read.
+    /// A non-retriable error occurs: the group rejects the member, or a partition cannot be read.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(mailer: &mut GroupConsumer) -> Result<(), ClientError> {
     /// loop {
-    ///     // Each poll also says that the mails of the last one are sent: automatic commits cover them.
+    ///     // Finish these records before polling again, because the next poll may commit them.
     ///     for order in mailer.poll().await? {
     ///         println!("mail to {:?}: {:?}", order.key, order.value);
     ///     }
@@ -445,15 +456,15 @@ impl<E: Env> GroupConsumer<E> {
         self.poll_up_to(usize::MAX).await
     }
 
-    /// At most `max` of the next records; the others come with the next poll.
+    /// Returns at most `max` records. The rest of the fetch stays buffered for the next poll.
     ///
     /// # Errors
-    /// As [`GroupConsumer::poll`].
+    /// See [`GroupConsumer::poll`].
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
-    /// // A cart holds ten parcels. After a crash at most these ten are packed again.
+    /// // A crash repeats at most ten orders.
     /// let orders = packer.poll_up_to(10).await?;
     /// println!("the cart has {} parcels", orders.len());
     /// packer.commit().await?;
@@ -531,16 +542,17 @@ impl<E: Env> GroupConsumer<E> {
         };
     }
 
-    /// Keeps its place in the group while the records of the last poll are worked on for longer than a rebalance may take.
-    /// Nothing is committed or given up meanwhile: the next poll does what the group asks for. Where another member comes or goes,
-    /// the classic protocol waits for no longer than [`GroupConfig::rebalance_timeout`]; then the place is lost all the same. Never
-    /// ends; it can be dropped at any time.
+    /// Keeps the member in its group while processing takes longer than the maximum time between polls.
+    ///
+    /// The future never completes and can be dropped at any time. It commits and revokes nothing; the next poll
+    /// handles any pending rebalance. If a classic group starts to rebalance, it still removes this member after
+    /// [`GroupConfig::rebalance_timeout`].
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::ConsumerRecord, group::GroupConsumer};
     /// # async fn convert(_: &ConsumerRecord) {}
     /// # async fn work(converter: &mut GroupConsumer) -> Result<(), ClientError> {
-    /// // A film takes an hour to convert. Without `stay` the group would give it to another member after five minutes.
+    /// // Converting a film takes an hour. Without `stay`, the member would lose its partitions after five minutes.
     /// for film in converter.poll_up_to(1).await? {
     ///     tokio::select! {
     ///         () = convert(&film) => println!("converted: {:?}", film.key),
@@ -557,14 +569,14 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// All records from here on, as a stream; a failure is an item, and the next one goes on behind it.
+    /// Returns the records as a stream. An error is yielded as an item and does not end the stream.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(mailer: &mut GroupConsumer) -> Result<(), ClientError> {
     /// use ottla_client::TryStreamExt;
     ///
-    /// // Orders without a key have no customer, and nobody gets a mail.
+    /// // Skip orders that have no key.
     /// let customers = mailer.stream().try_filter_map(async |order| Ok(order.key));
     /// customers.try_for_each(async |customer| Ok(println!("mail to {customer:?}"))).await?;
     /// # Ok(())

@@ -27,12 +27,12 @@ const FETCH: UpTo = UpTo(ApiKey::OffsetFetch, 7);
 const TRANSACTION_PAUSE: Duration = Duration::from_millis(100);
 
 impl<E: Env> GroupConsumer<E> {
-    /// The offset of the next record that one of its partitions will give.
+    /// Returns the offset of the next record to be consumed from an assigned partition.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn look(packer: &mut GroupConsumer, order: (i32, i64)) -> Result<(), ClientError> {
-    /// // The shop knows the partition and the offset of a customer's order. Have the packers come to it?
+    /// // Check whether the consumer has reached a particular record.
     /// let (partition, offset) = order;
     /// if let Some(next) = packer.position("orders", partition) {
     ///     println!("{}", if offset < next { "your order is being packed" } else { "your order waits" });
@@ -44,7 +44,8 @@ impl<E: Env> GroupConsumer<E> {
         self.consumer.position(topic, partition)
     }
 
-    /// Reads on from what the group has committed: after a transaction was aborted, its records come again.
+    /// Resets all positions to the group's committed offsets. Call this after aborting a transaction to consume its
+    /// input again.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer, transaction::{TransactionError, TransactionalProducer}};
@@ -61,15 +62,15 @@ impl<E: Env> GroupConsumer<E> {
         self.has_begun = false;
     }
 
-    /// Reads one of its partitions from another position on.
+    /// Changes the position of an assigned partition.
     ///
     /// # Errors
-    /// The partition is not the member's, or the position cannot be looked up.
+    /// The partition is not assigned to this member, or the position cannot be looked up.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, consumer::Position, group::GroupConsumer};
     /// # async fn repair(packer: &mut GroupConsumer, morning: i64) -> Result<(), ClientError> {
-    /// // The parcels of this morning had the wrong labels: each member packs those of its partitions again.
+    /// // Reprocess everything since this morning.
     /// for (topic, partitions) in packer.assignment().clone() {
     ///     for partition in partitions {
     ///         packer.seek(&topic, partition, Position::Timestamp(morning)).await?;
@@ -82,13 +83,13 @@ impl<E: Env> GroupConsumer<E> {
         self.consumer.seek(topic, partition, to).await
     }
 
-    /// Reads one of its partitions no more until it is [resumed](GroupConsumer::resume) or goes to another member; meanwhile it
-    /// stays this member's.
+    /// Pauses a partition until it is [resumed](GroupConsumer::resume) or assigned to another member. Pausing does
+    /// not change the assignment.
     ///
     /// ```no_run
     /// # use ottla_client::{ClientError, group::GroupConsumer};
     /// # async fn work(sender: &mut GroupConsumer) -> Result<(), ClientError> {
-    /// // The mail server is down: mails wait with this member, and text messages go on.
+    /// // While the mail server is down, consume only the other topics.
     /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
     ///     sender.pause("mails", partition);
     /// }
@@ -100,12 +101,12 @@ impl<E: Env> GroupConsumer<E> {
         self.consumer.pause(topic, partition);
     }
 
-    /// Goes on reading a partition.
+    /// Resumes a paused partition.
     ///
     /// ```no_run
     /// # use ottla_client::group::GroupConsumer;
     /// # fn look(sender: &mut GroupConsumer) {
-    /// // The mail server is back: mails go on where they were paused.
+    /// // Consumption continues where it was paused.
     /// for partition in sender.assignment().get("mails").cloned().unwrap_or_default() {
     ///     sender.resume("mails", partition);
     /// }
@@ -115,12 +116,12 @@ impl<E: Env> GroupConsumer<E> {
         self.consumer.resume(topic, partition);
     }
 
-    /// How many records of one of its partitions are still to come, as of the last answer of its leader.
+    /// Returns the lag of an assigned partition, as of the last fetch response.
     ///
     /// ```no_run
     /// # use ottla_client::group::GroupConsumer;
     /// # fn look(packer: &GroupConsumer) {
-    /// // A warehouse calls more packers before the customers complain.
+    /// // Warn when the consumer falls behind.
     /// if packer.lag("orders", 0).is_some_and(|lag| 1_000 < lag) {
     ///     println!("more packers are needed");
     /// }

@@ -16,7 +16,7 @@ use crate::ClientError;
 /// ```
 /// use ottla_client::producer::ProducerRecord;
 ///
-/// // A sensor was offline for a while: its reading keeps the time at which it was taken.
+/// // Set an explicit timestamp and a header.
 /// let timestamp = Some(1_767_225_600_000);
 /// let headers = vec![("unit".into(), Some("celsius".into()))];
 /// let reading = ProducerRecord { timestamp, headers, ..ProducerRecord::new("temperatures", "20.1") };
@@ -26,24 +26,24 @@ use crate::ClientError;
 pub struct ProducerRecord {
     /// The topic.
     pub topic: String,
-    /// The partition; by the key if absent.
+    /// The partition, or `None` to let the partitioner choose.
     pub partition: Option<i32>,
-    /// Milliseconds since 1970; now if absent.
+    /// The timestamp in milliseconds since the Unix epoch, or `None` for the current time.
     pub timestamp: Option<i64>,
     /// The key.
     pub key: Option<Bytes>,
-    /// The value.
+    /// The value, or `None` for a tombstone.
     pub value: Option<Bytes>,
     /// The headers.
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
 impl ProducerRecord {
-    /// A record without a key, whose time is now.
+    /// Creates a record without a key. The producer stamps it with the current time.
     ///
     /// ```
     /// # use ottla_client::producer::ProducerRecord;
-    /// // Page views are only counted: any partition will do.
+    /// // Without a key, the record may go to any partition.
     /// let view = ProducerRecord::new("page-views", "/flights");
     /// assert_eq!((view.key, view.partition), (None, None));
     /// ```
@@ -51,11 +51,11 @@ impl ProducerRecord {
         ProducerRecord { topic: topic.to_owned(), value: Some(value.into()), ..ProducerRecord::default() }
     }
 
-    /// The same with a key: records of one key are stored in one partition, in their order.
+    /// Sets the key. Records with the same key go to the same partition, which preserves their order.
     ///
     /// ```
     /// # use ottla_client::producer::ProducerRecord;
-    /// // Both records are in one partition: readers see the order before its cancellation.
+    /// // Consumers see the order before its cancellation.
     /// let placed = ProducerRecord::new("orders", "placed").with_key("order-12");
     /// let cancelled = ProducerRecord::new("orders", "cancelled").with_key("order-12");
     /// assert_eq!(placed.key, cancelled.key);
@@ -65,11 +65,11 @@ impl ProducerRecord {
         ProducerRecord { key: Some(key.into()), ..self }
     }
 
-    /// A record that says that nothing is known of a key any more: a compacted topic forgets what it had.
+    /// Creates a tombstone: a record with a null value, which deletes its key from a compacted topic.
     ///
     /// ```
     /// # use ottla_client::producer::ProducerRecord;
-    /// // The customer has closed her account.
+    /// // Delete a customer.
     /// let closed = ProducerRecord::tombstone("customers", "ada");
     /// assert_eq!(closed.value, None);
     /// ```
@@ -77,11 +77,11 @@ impl ProducerRecord {
         ProducerRecord { topic: topic.to_owned(), key: Some(key.into()), ..ProducerRecord::default() }
     }
 
-    /// The same with one header more.
+    /// Adds a header.
     ///
     /// ```
     /// # use ottla_client::producer::ProducerRecord;
-    /// // Whoever looks for the cause of a wrong order finds the request that made it.
+    /// // Attach a request id for tracing.
     /// let order = ProducerRecord::new("orders", "2 books").with_header("request", "a41f");
     /// assert_eq!(order.headers.len(), 1);
     /// ```
@@ -91,11 +91,11 @@ impl ProducerRecord {
         self
     }
 
-    /// The same with a time, in milliseconds since 1970.
+    /// Sets the timestamp, in milliseconds since the Unix epoch.
     ///
     /// ```
     /// # use ottla_client::producer::ProducerRecord;
-    /// // A sensor that was offline sends what it has measured this morning.
+    /// // Use the time of the measurement rather than the time of sending.
     /// let reading = ProducerRecord::new("temperatures", "20.1").with_timestamp(1_767_225_600_000);
     /// assert_eq!(reading.timestamp, Some(1_767_225_600_000));
     /// ```
@@ -105,13 +105,13 @@ impl ProducerRecord {
     }
 }
 
-/// Where a record was stored.
+/// The partition and offset of a delivered record.
 ///
 /// ```no_run
 /// # use ottla_client::{ClientError, consumer::Consumer, producer::{Producer, ProducerRecord}};
 /// # async fn order(producer: &Producer, view: &Consumer) -> Result<bool, ClientError> {
 /// let order = producer.deliver(ProducerRecord::new("orders", "2 books")).await?;
-/// // A consumer makes the customer's list of orders, and may not have come to the new one yet.
+/// // Check whether a consumer has already read the new record.
 /// let next = view.position("orders", order.partition);
 /// let is_listed = next.is_some_and(|next| order.offset < next);
 /// # Ok(is_listed)
@@ -121,11 +121,11 @@ impl ProducerRecord {
 pub struct Delivery {
     /// The partition.
     pub partition: i32,
-    /// The offset, -1 where acks is 0.
+    /// The offset, or -1 with `acks=0`.
     pub offset: i64,
 }
 
-/// Resolves when a record is stored or given up.
+/// A future that resolves when a record is acknowledged or fails.
 ///
 /// ```
 /// async fn is_stored(report: ottla_client::producer::DeliveryReport) -> bool {
@@ -134,7 +134,7 @@ pub struct Delivery {
 /// ```
 pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
 
-/// Resolves when a record is stored or given up; the record is sent whether somebody waits for it or not.
+/// A future that resolves when a record is acknowledged or fails. Dropping it does not cancel the send.
 ///
 /// ```no_run
 /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
@@ -143,7 +143,7 @@ pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
 /// for reading in readings {
 ///     receipts.push(producer.post(ProducerRecord::new("temperatures", reading)).await);
 /// }
-/// // The sensor may forget its readings once all are stored.
+/// // Wait for all acknowledgements.
 /// for receipt in receipts {
 ///     receipt.await?;
 /// }
@@ -159,12 +159,12 @@ impl Receipt {
         Receipt(Err(why))
     }
 
-    /// Why the record was refused at once, if it was: it is too large, or the producer is closed.
+    /// Returns the error if the record was rejected immediately, because it is too large or the producer is closed.
     ///
     /// ```no_run
     /// # use ottla_client::producer::{Producer, ProducerRecord};
     /// # async fn upload(producer: &Producer, photo: Vec<u8>) {
-    /// // The visitor does not wait for a broker, but hears of a photo that can never be sent.
+    /// // Detect an oversized record without waiting for the broker.
     /// if let Some(why) = producer.post(ProducerRecord::new("photos", photo)).await.refusal() {
     ///     println!("Please choose a smaller photo: {why}");
     /// }
