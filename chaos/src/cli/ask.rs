@@ -23,66 +23,68 @@ use super::{
 
 #[derive(Clone, Copy, ValueEnum)]
 enum FlushArgument {
-    /// Before a record is acknowledged: Ottla's default.
+    /// Sync before acknowledging a record (Ottla's default).
     Each,
-    /// At the next checkpoint (`checkpoint_ms`), as by Kafka's default. The simulated kernel writes nothing back by itself.
+    /// Sync at the next checkpoint (`checkpoint_ms`), like Kafka's default. The simulated kernel does no background
+    /// writeback.
     PageCache,
 }
 
 #[derive(Args)]
 pub(super) struct Ask {
-    /// Faults, as in `2 power`, `crash leader`, `all power` or `2 cut followers @6 8s`; may be given more than once.
+    /// A fault to inject, such as `2 power`, `crash leader`, `all power` or `2 cut followers @6 8s`. Repeatable.
     ///
-    /// A number or `all`; the harm: crash, power, disk, pause, isolate (from all), cut (from other nodes); the target: leader,
-    /// followers, replicas (of one partition, its leader first), controller; @ and the second; a duration. Only the harm is needed.
+    /// The syntax is `COUNT KIND TARGET @SECOND DURATION`, and only KIND is required. COUNT is a number or `all`.
+    /// KIND is crash, power, disk, pause, isolate (from nodes and clients) or cut (from other nodes only). TARGET is
+    /// leader, followers, replicas (of one partition, leader first) or controller.
     #[arg(long = "fault", required_unless_present = "file", value_name = "FAULTS")]
     faults: Vec<Faults>,
-    /// A file with such faults, one a line; `#` begins a comment.
+    /// Read faults from a file, one per line. `#` starts a comment.
     #[arg(long = "faults", value_name = "FILE")]
     file: Option<PathBuf>,
     /// The number of nodes: 1, or 3 to 9.
     #[arg(long, default_value_t = 5)]
     nodes: usize,
-    /// The replicas of each partition; three by default, if there are so many nodes.
+    /// The replication factor. Defaults to 3, or to 1 on a single node.
     #[arg(long)]
     replicas: Option<usize>,
-    /// Sets any other field of the plans, as in `--set session_ms=9000 --set clients.idempotent=false`.
+    /// Override a plan field, for example `--set session_ms=9000 --set clients.idempotent=false`.
     #[arg(long = "set", value_name = "FIELD=VALUE")]
     set: Vec<String>,
     /// The producers' `acks`: 0, 1 or all.
     #[arg(long, default_value = "all", value_parser = acks)]
     acks: i16,
-    /// `min.insync.replicas`.
+    /// The topic's `min.insync.replicas`.
     #[arg(long = "min-in-sync", default_value_t = 1)]
     min_in_sync: usize,
-    /// When a record is on disk.
+    /// When records are synced to disk.
     #[arg(long, value_enum, default_value_t = FlushArgument::Each)]
     flush: FlushArgument,
-    /// `unclean.leader.election.enable`.
+    /// Allow unclean leader elections (`unclean.leader.election.enable`).
     #[arg(long)]
     unclean: bool,
-    /// The nodes of one `--fault` differ, and are hit within this time.
+    /// The time window in which one `--fault` hits its nodes, which are all distinct.
     #[arg(long, default_value = "10ms", value_parser = humantime::parse_duration)]
     within: Duration,
-    /// How long each lasts.
+    /// How long each fault lasts, unless it has its own duration.
     #[arg(long = "for", default_value = "3s", value_parser = humantime::parse_duration)]
     lasts: Duration,
-    /// Runs in which all faults hit.
+    /// The number of runs. A run counts only if all its faults take effect.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..1_000_000_000))]
     runs: u64,
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     from: u64,
-    /// Threads.
+    /// The number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Where plans and reports go. A later question replaces only the files that it names.
+    /// The directory for plans and reports. Files with the same names are overwritten.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
-    /// Looks for a smaller plan that loses a record for so long, at most.
+    /// The time limit for shrinking a plan that loses a record.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "40s")]
     shrink: Duration,
-    /// Prints the answers as JSON, each with the first plan that shows it, and nothing else.
+    /// Print only JSON: the results, each with the first plan that shows it.
     #[arg(long)]
     json: bool,
 }

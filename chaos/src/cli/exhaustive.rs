@@ -17,37 +17,38 @@ use super::{
 
 #[derive(Args)]
 pub(super) struct Exhaustive {
-    /// The plan, to which the faults are added; a short one otherwise.
+    /// The plan file to add faults to. Defaults to a short built-in plan.
     #[arg(long)]
     plan: Option<PathBuf>,
-    /// How many nodes the short one has.
+    /// The number of nodes in the built-in plan.
     #[arg(long, default_value_t = 1)]
     nodes: usize,
-    /// The kinds of harm, as in `power,pause`.
+    /// The kinds of fault to inject, for example `power,pause`.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Kind::Process, Kind::Power, Kind::Pause, Kind::Isolate])]
     kinds: Vec<Kind>,
-    /// Only every so many events.
+    /// Inject a fault only at every Nth event.
     #[arg(long, default_value_t = 1)]
     every: usize,
-    /// The first event. Jobs with `--every N` and each `--from` up to N cover all events.
+    /// The first event. To split the work over N jobs, give each `--every N` and a different `--from` between 1 and
+    /// N.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     from: u64,
-    /// Begins no run after so long, as in `10m`.
+    /// Start no new runs after this time, for example `10m`.
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
-    /// Sets a field of the plan, as in `--set oracle=Everything`.
+    /// Override a plan field, for example `--set oracle=Everything`.
     #[arg(long = "set", value_name = "FIELD=VALUE")]
     set: Vec<String>,
-    /// Prints a line of JSON for each failure and one for all runs, and nothing else.
+    /// Print only JSON: one line per failure, then a summary line.
     #[arg(long)]
     json: bool,
-    /// How long a harm lasts, in milliseconds.
+    /// How long each fault lasts, in milliseconds.
     #[arg(long, default_value_t = 300)]
     for_ms: u64,
-    /// Threads.
+    /// The number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Where the plans that fail go.
+    /// The directory for failing plans.
     #[arg(long, default_value = "target/chaos")]
     failures: PathBuf,
 }

@@ -19,16 +19,16 @@ use super::{Draw, FIRST_PANIC, exit_code, keep_failure, mutants, quoted, telling
 
 #[derive(Args)]
 pub(super) struct Explain {
-    /// The seed, or a file with the plan.
+    /// The failing seed or plan file.
     #[arg(value_name = "SEED|FILE")]
     what: String,
-    /// Where the smallest plan and the report go.
+    /// The directory for the reduced plan and the report.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
-    /// Looks for a smaller plan for so long, at most.
+    /// The time limit for shrinking the plan.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "40s")]
     time: Duration,
-    /// Runs at once.
+    /// The number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! The table of what holds.
+//! `chaos guarantees`: generates `docs/reference/guarantees.md`.
 
 use std::{fmt::Write as _, path::PathBuf, process::ExitCode};
 
@@ -15,22 +15,22 @@ use super::{COMMIT, exit_code, in_parallel, write};
 
 #[derive(Args)]
 pub(super) struct Guarantees {
-    /// Seeds for each cell in which all of its faults happen.
+    /// The number of seeds per table cell. A seed counts only if all its faults take effect.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..1_000_000_000))]
     seeds: u64,
-    /// Threads.
+    /// The number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Writes the page to this file.
+    /// Also write the page to this file.
     #[arg(long)]
     write: Option<PathBuf>,
-    /// Only cells whose name has this in it, as in `acks=all`.
+    /// Run only cells whose name contains this text, for example `acks=all`.
     #[arg(long, default_value = "")]
     only: String,
-    /// Prints the plan of this seed for the first of those cells, and runs nothing.
+    /// Print this seed's plan for the first selected cell, without running it.
     #[arg(long)]
     plan: Option<u64>,
-    /// Makes the table of transactions instead, which docs/guides/transactions.md has.
+    /// Generate the table for transactions instead.
     #[arg(long)]
     transactions: bool,
 }
@@ -41,15 +41,15 @@ type Guarantee = (&'static str, &'static [&'static str]);
 /// The guarantees of records. The first one is about loss.
 const RECORDS: [Guarantee; 4] = [
     (
-        "An acknowledged record is read in the end, where it was acknowledged",
+        "Every acknowledged record stays readable at its acknowledged offset",
         &["LOST", "CHANGED", "UNREADABLE"],
     ),
     (
-        "A record of an idempotent producer is there at most once, and in its order",
+        "Records from an idempotent producer are stored at most once and in order",
         &["REPEATED or REORDERED"],
     ),
-    ("Offsets are dense, and nothing is there that nobody sent", &["GAP", "FABRICATED"]),
-    ("Fifteen seconds after the last fault everything is served again", &["STUCK"]),
+    ("Offsets have no gaps, and every stored record was sent", &["GAP", "FABRICATED"]),
+    ("Service resumes within fifteen seconds of the last fault", &["STUCK"]),
 ];
 /// The guarantee of transactions.
 const TRANSACTIONS: [Guarantee; 1] = [(
@@ -204,21 +204,52 @@ fn promised(cells: &[(Cell, Seen)], guarantee: usize) -> Vec<&[(Cell, Seen)]> {
 fn page(rows: &[(Cell, Seen)], seeds: u64) -> String {
     let commit = &*COMMIT;
     let mut page = format!(
-        "# What holds
+        "# Guarantees
 
-With `acks=all`, `min.insync.replicas=2` and no unclean elections no acknowledged record is lost, whichever of these faults
-happens. Only records that were acknowledged from the page cache are lost if all replicas in sync, as few as two, lose
-power at once.
+With three replicas, `acks=all`, `min.insync.replicas=2` and unclean leader election disabled, Ottla loses no
+acknowledged record to process crashes, network partitions, the loss of one disk, or a power loss on every node at once.
 
-Below are all configurations of `acks` (0, 1, all), `min.insync.replicas` (1, 2), unclean elections and flush, under five
-classes of faults. Unlike `ask`, a class may first take followers away, and then hit the last replica in sync. Order and
-density are judged only in partitions that can be read in the end.
+The last case relies on Ottla's default of syncing each record to disk before acknowledging it. If you acknowledge from
+the page cache instead, records can be lost when all in-sync replicas, which may be only two, lose power together.
 
-`cargo chaos guarantees --seeds {seeds} --write docs/reference/guarantees.md` makes this page. A seed counts if all of its faults
-happen; five nodes, topics with three replicas, 100 records a second to each partition. Seeds and counts are those of commit {commit}.
-A seed can be looked at:
+The tables below show what weaker configurations give up. They are results from the [simulator](../guides/chaos.md).
 
-```text
+## How to read the tables
+
+Each row is a configuration. All combinations of these settings are tested:
+
+| Column | Setting |
+|---|---|
+| acks | The producer's `acks`: 0, 1 or all. With 0, a record counts as acknowledged once it is sent. |
+| min.insync | `min.insync.replicas`: 1 or 2. |
+| unclean | `unclean.leader.election.enable`: whether an out-of-sync replica may become leader. |
+| flush | *each* syncs before acknowledging (`log.flush.interval.messages=1`). *page cache* syncs later, as Kafka does by default. |
+
+The other columns are fault classes:
+
+| Fault class | What happens |
+|---|---|
+| process crash | Broker processes die. Their page caches survive. |
+| power loss of one | The leader's machine loses power, and may lose unsynced data. |
+| power loss of all | All machines lose power at once. |
+| partition | Brokers are cut off from the other nodes, but clients can still reach them. |
+| disk loss | The leader comes back with an empty disk. |
+
+*holds* means that no run violated the guarantee. A *violated* cell gives the first failing seed and the number of runs
+that failed. These counts are not real-world probabilities: every second seed aims for the worst case, by taking the
+followers out first and then hitting the last in-sync replica. To measure faults of your choice on a healthy cluster, use
+`cargo chaos ask`.
+
+Each run has five nodes and three replicas per partition, and writes 100 records per second to each partition. A seed
+counts only if all its faults take effect. Ordering and offset gaps are checked only in partitions that are readable at
+the end of the run.
+
+## Reproduce a result
+
+This page is generated by `cargo chaos guarantees --seeds {seeds} --write docs/reference/guarantees.md`. Its seeds and
+counts are from commit {commit}. To replay one seed of one cell:
+
+```sh
 cargo chaos guarantees --only 'acks=all min.insync=1 unclean=off flush=each disk loss' --plan 0 > plan.ron
 cargo chaos replay plan.ron
 ```
@@ -235,15 +266,15 @@ cargo chaos replay plan.ron
         let violated: Vec<i16> = [0, 1].into_iter().filter(|acks| is_violated(*acks)).collect();
         rows.retain(|row| !violated.contains(&row[0].0.acks) && 0 < violations(row, at));
         if rows.is_empty() && violated.is_empty() {
-            let _ = writeln!(page, "Holds in every configuration, under each class of faults.");
+            let _ = writeln!(page, "Holds in every configuration, under every fault class.");
         }
         for acks in violated {
-            let _ = writeln!(page, "With `acks={acks}` records were lost under each class of faults.");
+            let _ = writeln!(page, "With `acks={acks}` records were lost under every fault class.");
         }
         if !rows.is_empty() {
             let _ = write!(
                 page,
-                "Configurations that are not listed hold under each class.\n\n{}",
+                "The guarantee holds in all configurations not listed here.\n\n{}",
                 table(&rows, at)
             );
         }

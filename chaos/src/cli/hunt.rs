@@ -29,34 +29,34 @@ use super::{
 
 #[derive(Args)]
 pub(super) struct Hunt {
-    /// How many seeds; with `--state` so many more.
+    /// The number of seeds to run. With `--state`, the number of additional seeds.
     #[arg(long, default_value_t = 100)]
     seeds: u64,
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     from: u64,
-    /// Threads.
+    /// The number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Begins no seed after so long, as in `10m`.
+    /// Start no new seeds after this time, for example `10m`.
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
-    /// Begins no seed after so many failures.
+    /// Start no new seeds after this many failures.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_failures: Option<u64>,
-    /// Keeps in this file how far it got, and goes on from there if there is one. Plans that failed before run again first.
+    /// Save progress in this file, and resume from it if it exists. Plans that failed earlier are rerun first.
     #[arg(long)]
     state: Option<PathBuf>,
-    /// Runs this plan with each seed, which changes its schedule and no fault.
+    /// Run this plan with every seed. The seed changes the schedule but not the faults.
     #[arg(long, value_name = "FILE")]
     plan: Option<PathBuf>,
-    /// Where the plans of seeds that fail go, and the report of the first.
+    /// The directory for failing plans and the report of the first failure.
     #[arg(long, default_value = "target/chaos")]
     failures: PathBuf,
-    /// Prints a line of JSON for each seed and one for all, and nothing else.
+    /// Print only JSON: one line per seed, then a summary line.
     #[arg(long)]
     json: bool,
-    /// Prints what the code under test has reached, by what was going wrong, and what it has not.
+    /// Print which coverage probes were reached under which faults, and which were never reached.
     #[arg(long)]
     coverage: bool,
     #[command(flatten)]

@@ -12,22 +12,22 @@ use super::{exit_code, read};
 
 #[derive(Args)]
 pub(super) struct Live {
-    /// The plan; one of three nodes is drawn from the seed otherwise.
+    /// The plan file. Without it, a three-node plan is generated from the seed.
     #[arg(long)]
     plan: Option<PathBuf>,
-    /// The seed.
+    /// The seed from which the plan is generated.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The `ottla` program.
+    /// The path of the `ottla` binary.
     #[arg(long, default_value = "target/release/ottla")]
     binary: PathBuf,
-    /// Where the nodes keep their data, and what they say.
+    /// The directory for the nodes' data and log output.
     #[arg(long, default_value = "target/chaos/live")]
     dir: PathBuf,
-    /// Each node is a host of its own, in a network namespace, so that links can be cut: takes root and iproute2.
+    /// Run each node in its own network namespace, so that links can be blocked. Requires root and iproute2.
     #[arg(long)]
     hosts: bool,
-    /// Prints the plan, and does nothing.
+    /// Print the plan without running it.
     #[arg(long)]
     print: bool,
 }

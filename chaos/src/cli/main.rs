@@ -36,11 +36,11 @@ static FIRST_PANIC: OnceLock<()> = OnceLock::new();
 #[derive(Parser)]
 #[command(
     name = "chaos", version = COMMIT.as_str(),
-    about = "Searches for violations of Ottla's guarantees; any of them replays from its seed",
-    after_help = "It ends with 0 if all holds, with 1 if a violation was found, with 2 if what was asked for cannot be done."
+    about = "Test Ottla's guarantees in a deterministic simulator. Every failure can be replayed from its seed",
+    after_help = "Exit status: 0 if all checks pass, 1 if a violation is found, 2 if the command is invalid or cannot run."
 )]
 struct Arguments {
-    /// Puts a bug of the table of `mutants` back first.
+    /// Enable an injected bug. `mutants --list` prints the names.
     #[arg(long, value_name = "MUTANT", global = true)]
     plant: Option<String>,
     #[command(subcommand)]
@@ -49,9 +49,9 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// One run: its plan, its verdict, its trace hash.
+    /// Run one seed and print its plan, verdict and trace hash.
     Run {
-        /// The seed.
+        /// The seed from which the plan and schedule are generated.
         #[arg(long)]
         seed: u64,
         #[command(flatten)]
@@ -59,67 +59,68 @@ enum Command {
         #[command(flatten)]
         telling: Telling,
     },
-    /// From a seed or a plan that fails to its cause: the smallest plan, a report, and a sentence for what broke, what was
-    /// promised and which step did it.
+    /// Explain a failing seed or plan: shrink it, print the violated guarantee and its cause, and write a report.
     Explain(explain::Explain),
-    /// A sweep over seeds; tells how fast it goes, what happened, and the seeds that failed.
+    /// Run many seeds and report the failures, with statistics.
     Hunt(hunt::Hunt),
-    /// One short plan, with a fault at each event of its trace in turn. What a power loss leaves is drawn each time.
+    /// Run a short plan repeatedly, injecting a fault at each trace event in turn. The unsynced data that survives a
+    /// power loss is chosen at random.
     Exhaustive(exhaustive::Exhaustive),
-    /// What a configuration loses under faults: `ask --nodes 5 --flush page-cache --fault '2 power'`.
+    /// Measure how often a configuration loses records under given faults:
+    /// `ask --nodes 5 --flush page-cache --fault '2 power'`.
     Ask(ask::Ask),
-    /// A table of the guarantees of each configuration under each class of faults, with the seeds that
-    /// violate them.
+    /// Tabulate which guarantees hold for each configuration and fault class, with the seeds that violate them.
     Guarantees(guarantees::Guarantees),
-    /// A plan against real processes: the same clients and judges, and the faults that a machine lets be made.
+    /// Run a plan against real broker processes, with the same clients and checkers. Faults that need the simulator
+    /// are skipped.
     Live(live::Live),
-    /// Puts bugs of real systems back, and tells how soon each is found.
+    /// Inject known bugs and report how many seeds it takes to detect each.
     Mutants(mutants::Mutants),
-    /// Runs a plan from a file.
+    /// Run a plan from a file.
     Replay {
-        /// The plan, as `run` prints it and `hunt` leaves it; or several.
+        /// One or more plan files, as printed by `run` or saved by `hunt`.
         #[arg(required = true)]
         file: Vec<PathBuf>,
-        /// Sets a field of the plan, as in `--set flush=Each`.
+        /// Override a plan field, for example `--set flush=Each`.
         #[arg(long = "set", value_name = "FIELD=VALUE")]
         set: Vec<String>,
         #[command(flatten)]
         telling: Telling,
     },
-    /// Runs a plan, and writes a page of HTML that shows what went wrong: nothing else is needed to look at it.
+    /// Run a plan and write a self-contained HTML report of the failure.
     Report {
-        /// The plan.
+        /// The plan file.
         file: PathBuf,
-        /// Where the page goes; beside the file otherwise.
+        /// Where to write the report. Defaults to the plan's path with the extension `.html`.
         #[arg(long, short)]
         output: Option<PathBuf>,
     },
-    /// Makes a plan that fails as small as it can be while the same anomaly or invariant fails.
+    /// Reduce a failing plan to a smaller one that fails the same check.
     Shrink {
-        /// The plan.
+        /// The plan file.
         file: PathBuf,
-        /// Where the small plan goes; beside the file otherwise.
+        /// Where to write the reduced plan. Defaults to the plan's path with the extension `.small.ron`.
         #[arg(long, short)]
         output: Option<PathBuf>,
-        /// How many schedules are tried for each smaller plan.
+        /// The number of schedules to try for each candidate plan.
         #[arg(long, default_value_t = 4)]
         schedules: u64,
-        /// How many of them at once.
+        /// The number of simulations to run in parallel.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
-        /// Begins no run after so long, as in `2m`.
+        /// Start no new runs after this time, for example `2m`.
         #[arg(long, value_parser = humantime::parse_duration)]
         time: Option<Duration>,
     },
 }
 
-/// How plans are drawn from seeds.
+/// Options for generating a plan from a seed.
 #[derive(Args, Clone)]
 struct Draw {
-    /// The number of nodes: as the seed says, one, or several.
+    /// The cluster size. With `any`, the seed decides.
     #[arg(long, value_enum, default_value_t = Nodes::Any)]
     nodes: Nodes,
-    /// Sets a field of the plan, as in `--set flush=PageCache --set clients.acks=1 --set clients.0.every_ms=5`.
+    /// Override a plan field, for example `--set flush=PageCache --set clients.acks=1 --set clients.0.every_ms=5`.
     #[arg(long = "set", value_name = "FIELD=VALUE")]
     set: Vec<String>,
 }

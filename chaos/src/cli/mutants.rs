@@ -16,25 +16,25 @@ use super::{exit_code, in_parallel, quoted};
 
 #[derive(Args)]
 pub(super) struct Mutants {
-    /// Independent ranges of seeds that each is searched for in.
+    /// The number of independent seed ranges to search for each bug.
     #[arg(long, default_value_t = 3)]
     ranges: u64,
-    /// Seeds of each range, at most.
+    /// The maximum number of seeds per range.
     #[arg(long, default_value_t = 300)]
     seeds: usize,
-    /// Processes at once.
+    /// The number of processes to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Only mutants with this in their names.
+    /// Select only bugs whose name contains this text.
     #[arg(long, default_value = "")]
     only: String,
-    /// Only their names.
+    /// List the bugs' names without running anything.
     #[arg(long)]
     list: bool,
-    /// Only their names, each with the real bug or its effect.
+    /// List each bug with the real bug that it reproduces, or with its effect.
     #[arg(long)]
     sources: bool,
-    /// Searches for the mutant of this number in this process, and tells of it as JSON.
+    /// Search for the bug with this index in the current process, and print the result as JSON.
     #[arg(long, hide = true)]
     search: Option<usize>,
 }

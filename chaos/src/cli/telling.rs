@@ -31,13 +31,13 @@ fn checked_out() -> Option<String> {
 
 #[derive(Args)]
 pub(super) struct Telling {
-    /// Prints the last lines of the trace.
+    /// Print this many lines from the end of the trace.
     #[arg(long, default_value_t = 0)]
     trace: usize,
-    /// Prints the trace from this second of the run on, as many lines as `--trace` says, or all.
+    /// Print the trace from this simulated second onwards. `--trace` limits the number of lines.
     #[arg(long, value_name = "SECONDS", value_parser = |text: &str| text.trim_end_matches('s').parse::<f64>())]
     since: Option<f64>,
-    /// Prints the verdict as JSON, and nothing else.
+    /// Print only the verdict, as JSON.
     #[arg(long)]
     pub(super) json: bool,
 }

@@ -1,23 +1,13 @@
-//! Differences that are meant: what Kafka does, what Ottla does, and why. `docs/internals/differential-testing.md` is made from
-//! this list, and an entry that no longer occurs fails the run, so that the list cannot rot.
+//! Intended differences between Kafka and Ottla, each with its reason.
 //!
-//! The entries `unreadable-records`, `lengths-of-records`, `strict-compression` and `offset-deltas` apply to a compressed batch
-//! only if its records are checked. For that reason the twin sets `ottla.validate.compressed=true`.
-//!
-//! The twin does not send these requests, because they harm Kafka:
-//!
-//! | request | Kafka | Ottla |
-//! |---|---|---|
-//! | CreatePartitions with more than 10,000 new partitions | answers -1 and creates them | answers 44 and creates none |
-//! | a member that names a protocol twice | never answers | uses the first |
-//! | a consumer-protocol member that changes its `group.instance.id` | may leave partitions without an owner | uses the last |
-//! | AlterConfigs with a resource twice | never answers some of them | answers 42 |
+//! The table in `docs/internals/differential-testing.md` is generated from this list. An entry that no longer occurs
+//! fails a full run, which keeps the list current.
 
 use ottla_core::config;
 
 use crate::{compare::Difference, value::Value};
 
-/// A difference that is meant.
+/// An intended difference.
 pub struct Meant {
     /// The difference's id.
     pub id: &'static str,
@@ -25,7 +15,7 @@ pub struct Meant {
     pub kafka: &'static str,
     /// Ottla's behaviour.
     pub ottla: &'static str,
-    /// Why.
+    /// The reason for the difference.
     pub why: &'static str,
     /// Whether a difference is this one.
     pub matches: fn(&Difference) -> bool,
@@ -53,13 +43,13 @@ fn mentions(value: &Value, wanted: &Value) -> bool {
     found
 }
 
-/// The list.
+/// All intended differences.
 pub const MEANT: &[Meant] = &[
     Meant {
         id: "not-served",
         kafka: "lists all APIs and finalized features of a broker in ApiVersions",
-        ottla: "lists the APIs, versions and features that it serves",
-        why: "a client must not use what is missing",
+        ottla: "lists the APIs, versions and features that it supports",
+        why: "clients must not use unsupported APIs",
         matches: |d| {
             asks(d, "ApiVersions")
                 && ["api_keys", "supported_features", "finalized_features", "finalized_features_epoch"]
@@ -69,9 +59,9 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "own-settings",
-        kafka: "has no settings of Ottla's",
+        kafka: "has no Ottla-specific settings",
         ottla: "lists `cluster.id` and the settings that begin with `ottla.`",
-        why: "a setting that can be given can be read",
+        why: "every setting that can be configured can also be read",
         matches: |d| {
             let is_own = d.path.contains("\"ottla.") || d.path.contains("\"cluster.id\"");
             is_own && d.reference == "not listed"
@@ -79,9 +69,9 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "groups-of-other-kinds",
-        kafka: "lists a group's settings for share groups and for groups of Streams",
-        ottla: "lists those of consumers",
-        why: "this release has no such groups",
+        kafka: "lists group settings for share groups and Streams groups",
+        ottla: "lists only consumer group settings",
+        why: "Ottla does not support those group types",
         matches: |d| {
             let is_theirs = d.path.contains("\"share.") || d.path.contains("\"streams.");
             is_theirs && d.other == "not listed"
@@ -89,9 +79,9 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "elr-default",
-        kafka: "lists min.insync.replicas as a dynamic default of the cluster (source 3)",
+        kafka: "lists min.insync.replicas as a dynamic cluster-wide default (source 3)",
         ottla: "lists it as a default (source 5)",
-        why: "no default of the cluster has been set",
+        why: "no cluster-wide default has been set",
         matches: |d| {
             let source = d.path.ends_with("config_source") || d.path.ends_with("synonyms.source");
             source && d.reference == "3" && d.other == "5"
@@ -100,9 +90,9 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "order-of-hash-maps",
-        kafka: "answers topics, partitions and settings in the order of a hash map",
-        ottla: "answers in the order of the request",
-        why: "the order means nothing to a client",
+        kafka: "returns topics, partitions and settings in hash map order",
+        ottla: "returns them in request order",
+        why: "clients do not depend on the order",
         matches: |d| {
             d.path.ends_with("(order)")
                 && [
@@ -141,8 +131,8 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "isolation-levels",
-        kafka: "answers a fetch with an unknown isolation level with empty and repeated entries",
-        ottla: "names each partition once",
+        kafka: "returns empty and duplicate entries for a fetch with an unknown isolation level",
+        ottla: "lists each partition once",
         why: "no client sends such a level",
         matches: |d| {
             let level = d.request.get("isolation_level").and_then(Value::int).unwrap_or(0);
@@ -151,32 +141,32 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "transactions-without-producer",
-        kafka: "stores a batch that says that it is transactional and has no producer",
-        ottla: "answers INVALID_PRODUCER_ID_MAPPING (49)",
-        why: "nobody could end its transaction",
+        kafka: "stores a transactional batch that has no producer id",
+        ottla: "returns INVALID_PRODUCER_ID_MAPPING (49)",
+        why: "the transaction could never be completed",
         matches: |d| asks(d, "Produce") && d.other == "49",
     },
     Meant {
         id: "unreadable-records",
-        kafka: "answers UNKNOWN_SERVER_ERROR (-1) to compressed records that it cannot read",
-        ottla: "answers the code of the mistake",
-        why: "a client does not retry what cannot succeed",
+        kafka: "returns UNKNOWN_SERVER_ERROR (-1) for compressed records that it cannot read",
+        ottla: "returns the specific error code",
+        why: "clients should not retry a request that cannot succeed",
         matches: |d| {
             asks(d, "Produce") && d.reference == "-1" && matches!(d.other.as_str(), "2" | "10" | "87")
         },
     },
     Meant {
         id: "null-records",
-        kafka: "never answers a produce request whose records are null, and blocks its connection",
-        ottla: "answers INVALID_RECORD (87)",
+        kafka: "never responds to a produce request whose records are null, and blocks its connection",
+        ottla: "returns INVALID_RECORD (87)",
         why: "each request gets a response",
         matches: |d| asks(d, "Produce") && d.reference == "nothing",
     },
     Meant {
         id: "told-why",
-        kafka: "refuses records that are not one batch of format 2 without a message",
+        kafka: "gives no error message when it rejects records that are not a single v2 batch",
         ottla: "adds a message",
-        why: "the message helps to correct the client",
+        why: "the message helps to debug the client",
         matches: |d| {
             let is_empty = |path: &str, empty: &str| d.path.ends_with(path) && d.reference == empty;
             asks(d, "Produce") && (is_empty("error_message", "null") || is_empty("record_errors", "[]"))
@@ -186,21 +176,21 @@ pub const MEANT: &[Meant] = &[
         id: "no-texts-of-settings",
         kafka: "returns the documentation of settings",
         ottla: "returns null",
-        why: "the texts are Kafka's",
+        why: "Ottla does not include Kafka's documentation",
         matches: |d| asks(d, "DescribeConfigs") && d.path.ends_with("documentation") && d.other == "null",
     },
     Meant {
         id: "fixed-settings",
-        kafka: "lists some settings of a running broker as dynamic",
+        kafka: "lists some broker settings as dynamic",
         ottla: "lists those as read-only",
-        why: "`listeners`, what protects them, and the default interval of assignments are read at the start",
+        why: "`listeners`, their security settings and the default assignment interval are read only at startup",
         matches: |d| asks(d, "DescribeConfigs") && d.path.ends_with("read_only") && d.other == "true",
     },
     Meant {
         id: "settings-without-effect",
-        kafka: "returns the value of each setting of a broker",
-        ottla: "returns null for those without effect, unless they were set at run time",
-        why: "a value would say that the broker uses it",
+        kafka: "returns the value of every broker setting",
+        ottla: "returns null for settings that it ignores, unless they were set at run time",
+        why: "a value would suggest that the broker uses it",
         matches: |d| {
             let name = d.path.split_once(".value ").map(|(_, name)| name.trim_matches('"'));
             let is_ignored = |name| config::broker_setting(name).is_some() && !config::has_effect(name);
@@ -209,58 +199,58 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "lengths-of-records",
-        kafka: "stores compressed records whose own lengths are wrong",
-        ottla: "answers INVALID_RECORD (87)",
-        why: "a consumer could read neither them nor later records",
+        kafka: "stores compressed records whose length fields are wrong",
+        ottla: "returns INVALID_RECORD (87)",
+        why: "a consumer could not read or get past such records",
         matches: |d| is_stricter(d, "87") && d.request.to_string().contains("batch(codec=\"gzip\", payload="),
     },
     Meant {
         id: "strict-compression",
-        kafka: "stores gzip files with extra bytes, and LZ4 frames with a wrong checksum",
-        ottla: "answers INVALID_RECORD (87)",
-        why: "damaged data is not stored",
+        kafka: "stores gzip streams with extra bytes, and LZ4 frames with a wrong checksum",
+        ottla: "returns INVALID_RECORD (87)",
+        why: "corrupt data should not be stored",
         matches: |d| is_stricter(d, "87") && d.request.to_string().contains(" payload="),
     },
     Meant {
         id: "long-messages",
-        kafka: "answers UNKNOWN_SERVER_ERROR (-1) if its message quotes a name that is too long for the protocol",
-        ottla: "answers the code of the mistake, and cuts the message",
-        why: "a client does not retry what cannot succeed",
+        kafka: "returns UNKNOWN_SERVER_ERROR (-1) if its message quotes a name that is too long for the protocol",
+        ottla: "returns the specific error code, and truncates the message",
+        why: "clients should not retry a request that cannot succeed",
         matches: |d| d.path.ends_with("error_code") && d.reference == "-1" && quotes_at_length(&d.request),
     },
     Meant {
         id: "decompressed-size",
         kafka: "decompresses a batch of any size",
-        ottla: "answers MESSAGE_TOO_LARGE (10) above 64 MiB",
+        ottla: "returns MESSAGE_TOO_LARGE (10) above the decompression limit",
         why: "a few kilobytes must not cost gigabytes of work",
         matches: |d| is_stricter(d, "10") && d.request.to_string().contains(" size="),
     },
     Meant {
         id: "late-instance",
-        kafka: "answers UNKNOWN_SERVER_ERROR (-1) to a member that adds a `group.instance.id` when it joins with its id",
-        ottla: "answers UNKNOWN_MEMBER_ID (25)",
+        kafka: "returns UNKNOWN_SERVER_ERROR (-1) for a member that adds a `group.instance.id` when it joins with its member id",
+        ottla: "returns UNKNOWN_MEMBER_ID (25)",
         why: "the client then joins again as a new member",
         matches: |d| asks(d, "JoinGroup") && d.reference == "-1" && d.other == "25",
     },
     Meant {
         id: "nobodys-epoch",
-        kafka: "answers UNKNOWN_SERVER_ERROR (-1) to an OffsetFetch with a member epoch but no member",
-        ottla: "answers UNKNOWN_MEMBER_ID (25)",
-        why: "a client does not retry what cannot succeed",
+        kafka: "returns UNKNOWN_SERVER_ERROR (-1) for an OffsetFetch with a member epoch but no member id",
+        ottla: "returns UNKNOWN_MEMBER_ID (25)",
+        why: "clients should not retry a request that cannot succeed",
         matches: |d| asks(d, "OffsetFetch") && d.reference == "-1" && d.other == "25",
     },
     Meant {
         id: "costly-patterns",
-        kafka: "takes a regular expression of any size in ListTransactions",
-        ottla: "answers INVALID_REGULAR_EXPRESSION (128) if it takes too much memory",
+        kafka: "accepts a regular expression of any size in ListTransactions",
+        ottla: "returns INVALID_REGULAR_EXPRESSION (128) if it needs too much memory",
         why: "a request must not cost gigabytes of memory",
         matches: |d| asks(d, "ListTransactions") && d.reference == "0" && d.other == "128",
     },
     Meant {
         id: "empty-name",
-        kafka: "answers UNKNOWN_SERVER_ERROR (-1) for all topics of a DescribeTopicPartitions that has an empty name",
-        ottla: "answers INVALID_TOPIC_EXCEPTION (17) for that one",
-        why: "the others are described",
+        kafka: "returns UNKNOWN_SERVER_ERROR (-1) for all topics of a DescribeTopicPartitions request if one name is empty",
+        ottla: "returns INVALID_TOPIC_EXCEPTION (17) for that topic only",
+        why: "the other topics can still be described",
         matches: |d| {
             let has_none = |topic: &Value| topic.get("name").and_then(Value::text).is_none_or(str::is_empty);
             let mut is_asked = false;
@@ -272,8 +262,8 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "regex-at-once",
-        kafka: "searches for the topics of a new regular expression after it has answered",
-        ottla: "searches before it answers",
+        kafka: "resolves a new subscription pattern after responding to the heartbeat",
+        ottla: "resolves it before responding",
         why: "a member gets its partitions one heartbeat earlier",
         matches: |d| {
             asks(d, "ConsumerGroupHeartbeat")
@@ -286,9 +276,9 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "directories-of-voters",
-        kafka: "returns no directories of voters from controller.quorum.voters",
-        ottla: "returns each voter's directory",
-        why: "a vote belongs to a directory (KIP-853)",
+        kafka: "returns no directory ids for voters listed in controller.quorum.voters",
+        ottla: "returns each voter's directory id",
+        why: "a voter is identified by its node and directory ids (KIP-853)",
         matches: |d| {
             asks(d, "DescribeQuorum")
                 && d.path.ends_with(".replica_directory_id")
@@ -297,9 +287,9 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "own-directory",
-        kafka: "tells its own log directory, its size, and the room there",
-        ottla: "tells its own",
-        why: "records that only one of them stores take room",
+        kafka: "reports its log directory, partition sizes and free disk space",
+        ottla: "reports its own values",
+        why: "the directories differ, and some test records are stored by only one broker",
         matches: |d| {
             let own = ["log_dir", "partition_size", "total_bytes", "usable_bytes"];
             asks(d, "DescribeLogDirs") && own.iter().any(|end| d.path.ends_with(end))
@@ -308,7 +298,7 @@ pub const MEANT: &[Meant] = &[
     Meant {
         id: "offset-deltas",
         kafka: "stores records whose offset deltas do not count up from 0",
-        ottla: "answers INVALID_RECORD (87)",
+        ottla: "returns INVALID_RECORD (87)",
         why: "a consumer could not find such a record by its offset",
         matches: |d| is_stricter(d, "87") && d.request.to_string().contains(" delta="),
     },
@@ -319,7 +309,7 @@ pub fn explain(difference: &Difference) -> Option<&'static Meant> {
     MEANT.iter().find(|meant| (meant.matches)(difference))
 }
 
-/// The list as a page.
+/// Renders the list as a Markdown table.
 pub fn page() -> String {
     let mut out = String::from("| id | Kafka | Ottla | why |\n|---|---|---|---|\n");
     for meant in MEANT {

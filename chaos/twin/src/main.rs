@@ -1,8 +1,6 @@
-//! `cargo twin`: starts Apache Kafka and Ottla, asks both the same, and prints where their answers differ.
+//! `cargo twin`: sends the same requests to Apache Kafka and Ottla, and prints where the responses differ.
 //!
-//! A run has every script of `chaos/twin/scripts`, then random requests for every API at every version that clients send, then
-//! the tests of `ottla-client` that need no fault. Each difference is reduced to a short script in `target/twin`. The exit
-//! status is 1 if a difference is not meant, or a whole run never met one that is.
+//! See `docs/internals/differential-testing.md`.
 
 // The program measures real processes.
 #![allow(clippy::disallowed_methods)]
@@ -23,36 +21,36 @@ use ottla_twin::{
 };
 
 #[derive(Parser)]
-#[command(name = "twin", about = "Asks Ottla and Apache Kafka the same, and compares their answers")]
+#[command(name = "twin", about = "Compare how Ottla and Apache Kafka respond to the same requests")]
 struct Arguments {
-    /// Compares Ottla with this broker instead of a Kafka of its own.
+    /// Compare Ottla with this running broker instead of starting Kafka.
     #[arg(long, value_name = "HOST:PORT")]
     against: Option<String>,
-    /// Only this API; may be given more than once.
+    /// Test only this API. Repeatable.
     #[arg(long)]
     api: Vec<String>,
-    /// The seed of the drawn cases; a new one otherwise.
+    /// The seed for generated requests. Defaults to a new seed on each run.
     #[arg(long)]
     seed: Option<u64>,
-    /// Ends drawing after so many minutes.
+    /// Stop generating requests after this many minutes.
     #[arg(long)]
     minutes: Option<u64>,
-    /// Drawn requests for each version of an API.
+    /// The number of requests to generate for each version of each API.
     #[arg(long, default_value_t = 200)]
     requests: usize,
-    /// A script to run, and no other; may be given more than once.
+    /// Run only this script. Repeatable.
     #[arg(long)]
     script: Vec<PathBuf>,
-    /// Asks nothing, and only runs the tests of `ottla-client` with both.
+    /// Run only the `ottla-client` tests, against both brokers.
     #[arg(long)]
     client: bool,
-    /// Where scripts of differences are written.
+    /// The directory for scripts that reproduce differences.
     #[arg(long, default_value = "target/twin")]
     out: PathBuf,
-    /// Prints the answers of both too.
+    /// Also print both brokers' responses.
     #[arg(long)]
     show: bool,
-    /// Prints the differences that are meant, as docs/internals/differential-testing.md has them, and ends.
+    /// Print the table of intended differences for docs/internals/differential-testing.md, and exit.
     #[arg(long)]
     page: bool,
 }
