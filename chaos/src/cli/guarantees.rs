@@ -44,10 +44,7 @@ const RECORDS: [Guarantee; 4] = [
         "Every acknowledged record stays readable at its acknowledged offset",
         &["LOST", "CHANGED", "UNREADABLE"],
     ),
-    (
-        "Records from an idempotent producer are stored at most once and in order",
-        &["REPEATED or REORDERED"],
-    ),
+    ("Records from an idempotent producer are stored at most once and in order", &["REPEATED or REORDERED"]),
     ("Offsets have no gaps, and every stored record was sent", &["GAP", "FABRICATED"]),
     ("Service resumes within fifteen seconds of the last fault", &["STUCK"]),
 ];
