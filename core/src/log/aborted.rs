@@ -1,9 +1,10 @@
-//! The aborted transactions of a log (`.txnindex`): whoever reads what is committed passes over their records.
+//! The index of a log's aborted transactions (`.txnindex`), whose records `read_committed` consumers skip.
 //!
-//! A segment whose markers abort nothing has no such file. The entries of all segments are in memory, 32 bytes each; the files
-//! are Kafka's: entries of 34 bytes, by where their markers lie. They are believed below the last snapshot of the producers,
-//! from which the rest is found again. That snapshot counts and sums them, so that a start notices a file that is missing, too
-//! short or damaged.
+//! A segment without abort markers has no such file. The entries of all segments are held in memory, 32 bytes each. The
+//! files have Kafka's format: 34-byte entries, ordered by marker offset.
+//!
+//! Recovery trusts the entries below the last producer snapshot and rebuilds the rest from the log. That snapshot
+//! stores their count and checksum, so startup detects a file that is missing, truncated or corrupt.
 
 use std::io;
 
@@ -26,11 +27,11 @@ const VERSION: i16 = 0;
 pub struct Aborted {
     /// The producer.
     pub producer: ProducerId,
-    /// Where its first record lies.
+    /// The offset of the transaction's first record.
     pub first: Offset,
-    /// Where its marker lies.
+    /// The offset of the abort marker.
     pub last: Offset,
-    /// The last stable offset once it had ended.
+    /// The last stable offset just after the abort.
     pub last_stable: Offset,
 }
 
@@ -50,11 +51,11 @@ impl Aborted {
     }
 }
 
-/// The aborted transactions of a log, by where their markers lie.
+/// The aborted transactions of a log, ordered by marker offset.
 #[derive(Debug, Default)]
 pub struct AbortedIndex {
     entries: Vec<Aborted>,
-    /// How many of them the files have.
+    /// The number of entries that have been written to the files.
     in_files: usize,
 }
 
@@ -62,16 +63,16 @@ impl AbortedIndex {
     /// Reads the files of these segments.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub(super) fn load<D: Disk>(disk: &D, dir: &str, bases: &[Offset]) -> io::Result<AbortedIndex> {
         let mut entries: Vec<Aborted> = Vec::new();
         for base in bases {
             let bytes = read_file(disk, &segment::path(dir, *base, segment::TXNINDEX))?.unwrap_or_default();
             for entry in bytes.chunks_exact(ENTRY_BYTES).map(Aborted::read) {
-                // A marker lies behind the first record. A loss of power may leave zeros: they would abort what the first producer
-                // of all writes.
-                let is_one = entry.first < entry.last && *base <= entry.last;
-                if !is_one || entries.last().is_some_and(|last| entry.last <= last.last) {
+                // A marker always follows the transaction's first record. This check rejects the zeros that a power
+                // loss can leave, which would read as an aborted transaction of producer 0.
+                let is_valid = entry.first < entry.last && *base <= entry.last;
+                if !is_valid || entries.last().is_some_and(|last| entry.last <= last.last) {
                     break;
                 }
                 entries.push(entry);
@@ -91,9 +92,12 @@ impl AbortedIndex {
         self.entries.partition_point(|entry| entry.last < base)
     }
 
-    /// Counts the entries of each segment that has any: its base, end, size and count, 8 bytes each. A second such row has their
-    /// checksum, and the base with all bits inverted: earlier releases take it for a segment that is gone.
-    pub(super) fn census<D: Disk>(&self, segments: &[Segment<D>]) -> Vec<u8> {
+    /// Summarizes the index for the producer snapshot, with two rows for each segment that has entries.
+    ///
+    /// The first row holds the segment's base offset, end offset, size and entry count, 8 bytes each. The second holds
+    /// the entries' checksum in place of the count. Its base offset has all bits inverted, so earlier releases ignore
+    /// the row as one for a deleted segment.
+    pub(super) fn summary<D: Disk>(&self, segments: &[Segment<D>]) -> Vec<u8> {
         let rows = segments.iter().filter(|s| 0 < self.count(s.base, s.end)).flat_map(|s| {
             let (base, end, size) = (s.base, s.end, s.size as i64);
             [[base.0, end.0, size, self.count(base, end)], [!base.0, end.0, size, self.sum(base, end)]]
@@ -101,10 +105,15 @@ impl AbortedIndex {
         rows.flatten().flat_map(i64::to_be_bytes).collect()
     }
 
-    /// Whether entries are missing or others than in a census that was taken at an offset. Segments that were removed or
-    /// compacted since do not count.
-    pub(super) fn lacks<D: Disk>(&self, census: &[u8], taken_at: Offset, segments: &[Segment<D>]) -> bool {
-        census.as_chunks().0.as_chunks().0.iter().any(|row| {
+    /// Whether entries are missing or have changed since `summary` was taken at offset `taken_at`. Segments that have
+    /// since been deleted or compacted are ignored.
+    pub(super) fn differs_from<D: Disk>(
+        &self,
+        summary: &[u8],
+        taken_at: Offset,
+        segments: &[Segment<D>],
+    ) -> bool {
+        summary.as_chunks().0.as_chunks().0.iter().any(|row| {
             let [first, end, size, noted] = row.map(i64::from_be_bytes);
             let (base, end, size) = (Offset(first.max(!first)), Offset(end), size as u64);
             let Ok(at) = segments.binary_search_by_key(&base, |s| s.base) else { return false };
@@ -128,10 +137,11 @@ impl AbortedIndex {
         self.before(to) as i64 - self.before(from) as i64
     }
 
-    /// Writes what the files lack; returns those that must be synced. `base_of` tells which segment has an offset.
+    /// Writes the entries that are not yet in the files, and returns the files to sync. `base_of` maps an offset to the
+    /// base offset of its segment.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub(super) fn persist<D: Disk>(
         &mut self,
         disk: &D,
@@ -159,10 +169,11 @@ impl AbortedIndex {
         Ok(files)
     }
 
-    /// Forgets those whose markers lie at `end` or behind: they are no more, or are found again.
+    /// Removes the entries whose markers are at or after `end`, because the log was truncated there or is about to be
+    /// replayed from there.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub(super) fn cut<D: Disk>(
         &mut self,
         disk: &D,
@@ -172,7 +183,7 @@ impl AbortedIndex {
     ) -> io::Result<()> {
         let kept = self.before(end);
         let gone = self.entries.split_off(kept);
-        // A file that keeps them would be believed once the log is long enough again.
+        // Truncate the files too. Otherwise recovery would trust the stale entries once the log grew past them again.
         for entry in gone.iter().take(self.in_files.saturating_sub(kept)) {
             let base = base_of(entry.last);
             match disk.open(&segment::path(dir, base, segment::TXNINDEX), OpenMode::Existing) {
@@ -185,26 +196,26 @@ impl AbortedIndex {
         Ok(())
     }
 
-    /// Forgets those of removed segments: the log begins with the segment at `base`.
-    pub(super) fn begins_at(&mut self, base: Offset) {
+    /// Drops the in-memory entries whose markers are below `base`, after their segments were deleted or compacted.
+    pub(super) fn drop_below(&mut self, base: Offset) {
         let gone = self.before(base);
         self.entries.drain(..gone);
         self.in_files = self.in_files.saturating_sub(gone);
     }
 
-    /// Whether one ended at `from` or later.
-    pub(super) fn concerns(&self, from: Offset) -> bool {
+    /// Whether any abort marker is at or after `from`.
+    pub(super) fn has_abort_from(&self, from: Offset) -> bool {
         self.entries.last().is_some_and(|last| from <= last.last)
     }
 
-    /// Those that have records between two offsets.
+    /// Returns the aborted transactions that overlap the range `from..to`.
     pub(super) fn between(&self, from: Offset, to: Offset) -> Vec<Aborted> {
         let mut found = Vec::new();
         for entry in &self.entries[self.before(from)..] {
             if entry.first < to {
                 found.push(*entry);
             }
-            // What ended later began later.
+            // Every transaction that ended later began at or after this entry's last stable offset.
             if to <= entry.last_stable {
                 break;
             }
@@ -223,17 +234,17 @@ mod tests {
         Aborted { producer: ProducerId(producer), first, last, last_stable }
     }
 
-    /// One wrong bit made committed records look aborted, and compaction then removed them.
+    /// Regression test: one flipped bit made committed records look aborted, and compaction then removed them.
     #[test]
-    fn a_census_notices_any_wrong_bit_of_an_entry() {
+    fn the_summary_detects_any_flipped_bit_of_an_entry() {
         let disk = MemDisk::default();
         disk.create_dir("t-0").unwrap();
         let mut segment = Segment::create(&disk, "t-0", Offset(0), crate::types::Timestamp(0)).unwrap();
         segment.end = Offset(100);
         let (segments, mut index) = ([segment], AbortedIndex::default());
         [entry(1, 5, 20, 10), entry(2, 10, 90, 91)].into_iter().for_each(|entry| index.push(entry));
-        let (file, census) =
-            (index.persist(&disk, "t-0", |_| Offset(0)).unwrap().remove(0), index.census(&segments));
+        let (file, summary) =
+            (index.persist(&disk, "t-0", |_| Offset(0)).unwrap().remove(0), index.summary(&segments));
         let whole = read_file(&disk, &segment::path("t-0", Offset(0), segment::TXNINDEX)).unwrap().unwrap();
         for bit in 0..8 * whole.len() {
             let mut bytes = whole.clone();
@@ -241,7 +252,7 @@ mod tests {
             begin_write(&disk, &file, 0, bytes.into()).unwrap();
             let read = AbortedIndex::load(&disk, "t-0", &[Offset(0)]).unwrap();
             assert_eq!(
-                read.lacks(&census, Offset(100), &segments),
+                read.differs_from(&summary, Offset(100), &segments),
                 read.entries != index.entries,
                 "bit {bit}"
             );
@@ -266,13 +277,13 @@ mod tests {
         assert_eq!(index.between(Offset(0), Offset(6)), entries[..1]);
         assert_eq!(index.between(Offset(0), Offset(50)), entries[..2]);
         assert_eq!(index.between(Offset(21), Offset(200)), entries[1..]);
-        assert!(index.concerns(Offset(120)) && !index.concerns(Offset(121)));
+        assert!(index.has_abort_from(Offset(120)) && !index.has_abort_from(Offset(121)));
         index.cut(&disk, "t-0", Offset(90), base_of).unwrap();
         index.push(entry(4, 90, 99, 100));
         index.persist(&disk, "t-0", base_of).unwrap();
         let mut index = AbortedIndex::load(&disk, "t-0", &bases).unwrap();
         assert_eq!(index.entries, [entries[0], entry(4, 90, 99, 100)]);
-        index.begins_at(Offset(50));
+        index.drop_below(Offset(50));
         assert_eq!(index.entries, [entry(4, 90, 99, 100)]);
         let file = disk.open(&segment::path("t-0", Offset(0), segment::TXNINDEX), OpenMode::Create).unwrap();
         begin_write(&disk, &file, 0, Bytes::from(vec![0; 2 * ENTRY_BYTES])).unwrap();

@@ -1,11 +1,12 @@
-//! Kafka's per-directory checkpoints: a text file with an offset for each partition
+//! Kafka's per-directory checkpoints: text files with one offset for each partition
 //! (`recovery-point-offset-checkpoint`, `log-start-offset-checkpoint`).
 //!
-//! The format has no checksum. A number that is too large would remove records, or make a sound log look damaged. So each
-//! line has an *echo*: the same line with a mark behind the topic's name. Earlier releases take an echo for a partition that is
-//! gone.
+//! The format has no checksum, and a corrupt offset that is too large would delete records or make an intact log look
+//! corrupt. Each line is therefore followed by a duplicate with `#` after the topic name. Earlier releases read the
+//! duplicate as a partition that no longer exists.
 //!
-//! If a line and its echo differ, the smaller offset counts. A log starts at its first segment if that lies between the two.
+//! If a line and its duplicate differ, the smaller offset is used. If a log's first segment begins between the two
+//! offsets, the log starts at that segment.
 
 use std::collections::BTreeMap;
 
@@ -16,62 +17,62 @@ pub const RECOVERY_POINT_FILE: &str = "recovery-point-offset-checkpoint";
 /// The log start offsets that are above the first segment's.
 pub const LOG_START_FILE: &str = "log-start-offset-checkpoint";
 
-/// The high watermarks, as far as what they cover was durable.
+/// The high watermarks, capped at the durable end of each log.
 pub const HIGH_WATERMARK_FILE: &str = "replication-offset-checkpoint";
 
-/// Up to where each log was compacted.
-/// Without it, all logs are compacted once more.
+/// The offset up to which each log is compacted. If the file is missing, all logs are compacted again.
 pub const COMPACTED_FILE: &str = "cleaner-offset-checkpoint";
 
-/// The mark of an echo, which no topic's name has.
-const ECHO: char = '#';
+/// The suffix that marks a duplicate line. Topic names cannot contain this character.
+const DUPLICATE_MARK: char = '#';
 
 /// An offset for each partition, by topic and partition number.
 pub type Offsets = BTreeMap<(String, PartitionIndex), Offset>;
 
-/// Prints the file: version 0, the count, then `topic partition offset` lines, each with its echo.
+/// Formats the file: version 0, the line count, then `topic partition offset` lines, each with its duplicate.
 pub fn print(offsets: &Offsets) -> String {
     let twice = |((topic, partition), offset): (&(String, PartitionIndex), &Offset)| {
-        format!("{topic} {partition} {offset}\n{topic}{ECHO} {partition} {offset}\n")
+        format!("{topic} {partition} {offset}\n{topic}{DUPLICATE_MARK} {partition} {offset}\n")
     };
     format!("0\n{}\n{}", 2 * offsets.len(), offsets.iter().map(twice).collect::<String>())
 }
 
-/// Returns the sum of all offsets in the file, echoes included; 0 if it is malformed.
+/// Returns the sum of all offsets in the file, including duplicates, or 0 if the file is malformed.
 pub fn sum(text: &str) -> i64 {
     parse_lines(text).unwrap_or_default().values().fold(0, |sum, offset| sum.wrapping_add(offset.0))
 }
 
-/// The lines of a file, compared with their echoes.
+/// The result of comparing each line of a checkpoint with its duplicate.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Compared {
-    /// The smaller offset of each line and its echo.
+    /// The smaller offset of each line and its duplicate.
     pub certain: Offsets,
-    /// The larger one, where they differ.
+    /// The larger offset, for the partitions whose two lines differ.
     pub doubtful: Offsets,
 }
 
-/// Reads the file as far as its echoes agree; `None` if it is malformed or cut off.
+/// Parses the file, taking the smaller offset of each pair of lines. Returns `None` if it is malformed or truncated.
 pub fn parse(text: &str) -> Option<Offsets> {
     compare(text).map(|compared| compared.certain)
 }
 
-/// Reads the file with its echoes; `None` if it is malformed or cut off. A file without any echo is believed.
+/// Parses the file and compares each line with its duplicate. A file with no duplicates at all is trusted as it is.
+/// Returns `None` if the file is malformed or truncated.
 pub fn compare(text: &str) -> Option<Compared> {
-    let (echoes, lines): (Offsets, Offsets) =
-        parse_lines(text)?.into_iter().partition(|((topic, _), _)| topic.ends_with(ECHO));
-    if echoes.is_empty() {
+    let (duplicates, lines): (Offsets, Offsets) =
+        parse_lines(text)?.into_iter().partition(|((topic, _), _)| topic.ends_with(DUPLICATE_MARK));
+    if duplicates.is_empty() {
         return Some(Compared { certain: lines, doubtful: Offsets::new() });
     }
     let unmarked = |((topic, partition), offset): ((String, PartitionIndex), Offset)| {
-        ((topic.replace(ECHO, ""), partition), offset)
+        ((topic.replace(DUPLICATE_MARK, ""), partition), offset)
     };
-    let echoes: Offsets = echoes.into_iter().map(unmarked).collect();
+    let duplicates: Offsets = duplicates.into_iter().map(unmarked).collect();
     let mut compared = Compared::default();
-    for key in lines.keys().chain(echoes.keys()) {
-        let [line, echo] = [&lines, &echoes].map(|of| of.get(key).copied().unwrap_or(Offset(0)));
-        compared.certain.insert(key.clone(), line.min(echo).max(Offset(0)));
-        compared.doubtful.extend((line != echo).then(|| (key.clone(), line.max(echo))));
+    for key in lines.keys().chain(duplicates.keys()) {
+        let [line, duplicate] = [&lines, &duplicates].map(|of| of.get(key).copied().unwrap_or(Offset(0)));
+        compared.certain.insert(key.clone(), line.min(duplicate).max(Offset(0)));
+        compared.doubtful.extend((line != duplicate).then(|| (key.clone(), line.max(duplicate))));
     }
     Some(compared)
 }
@@ -109,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn no_wrong_bit_raises_an_offset_that_has_an_echo() {
+    fn no_flipped_bit_raises_a_duplicated_offset() {
         let offsets = Offsets::from([
             (("a".to_owned(), PartitionIndex(1)), Offset(1000)),
             (("c".to_owned(), PartitionIndex(0)), Offset(4)),

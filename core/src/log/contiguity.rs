@@ -1,9 +1,11 @@
-//! Whether the batches of a range follow each other.
+//! Checks that the batches in a range of a segment are contiguous.
 //!
-//! The checksum of a batch covers neither its length nor its base offset and leader epoch, which the leader sets. Damage to
-//! the first two would have a reader skip records without a word. The neighbours of a batch tell what both must be, so a range
-//! is checked by its headers before it is sent. There are no gaps between offsets: compaction leaves empty batches in them.
-//! With an epoch that is later than the log's, a reader would wait for ever for its leader.
+//! A batch's checksum does not cover its length, or the base offset and leader epoch that the leader sets. A corrupt
+//! length or offset would make a consumer skip records silently. A leader epoch above the log's latest would make it
+//! wait forever for that leader.
+//!
+//! The broker therefore checks the headers of a range before sending it. Neighbouring batches determine the correct
+//! length and offset, because a log has no offset gaps: compaction fills them with empty batches.
 
 use std::io;
 
@@ -15,17 +17,18 @@ use crate::{
     types::{LeaderEpoch, Offset},
 };
 
-/// Bytes read at a time while batches are short. With batches of 16 KiB a check takes a quarter of the time that sending
-/// them over the loopback does, with batches of 1 KiB half of it.
+/// The read size while batches are small. The check takes a quarter as long as sending the range over loopback with 16
+/// KiB batches, and half as long with 1 KiB batches.
 const WINDOW_BYTES: usize = 16 * 1024;
-/// A reader at the end of a log mostly finds less. Clearing a whole window for it would empty the processor's cache.
+/// The window size for short ranges, which are usual at the tail of a log. Zeroing a full window for them would evict
+/// the CPU cache.
 const SHORT_BYTES: usize = 1024;
-/// From this length on only the headers of batches are read.
+/// The batch size from which only headers are read.
 const LONG_BATCH_BYTES: usize = WINDOW_BYTES / 4;
-/// From this length on the disk is told what will be read: headers are then not fetched from the medium one by one.
+/// The range size from which the range is prefetched, so that headers are not read from the device one by one.
 const PREFETCH_MIN_BYTES: u64 = 64 * 1024;
 
-/// A batch by its header.
+/// A batch's position and the header fields that the check needs.
 #[derive(Clone, Copy)]
 struct Found {
     position: u64,
@@ -43,14 +46,14 @@ struct Headers<'a, F> {
     wanted: usize,
     /// The position and length of the range to prefetch once a header is not in the cache.
     prefetch: Option<(u64, u64)>,
-    /// Where what may be read ends.
+    /// The file position at which the readable data ends.
     until: u64,
     /// The log's latest leader epoch.
     epoch: LeaderEpoch,
 }
 
 impl<F: File> Headers<'_, F> {
-    /// Reads into the window, and returns how many bytes that were.
+    /// Fills the window from `position` and returns the number of bytes read.
     fn fill(&mut self, position: u64) -> io::Result<usize> {
         let window = &mut self.window[..self.wanted.min((self.until - position) as usize)];
         if self.prefetch.is_some() && self.file.read_cached(position, window) {
@@ -62,7 +65,7 @@ impl<F: File> Headers<'_, F> {
         self.file.read_at(position, window)
     }
 
-    /// The header at `position`, if a batch begins there of which `is_next` says that it belongs there.
+    /// Reads the header at `position`. Returns `None` if it is invalid or `is_next` rejects it.
     fn read(
         &mut self,
         position: u64,
@@ -87,11 +90,13 @@ impl<F: File> Headers<'_, F> {
 }
 
 impl<D: Disk> Slice<D> {
-    /// Checks that the first batch holds `from`, and cuts the range before the first batch that is damaged. Reads headers
-    /// only, and needs no lock: the caller looks again if the log may have been cut meanwhile.
+    /// Checks that the first batch contains `from`, and ends the range before the first corrupt batch.
+    ///
+    /// Only headers are checked, and no lock is needed. The caller must repeat the lookup if the log may have been
+    /// truncated in the meantime.
     ///
     /// # Errors
-    /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], the first batch is damaged.
+    /// A read fails, or the first batch is corrupt ([`io::ErrorKind::InvalidData`]).
     pub fn check(&mut self, from: Offset) -> io::Result<()> {
         let is_long = PREFETCH_MIN_BYTES <= self.len;
         let is_short = self.until - self.at <= SHORT_BYTES as u64;
@@ -113,12 +118,12 @@ impl<D: Disk> Slice<D> {
             io::Error::new(io::ErrorKind::InvalidData, message)
         })?;
         let mut has_records = false;
-        // A batch is as long as it says if the next one begins where it ends, so that one is looked at too.
+        // A batch's length is confirmed by a valid header at its end, so read one header beyond the range.
         while last.position + last.size < self.until && last.position < self.at + self.len {
             let next =
                 headers.read(last.position + last.size, |b| b.base_offset() == last.last_offset + 1)?;
             let Some(next) = next.filter(|next| next.position + next.size <= self.until) else {
-                return self.cut_at_damage(last);
+                return self.end_at_corruption(last);
             };
             has_records |= !last.is_empty;
             if has_records && last.is_empty && next.is_empty {
@@ -129,10 +134,10 @@ impl<D: Disk> Slice<D> {
         Ok(())
     }
 
-    /// Checks the checksum of the first batch, which [`Slice::check`] has let pass.
+    /// Verifies the checksum of the first batch. Call this after [`Slice::check`] has succeeded.
     ///
     /// # Errors
-    /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], the checksum is wrong.
+    /// A read fails, or the checksum does not match ([`io::ErrorKind::InvalidData`]).
     pub fn check_first_sum(&self) -> io::Result<()> {
         let (mut window, mut sum) = ([0; WINDOW_BYTES], Crc32c::default());
         let read = self.file.read_at(self.at, &mut window)?;
@@ -156,7 +161,7 @@ impl<D: Disk> Slice<D> {
         Err(io::Error::new(io::ErrorKind::InvalidData, message))
     }
 
-    /// Reads the range to its end, and cuts it before what the disk cannot read: behind whole batches, or within one.
+    /// Reads the whole range and shortens it to the readable prefix, which may end within a batch.
     ///
     /// # Errors
     /// The disk cannot read the first batch.
@@ -172,10 +177,10 @@ impl<D: Disk> Slice<D> {
         Ok(())
     }
 
-    /// Reads so many bytes, and drops them.
+    /// Reads and discards the first `bytes` bytes of the range.
     ///
     /// # Errors
-    /// The disk cannot read: behind so many bytes, or a few more.
+    /// A read fails. The error comes with the number of bytes read successfully before it.
     fn read_through(&self, bytes: u64) -> Result<(), (u64, io::Error)> {
         let (mut window, mut done) = ([0; WINDOW_BYTES], 0);
         while done < bytes {
@@ -189,8 +194,9 @@ impl<D: Disk> Slice<D> {
         Ok(())
     }
 
-    /// Cuts the range behind a batch that no other follows, or before it: its checksum tells which of them is damaged.
-    fn cut_at_damage(&mut self, last: Found) -> io::Result<()> {
+    /// Shortens the range when no valid header follows `last`. The checksum of `last` shows whether it or its successor
+    /// is corrupt, and the range ends before the corrupt batch.
+    fn end_at_corruption(&mut self, last: Found) -> io::Result<()> {
         let mut bytes = vec![0; (last.size as usize).min(ANSWER_SIZE_MAX_BYTES)];
         let read = self.file.read_at(last.position, &mut bytes)?;
         let is_intact = BatchView::new(&bytes[..read]).is_some_and(|batch| batch.is_intact());
@@ -211,12 +217,12 @@ impl<D: Disk> Log<D> {
         segment::path(&self.dir, self.segments[at].base, "log")
     }
 
-    /// Where the first segment begins.
+    /// The base offset of the first segment.
     pub fn first_base(&self) -> Offset {
         self.segments[0].base
     }
 
-    /// Where the second segment begins, if an offset lies in the first one.
+    /// Returns the base offset of the second segment, if `offset` is below it.
     pub fn behind_first_segment(&self, offset: Offset) -> Option<Offset> {
         self.segments.get(1).map(|second| second.base).filter(|second| offset < *second)
     }
@@ -257,13 +263,13 @@ pub(super) mod tests {
         log
     }
 
-    /// The offsets that a reader gets who fetches until there is no more, or an error.
+    /// Fetches until the log end or an error. Returns the offset reached and whether all reads succeeded.
     fn read(log: &Log<MemDisk>) -> (i64, bool) {
         let mut next = Offset(0);
         while next < log.log_end() {
             let found = log.read(next, 1_000, true, log.log_end());
             let slice = found.and_then(|slice| {
-                let mut slice = slice.expect("there is more");
+                let mut slice = slice.expect("the log has more batches");
                 slice.check(next)?;
                 Ok(slice)
             });
@@ -280,7 +286,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_wrong_byte_of_a_value_is_found_by_the_checksum_alone() {
-        // The second is longer than what is read at once.
+        // The second size is larger than the read window.
         for value_bytes in [10, 30_000] {
             let disk = MemDisk::default();
             let log = log_of_batches(&disk, value_bytes, u64::MAX);

@@ -1,10 +1,9 @@
 //! The sparse indexes of a segment: offset to position, and timestamp to offset.
 //!
-//! The active segment's entries are in memory and go to their file at a checkpoint; a sealed segment's are
-//! read from the file when they are asked for, so that old data costs no memory. The files are Kafka's:
-//! entries of fixed size, ascending, without a checksum. They are believed only below the recovery point.
-//!
-//! An index whose last entry leads to no batch is rebuilt.
+//! The active segment's entries are held in memory and written at each checkpoint. A sealed segment's entries are read
+//! from the file on demand, so old data uses no memory. The files have Kafka's format: ascending fixed-size entries
+//! without a checksum. Recovery trusts them only below the recovery point, and rebuilds an index whose last entry does
+//! not point at a batch.
 
 use std::io;
 
@@ -18,16 +17,16 @@ pub trait Entry: Copy {
     const BYTES: usize;
     /// The key that a lookup compares.
     fn key(&self) -> i64;
-    /// Appends its bytes.
+    /// Appends the encoded entry to `out`.
     fn write(&self, out: &mut Vec<u8>);
-    /// Reads it from exactly its bytes.
+    /// Decodes an entry from exactly `BYTES` bytes.
     fn read(bytes: &[u8]) -> Self;
 }
 
-/// Where the batch lies whose *last* offset is `base + relative` (`.index`).
+/// The position of the batch whose *last* offset is `base + relative` (`.index`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetEntry {
-    /// The batch's last offset less the segment's base offset.
+    /// The batch's last offset, relative to the segment's base offset.
     pub relative: u32,
     /// The batch's position in the segment's file.
     pub position: u32,
@@ -38,7 +37,7 @@ pub struct OffsetEntry {
 pub struct TimeEntry {
     /// The largest timestamp so far, in milliseconds.
     pub timestamp: i64,
-    /// The last offset of the batch that has it, less the segment's base offset.
+    /// The last offset of the batch with that timestamp, relative to the segment's base offset.
     pub relative: u32,
 }
 
@@ -83,7 +82,7 @@ pub struct Index<T> {
     count: usize,
     in_file: usize,
     last_key: Option<i64>,
-    /// The file may hold more than our entries, or was never synced.
+    /// The file may hold stale entries, or has never been synced.
     dirty: bool,
 }
 
@@ -93,10 +92,10 @@ impl<T: Entry> Index<T> {
         Index { path, memory: Some(Vec::new()), count: 0, in_file: 0, last_key: None, dirty: true }
     }
 
-    /// The index of a sealed segment, as its file has it.
+    /// Opens the index of a sealed segment without loading its entries. A missing file counts as empty.
     ///
     /// # Errors
-    /// The disk cannot tell the file's length.
+    /// The file's length or last entry cannot be read.
     pub fn sealed<D: Disk>(disk: &D, path: String) -> io::Result<Index<T>> {
         let bytes = match disk.open(&path, OpenMode::Existing) {
             Ok(file) => file.len()?,
@@ -109,12 +108,12 @@ impl<T: Entry> Index<T> {
         Ok(index)
     }
 
-    /// The same index, once its file has another name.
+    /// Returns the index with the path that its file is renamed to.
     pub(super) fn renamed(self, path: String) -> Index<T> {
         Index { path, ..self }
     }
 
-    /// The entries of the file while they ascend and `keep` says so, in memory.
+    /// Loads entries into memory, stopping at the first that is out of order or that `keep` rejects.
     ///
     /// # Errors
     /// The disk cannot read the file.
@@ -132,12 +131,12 @@ impl<T: Entry> Index<T> {
         Ok(Index { path, memory: Some(entries), count, in_file: count, last_key, dirty: true })
     }
 
-    /// The path of its file.
+    /// The path of the index file.
     pub fn path(&self) -> &str {
         &self.path
     }
 
-    /// How many entries there are.
+    /// The number of entries.
     pub fn count(&self) -> usize {
         self.count
     }
@@ -159,10 +158,10 @@ impl<T: Entry> Index<T> {
         self.count += 1;
     }
 
-    /// Writes the entries that the file lacks; returns the file if it must be synced.
+    /// Writes the entries that are not yet in the file. Returns the file if it must be synced.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn persist<D: Disk>(&mut self, disk: &D) -> io::Result<Option<D::File>> {
         let Some(entries) = &self.memory else { return Ok(None) };
         if self.in_file == entries.len() && !self.dirty {
@@ -170,7 +169,7 @@ impl<T: Entry> Index<T> {
         }
         let file = disk.open(&self.path, OpenMode::Create)?;
         let at = (self.in_file * T::BYTES) as u64;
-        // Cut off entries that an earlier incarnation wrote past the recovery point: they are not ours.
+        // Truncate stale entries, such as those that an earlier process wrote past the recovery point.
         if file.len()? != at {
             file.set_len(at)?;
         }
@@ -182,7 +181,8 @@ impl<T: Entry> Index<T> {
         Ok(Some(file))
     }
 
-    /// Keeps the entries in front for which `keep` says so, in memory: the segment is the active one again.
+    /// Truncates the index at the first entry that `keep` rejects. The remaining entries are held in memory, because
+    /// the segment becomes the active one again.
     ///
     /// # Errors
     /// The disk cannot read the file.
@@ -200,7 +200,7 @@ impl<T: Entry> Index<T> {
         Ok(())
     }
 
-    /// Forgets the entries in memory: the file has them all and is durable.
+    /// Frees the in-memory entries if the file has them all. The file must be durable.
     pub fn seal(&mut self) {
         if self.memory.as_ref().is_some_and(|entries| entries.len() == self.in_file) {
             self.memory = None;
@@ -248,7 +248,7 @@ impl<T: Entry> Index<T> {
 }
 
 impl<T: Entry> Index<T> {
-    /// The first entry for which `is_before` does not hold; it holds for those in front.
+    /// Returns the first entry for which `is_before` is false. The predicate must hold for a prefix of the entries.
     ///
     /// # Errors
     /// The disk cannot read the file.
@@ -269,7 +269,7 @@ impl<T: Entry> Index<T> {
     }
 }
 
-/// One lookup: the entries in memory, or the file opened once.
+/// The source of entries for one lookup: memory, or the file, which is opened once.
 enum Lookup<'a, T, F> {
     Memory(&'a [T]),
     File(F),

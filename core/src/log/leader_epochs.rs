@@ -1,5 +1,5 @@
-//! The start offset of each leader epoch (KIP-101). It tells where a follower must truncate its log, and what
-//! OffsetForLeaderEpoch answers. The epochs are kept in Kafka's text file `leader-epoch-checkpoint`.
+//! The start offset of each leader epoch (KIP-101). These offsets determine where a follower truncates its log and what
+//! OffsetForLeaderEpoch returns. They are stored in Kafka's text file `leader-epoch-checkpoint`.
 
 use crate::types::{LeaderEpoch, Offset};
 
@@ -35,8 +35,7 @@ impl LeaderEpochs {
         self.0.last().map(|(epoch, _)| *epoch)
     }
 
-    /// Notes that records from `start` on belong to `epoch`; says whether that is new. An epoch that got
-    /// no record gives way to the next one.
+    /// Records that `epoch` begins at `start`, replacing any epoch without records. Returns whether the epoch is new.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {
         if self.latest().is_some_and(|latest| epoch <= latest) {
             return false;
@@ -48,12 +47,12 @@ impl LeaderEpochs {
         true
     }
 
-    /// Forgets what begins at or after `end`: the log was cut there.
+    /// Removes the epochs that begin at or after `end`, where the log was truncated.
     pub fn truncate_from_end(&mut self, end: Offset) {
         self.0.retain(|(_, start)| *start < end);
     }
 
-    /// Forgets what lies below `log_start`; the epoch that reaches across it now begins there.
+    /// Removes the epochs below `log_start`. The epoch that contains `log_start` now begins there.
     pub fn truncate_from_start(&mut self, log_start: Offset) {
         let below = self.0.iter().filter(|(_, start)| *start <= log_start).count();
         if 1 < below {
@@ -71,8 +70,10 @@ impl LeaderEpochs {
         self.0.iter().rev().find(|(_, start)| *start <= offset).map(|(epoch, _)| *epoch)
     }
 
-    /// The largest epoch at most `asked`, and where it ends; `None` if `asked` is later than ours or we
-    /// know of none. Before the first epoch: `asked` itself and where the first begins.
+    /// Returns the largest epoch that is at most `asked`, and its end offset.
+    ///
+    /// If `asked` precedes all known epochs, returns `asked` and the first epoch's start offset. Returns `None` if
+    /// `asked` is -1 or above the latest epoch, or if no epoch is known.
     pub fn end_of(&self, asked: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
         let latest = self.latest()?;
         if latest < asked || asked == LeaderEpoch(-1) {
@@ -81,7 +82,7 @@ impl LeaderEpochs {
         if latest == asked {
             return Some((asked, log_end));
         }
-        let after = self.0.iter().position(|(epoch, _)| asked < *epoch).expect("the latest is later");
+        let after = self.0.iter().position(|(epoch, _)| asked < *epoch).expect("a later epoch exists");
         let end = self.0[after].1;
         Some(after.checked_sub(1).map_or((asked, end), |at| (self.0[at].0, end)))
     }

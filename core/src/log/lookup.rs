@@ -18,7 +18,7 @@ use crate::{
     types::{LeaderEpoch, Offset},
 };
 
-/// A range of one segment's file: whole batches, but for the last, which a limit may cut.
+/// A byte range of one segment file. It holds whole batches, except that a size limit may truncate the last one.
 #[derive(Clone)]
 pub struct Slice<D: Disk> {
     pub(super) file: D::File,
@@ -27,31 +27,32 @@ pub struct Slice<D: Disk> {
     pub len: u64,
     /// Whether compaction has left no record in the first batch.
     pub begins_empty: bool,
-    /// Where the first two empty batches in a row begin behind records, once [`Slice::check`] has looked.
+    /// The position of the first two consecutive empty batches that follow records. Set by [`Slice::check`].
     pub(super) empty_run_at: Option<u64>,
-    /// Where in the file what may be read ends: with a whole batch, unlike the range.
+    /// The file position at which the readable data ends. Unlike the end of the range, it is a batch boundary.
     pub(super) until: u64,
     /// The log's latest leader epoch.
     pub(super) epoch: LeaderEpoch,
 }
 
 impl<D: Disk> Slice<D> {
-    /// The range as the network sends it.
+    /// Returns the range as a file region to send over the network.
     pub fn region(&self) -> D::Region {
         self.file.region(self.at, self.len)
     }
 
-    /// Ends a checked range before two empty batches in a row: kafka-go passes over one, and takes the next for a record.
+    /// Ends a checked range before two consecutive empty batches, because kafka-go skips the first and misreads the
+    /// second as a record.
     pub fn end_before_empty_run(&mut self) {
         if let Some(run_at) = self.empty_run_at {
             self.len = self.len.min(run_at - self.at);
         }
     }
 
-    /// Appends the bytes to `buf`, all or none.
+    /// Appends the range's bytes to `buf`, which is left unchanged on failure.
     ///
     /// # Errors
-    /// The disk cannot read them.
+    /// The range cannot be read in full.
     pub fn read_into(&self, buf: &mut bytes::BytesMut) -> io::Result<()> {
         let start = buf.len();
         buf.resize(start + self.len as usize, 0);
@@ -78,9 +79,9 @@ pub struct FoundRecord {
 /// Why a record cannot be found by time.
 #[derive(Debug)]
 pub enum LookupError {
-    /// The disk cannot read.
+    /// A disk read fails.
     Disk(io::Error),
-    /// A producer's records cannot be decompressed: nothing is wrong with the log.
+    /// A producer's records cannot be decompressed. The log itself is intact.
     Unreadable(String),
 }
 
@@ -90,33 +91,34 @@ impl From<io::Error> for LookupError {
     }
 }
 
-/// A batch that may hold a record that is looked for by time. It is read and decompressed without the log: that takes as
-/// long as its producer has made it take.
+/// A batch that may contain the result of a timestamp lookup. It is read and decompressed without the log's lock,
+/// because the producer controls how long decompression takes.
 pub struct Candidate<D: Disk> {
     batch: Slice<D>,
-    /// The least timestamp that is looked for.
+    /// The minimum timestamp of a matching record.
     timestamp: i64,
-    /// The least offset.
+    /// The minimum offset of a matching record.
     from: Offset,
-    /// The offset behind its last record: where the search goes on.
+    /// The offset after the batch, where the search continues.
     pub next: Offset,
 }
 
-/// How far a search by time has come.
+/// The result of one step of a timestamp lookup.
 pub enum Searched<D: Disk> {
-    /// The record may lie in this batch.
+    /// The record may be in this batch.
     In(Candidate<D>),
-    /// Not before this offset: the search goes on there.
+    /// No record below this offset matches, and the search continues there.
     UpTo(Offset),
 }
 
 impl<D: Disk> Candidate<D> {
-    /// The first record of the batch that is late enough; records may have at most `budget` bytes when they are
-    /// decompressed, and what they had is taken from it. Where they have more, the batch's first offset stands for the
-    /// record: whoever reads from there misses nothing.
+    /// Returns the batch's first record at or after the target timestamp.
+    ///
+    /// Decompresses at most `budget` bytes and subtracts the amount used. If the budget runs out, returns the batch's
+    /// first eligible offset instead, so a consumer that starts there misses nothing.
     ///
     /// # Errors
-    /// As [`LookupError`] says.
+    /// See [`LookupError`].
     pub fn search(&self, budget: &mut usize) -> Result<Option<FoundRecord>, LookupError> {
         let corrupt = |why: &str| LookupError::Unreadable(why.to_owned());
         let mut batch = bytes::BytesMut::new();
@@ -158,8 +160,9 @@ impl<D: Disk> Candidate<D> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Closes the sealed segment that was read before this one: a reader of a long log would take a descriptor for each.
-    fn reads(&self, segment: &Segment<D>) {
+    /// Records that `segment` is being read, and closes the sealed segment that was read before. Otherwise a consumer
+    /// of a long log would leave a file descriptor open for every segment.
+    fn track_read(&self, segment: &Segment<D>) {
         let before = Offset(self.last_read.swap(segment.base.0, Ordering::Relaxed));
         let Some((_, sealed)) = self.segments.split_last() else { return };
         if before != segment.base
@@ -170,8 +173,8 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Closes what the last read has opened, unless it is written to: the process may have few descriptors. A region that was read
-    /// keeps its own until it is sent.
+    /// Closes the segment that was read last, to save file descriptors, unless it has unsynced writes. A region that
+    /// was read holds its own handle until it is sent.
     pub fn close_read(&self) {
         let Some((active, sealed)) = self.segments.split_last() else { return };
         let read = Offset(self.last_read.load(Ordering::Relaxed));
@@ -185,14 +188,15 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// The largest timestamp of the first batch with records that reaches `offset`; `None` if none follows but markers.
+    /// Returns the maximum timestamp of the first non-empty data batch that ends at or after `offset`, or `None` if
+    /// there is none within a bounded number of batches.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub fn time_at(&self, offset: Offset) -> io::Result<Option<i64>> {
         let from = offset.max(self.log_start);
         for segment in &self.segments[self.segment_of(from)..] {
-            self.reads(segment);
+            self.track_read(segment);
             let Some(first) = segment.find(&self.disk, from)? else { continue };
             let (mut found, mut seen) = (None, 0);
             segment.walk(&self.disk, first.position, |view, batch| {
@@ -211,14 +215,14 @@ impl<D: Disk> Log<D> {
         self.segments.partition_point(|s| s.base <= offset).saturating_sub(1)
     }
 
-    /// Finds the bytes from the batch that holds `from` up to `limit`, at most `max_bytes` of one
-    /// segment, but at least one whole batch if `at_least_one`. `None` if there is nothing to read, or not one
-    /// batch fits.
+    /// Returns up to `max_bytes` of one segment, from the batch that contains `from` up to `limit`. With
+    /// `at_least_one`, the first batch is returned whole even if it is larger. Returns `None` if there is nothing to
+    /// read or no batch fits.
     ///
-    /// `limit` is the end of a batch, and no later than the completed end.
+    /// `limit` must be a batch boundary at or below the completed end.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub fn read(
         &self,
         from: Offset,
@@ -234,16 +238,16 @@ impl<D: Disk> Log<D> {
             if limit <= segment.base {
                 break;
             }
-            self.reads(segment);
+            self.track_read(segment);
             let Some(first) = segment.find(&self.disk, from)? else { continue };
             let end = if segment.end <= limit {
                 segment.size
             } else {
-                // Bytes behind the last completed write cannot be read yet.
+                // Bytes after the last completed write cannot be read yet.
                 segment.find(&self.disk, limit)?.map_or(segment.readable, |batch| batch.position)
             };
             let mut len = (end.saturating_sub(first.position)).min(max_bytes);
-            // A part of one batch is of no use to anybody (KIP-74).
+            // A client cannot make progress with only part of a batch (KIP-74).
             if len < first.size {
                 len = if at_least_one { first.size } else { 0 };
             }
@@ -262,17 +266,18 @@ impl<D: Disk> Log<D> {
         Ok(None)
     }
 
-    /// Returns the offset behind the empty batches from `from` on, if something below `limit` follows them; else `from`.
+    /// Skips the empty batches at `from` and returns the next offset. Returns `from` if that offset is not below
+    /// `limit`.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub fn behind_empty(&self, from: Offset, limit: Offset) -> io::Result<Offset> {
         let (mut next, mut seen) = (from, 0);
         for segment in &self.segments[self.segment_of(from)..] {
-            self.reads(segment);
+            self.track_read(segment);
             let Some(first) = segment.find(&self.disk, next)? else { break };
             segment.walk(&self.disk, first.position, |view, batch| {
-                // Damage is left to the read, which reports it.
+                // Stop at a corrupt batch, so that the read reports it.
                 let is_empty = batch.size == HEADER_BYTES as u64 && view.is_intact();
                 let follows = batch.base_offset == next || seen == 0 && batch.base_offset < next;
                 let goes_on = is_empty && follows && seen < LOOKUP_BATCHES_MAX;
@@ -288,20 +293,20 @@ impl<D: Disk> Log<D> {
         Ok(if next < limit { next } else { from })
     }
 
-    /// The aborted transactions that have records in a range that was read from `from` on.
+    /// Returns the aborted transactions that overlap `slice`, which was read at offset `from`.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub fn aborted_in(&self, from: Offset, slice: &Slice<D>) -> io::Result<Vec<Aborted>> {
         crate::planted!("transaction/names-nothing-aborted", return Ok(Vec::new()););
-        if !self.aborted.concerns(from) {
+        if !self.aborted.has_abort_from(from) {
             return Ok(Vec::new());
         }
         let segment = &self.segments[self.segment_of(from)];
         let end =
             segment.offsets.behind(&self.disk, |entry| u64::from(entry.position) < slice.at + slice.len)?;
         let last = end.map(|entry| segment.base + i64::from(entry.relative));
-        // An entry whose offset is too low would leave aborted records unnamed.
+        // Verify the index entry. If corruption had lowered its offset, the result would omit aborted transactions.
         let is_behind = |last: &Offset| {
             segment
                 .find(&self.disk, *last)
@@ -311,11 +316,13 @@ impl<D: Disk> Log<D> {
         Ok(self.aborted.between(from, end))
     }
 
-    /// Looks from `from` on for the first record below `limit` whose timestamp is at least `timestamp`. One step looks at
-    /// a bounded number of batches' headers, for it holds up whoever else wants the log; `None` at the end.
+    /// Runs one step of the search for the first record in `from..limit` whose timestamp is at least `timestamp`.
+    /// Returns `None` if there is no such record.
+    ///
+    /// A step reads a bounded number of batch headers, because it blocks other users of the log.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub fn search_time(
         &self,
         timestamp: i64,
@@ -327,7 +334,7 @@ impl<D: Disk> Log<D> {
             if segment.end <= from || segment.max_timestamp.is_none_or(|(max, _)| max < timestamp) {
                 continue;
             }
-            self.reads(segment);
+            self.track_read(segment);
             // Every batch up to the entry's offset has smaller timestamps than the one looked for.
             let entry = segment.times.floor(&self.disk, timestamp.saturating_sub(1))?;
             let offset = segment.base + entry.map_or(0, |e| e.relative.into());
@@ -335,7 +342,7 @@ impl<D: Disk> Log<D> {
             if entry.is_some_and(|e| {
                 from < offset && first.is_none_or(|batch| batch.max_timestamp != e.timestamp)
             }) {
-                // The entry is damaged, and may lead past the record.
+                // The index entry is corrupt and may point past the record.
                 first = segment.find(&self.disk, from)?;
             }
             let Some(first) = first else { continue };
@@ -361,7 +368,7 @@ impl<D: Disk> Log<D> {
     /// The batch with the largest timestamp of the log (KIP-734).
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub fn search_latest(&self) -> io::Result<Option<Candidate<D>>> {
         let mut best: Option<(i64, Offset, &Segment<D>)> = None;
         for segment in &self.segments {
@@ -372,7 +379,7 @@ impl<D: Disk> Log<D> {
             }
         }
         let Some((timestamp, offset, segment)) = best else { return Ok(None) };
-        self.reads(segment);
+        self.track_read(segment);
         let Some(batch) = segment.find(&self.disk, offset)? else { return Ok(None) };
         self.candidate(segment, &batch, timestamp, Offset(0)).map(Some)
     }
@@ -420,7 +427,7 @@ mod tests {
     const NOW: Timestamp = Timestamp(0);
     const VALUE_BYTES: usize = 10_000;
 
-    /// Batches of one record each, with its timestamp, and the largest that the batch claims.
+    /// Builds a log of one-record batches. Each pair is the record's timestamp and the maximum that the header claims.
     fn log_of(value_bytes: usize, batches: &[(i64, i64)]) -> Log<MemDisk> {
         let config = Arc::new(crate::log::LogConfig { segment_bytes: 1 << 20, ..CONFIG });
         let mut log = Log::create(MemDisk::default(), "t-0", config, Offset(0), NOW).unwrap();
@@ -448,14 +455,15 @@ mod tests {
     fn batches_that_claim_what_no_record_has_are_searched_within_a_budget() {
         let log = log_of(VALUE_BYTES, &[(1, 1), (2, 900), (3, 900), (4, 900), (500, 500)]);
         let mut budget = VALUE_BYTES * 3 / 2;
-        let first = candidate(&log, 400, Offset(0)).expect("it claims to be late");
+        let first = candidate(&log, 400, Offset(0)).expect("a batch header claims a late timestamp");
         assert_eq!((first.next, first.search(&mut budget).unwrap()), (Offset(2), None));
-        // The next one has more than is left: its first offset is told, which is before the record.
-        let second = candidate(&log, 400, first.next).expect("it claims to be late");
+        // The next batch exceeds the remaining budget, so the search returns its first offset, which precedes the
+        // record.
+        let second = candidate(&log, 400, first.next).expect("a batch header claims a late timestamp");
         let found = second.search(&mut budget).unwrap().map(|found| (found.offset, found.timestamp));
         assert_eq!((found, budget), (Some((Offset(2), 900)), 0));
-        // With time enough the record is found.
-        let last = candidate(&log, 400, Offset(4)).expect("it is late");
+        // With a large enough budget, the search finds the record.
+        let last = candidate(&log, 400, Offset(4)).expect("the last batch has a late timestamp");
         let found = last.search(&mut { usize::MAX }).unwrap().map(|found| (found.offset, found.timestamp));
         assert_eq!(found, Some((Offset(4), 500)));
         assert!(candidate(&log, 901, Offset(0)).is_none());
@@ -465,7 +473,7 @@ mod tests {
     fn one_step_looks_at_a_bounded_number_of_batches() {
         let late = [(1, 900)].into_iter().chain((0..LOOKUP_BATCHES_MAX as i64).map(|_| (2, 2)));
         let log = log_of(1, &late.collect::<Vec<_>>());
-        let first = candidate(&log, 800, Offset(0)).expect("it claims to be late");
+        let first = candidate(&log, 800, Offset(0)).expect("a batch header claims a late timestamp");
         let step = log.search_time(800, first.next, log.completed_end()).unwrap();
         let Some(Searched::UpTo(next)) = step else { panic!("it looks at all of them") };
         assert_eq!(next, Offset(LOOKUP_BATCHES_MAX as i64 + 1));

@@ -1,14 +1,15 @@
-//! The log of one partition: segments, indexes, epochs, producers; and which part of it is safe.
+//! The log of one partition: its segments, indexes, leader epochs and producer state.
 //!
-//! An append is *reserve, write, complete*. [`Log::stage`] reserves offsets and takes the bytes,
-//! [`Log::submit`] hands all that was staged to the disk in one write, [`Log::poll_writes`] completes in
-//! order. Three ends follow each other (invariant LOG-1):
+//! An append has three steps. [`Log::stage`] assigns offsets and buffers the batch, [`Log::submit`] passes all staged
+//! batches to the disk in one write, and [`Log::poll_writes`] completes the writes in order. The log tracks three end
+//! offsets (invariant LOG-1):
 //!
 //! ```text
 //! durable end ≤ completed end ≤ log end
 //! synced        readable        reserved
 //! ```
-//! Nothing here waits or sleeps: what takes time is a ticket of the disk that a driver awaits.
+//!
+//! The log never waits for a write or sync. The disk returns a ticket for each, which the driver awaits.
 
 pub mod aborted;
 pub mod checkpoint;
@@ -57,7 +58,7 @@ use crate::{
     types::{LeaderEpoch, Mono, Offset, Timestamp},
 };
 
-/// A partition's settings, in the log's own units. A new value is swapped in whole.
+/// A partition's settings, in the units that the log uses. A configuration change replaces the whole value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogConfig {
     /// `segment.bytes`.
@@ -66,17 +67,17 @@ pub struct LogConfig {
     pub segment_ms: i64,
     /// `segment.jitter.ms`.
     pub segment_jitter_ms: i64,
-    /// The levels at which batches get the topic's codec.
+    /// The compression levels for recompressing batches with the topic's codec.
     pub levels: Levels,
     /// `segment.index.bytes`.
     pub segment_index_bytes: u64,
     /// `index.interval.bytes`.
     pub index_interval_bytes: u64,
-    /// `retention.ms`; `None` keeps records for ever.
+    /// `retention.ms`, or `None` for no time limit.
     pub retention_ms: Option<i64>,
-    /// `retention.bytes`; `None` keeps any number.
+    /// `retention.bytes`, or `None` for no size limit.
     pub retention_bytes: Option<u64>,
-    /// `compression.type`; `None` keeps the producers'.
+    /// `compression.type`, or `None` to keep the producer's codec.
     pub codec: Option<Codec>,
     /// `cleanup.policy` has `delete`.
     pub delete: bool,
@@ -100,7 +101,7 @@ pub struct LogConfig {
     pub timestamp_after_max_ms: i64,
     /// `flush.messages`.
     pub flush_messages: u64,
-    /// `flush.ms`, where it asks for anything.
+    /// `flush.ms`, or `None` for no time-based flush.
     pub flush_after: Option<Duration>,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
@@ -111,7 +112,7 @@ pub struct LogConfig {
 }
 
 impl LogConfig {
-    /// The rules for a batch.
+    /// Returns the validation rules for produced batches.
     pub fn rules(&self) -> Rules {
         Rules {
             size_max_bytes: self.max_message_bytes,
@@ -123,14 +124,15 @@ impl LogConfig {
         }
     }
 
-    /// Whether a record counts as kept only once it is synced.
+    /// Whether a record must be synced before it is acknowledged.
     pub fn sync_each(&self) -> bool {
         self.flush_messages == 1
     }
 
-    /// The limits of the segment at `base` in `dir`. Its jitter is a hash of both, so that it is the same after a restart.
+    /// Returns the roll limits of the segment at `base` in `dir`. The jitter is a hash of both, so that a restart does
+    /// not change it.
     fn roll_limits(&self, dir: &str, base: Offset) -> RollLimits {
-        // What must be compacted in time must be in a sealed segment by then.
+        // Only sealed segments are compacted, so a segment must roll within `max.compaction.lag.ms`.
         let ms = if self.compact { self.segment_ms.min(self.max_compaction_lag_ms) } else { self.segment_ms };
         let jitter_ms = match self.segment_jitter_ms.min(ms) {
             ..=0 => 0,
@@ -153,68 +155,70 @@ pub struct Log<D: Disk> {
     segments: Vec<Segment<D>>,
     log_start: Offset,
     log_end: Offset,
-    /// Where the log ended when it was opened or went on to follow its leader, or has been cut since.
+    /// The log end offset when the log was opened or resumed following its leader. Truncation lowers it.
     resumed_end: Offset,
-    /// How often the log was cut since, because a marker may be missing.
-    marker_cuts: u32,
+    /// The number of truncations for a possibly missing marker since following resumed.
+    marker_truncations: u32,
     completed_end: Offset,
     durable_end: Offset,
     recovery_point: Offset,
-    /// Up to here it was compacted.
+    /// The offset up to which the log is compacted.
     compacted_to: Offset,
     epochs: LeaderEpochs,
     epochs_dirty: bool,
     producers: ProducerState,
     idle_producers: IdleProducers,
     aborted: AbortedIndex,
-    /// Transactions that have ended, by where they begin, with their markers: until those are committed, they are not stable.
-    settling: Vec<(Offset, Offset)>,
+    /// The first offset and marker offset of each transaction whose marker is not yet below the high watermark. These
+    /// transactions still hold back the last stable offset.
+    unreplicated_txns: Vec<(Offset, Offset)>,
     /// Offsets of the snapshot files, ascending.
     snapshots: Vec<Offset>,
-    /// The last snapshot was written, and it is not known that a sync has covered it.
+    /// The latest snapshot may not have been synced yet.
     snapshot_dirty: bool,
     staged: Vec<Bytes>,
     staged_at: u64,
-    /// When retention last looked at the log.
-    retained_at: Option<Mono>,
+    /// The time of the last retention check.
+    retention_checked_at: Option<Mono>,
     writes: VecDeque<Write<D::Ticket>>,
-    /// A write without room is no end of the log: it is made again.
-    awaits_room: bool,
-    /// Files and directory entries were made that no sync has covered.
+    /// A write that fails on a full disk is retried instead of failing the log.
+    retries_when_full: bool,
+    /// The log has new files or directory entries that have not been synced.
     entries_dirty: bool,
-    /// Small files beside the log that the next sync covers too.
-    beside: Vec<D::File>,
-    /// The same, by their paths: a partition that nobody writes to takes no descriptor.
-    beside_closed: Vec<String>,
-    /// Bytes of records that were written since the log was opened, and how many of them the last sync has covered.
+    /// Open auxiliary files, such as snapshots, that the next sync must include.
+    aux_files: Vec<D::File>,
+    /// More auxiliary files to sync, held by path so that an idle partition uses no file descriptor.
+    aux_paths: Vec<String>,
+    /// The bytes appended since the log was opened. `synced_bytes` counts those that have been synced.
     written_bytes: u64,
     synced_bytes: u64,
-    /// How often the log was cut: what was to be synced before a cut says nothing of what lies there after it.
+    /// Increases with every truncation. A sync prepared before a truncation does not cover the records that later take
+    /// the same offsets.
     generation: u64,
-    /// How many writes were made again: a sync that began before covers none of them.
+    /// The number of retried writes. A sync that began before a retry does not cover the retried write.
     retries: u64,
-    /// Up to where in the active segment's file there is room for a log that must be written on a full disk too.
+    /// The end of the preallocated space in the active segment, for a log that must stay writable on a full disk.
     reserved: u64,
     /// The base of the segment that was read last.
     last_read: AtomicI64,
 }
 
 struct Write<T> {
-    /// `None` once there was no room for it: it is to be made again.
+    /// `None` while the write waits to be retried after running out of space.
     ticket: Option<T>,
     end: Offset,
-    /// The segment, and where in its file the write ends.
+    /// The segment's base offset. `position` is where the write ends in that segment's file.
     segment: Offset,
     position: u64,
-    /// The write's position in the file, and its bytes if it may be made again.
-    again: (u64, Vec<Bytes>),
+    /// The write's start position, and its bytes if it may be retried.
+    retry: (u64, Vec<Bytes>),
 }
 
 impl<D: Disk> Log<D> {
-    /// Makes an empty log in a new directory; its first record will get `start`.
+    /// Creates an empty log in a new directory. Its first record will have offset `start`.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn create(
         disk: D,
         dir: &str,
@@ -238,7 +242,7 @@ impl<D: Disk> Log<D> {
             log_start: start,
             log_end: end,
             resumed_end: end,
-            marker_cuts: 0,
+            marker_truncations: 0,
             completed_end: end,
             durable_end: start,
             recovery_point: start,
@@ -248,18 +252,18 @@ impl<D: Disk> Log<D> {
             producers: ProducerState::default(),
             idle_producers: IdleProducers::default(),
             aborted: AbortedIndex::default(),
-            settling: Vec::new(),
+            unreplicated_txns: Vec::new(),
             snapshots: Vec::new(),
             // The process that wrote the last snapshot may have ended before its sync.
             snapshot_dirty: true,
             staged: Vec::new(),
             staged_at: 0,
-            retained_at: None,
+            retention_checked_at: None,
             writes: VecDeque::new(),
-            awaits_room: false,
+            retries_when_full: false,
             entries_dirty: true,
-            beside: Vec::new(),
-            beside_closed: Vec::new(),
+            aux_files: Vec::new(),
+            aux_paths: Vec::new(),
             written_bytes: 0,
             synced_bytes: 0,
             generation: 0,
@@ -279,22 +283,22 @@ impl<D: Disk> Log<D> {
         self.log_end
     }
 
-    /// Where completed writes end.
+    /// The offset below which all writes have completed.
     pub fn completed_end(&self) -> Offset {
         self.completed_end
     }
 
-    /// Where what survives power loss ends.
+    /// The offset below which all records survive a power loss.
     pub fn durable_end(&self) -> Offset {
         self.durable_end
     }
 
-    /// Where recovery after a crash would begin.
+    /// The offset at which recovery would begin after a crash.
     pub fn recovery_point(&self) -> Offset {
         self.recovery_point
     }
 
-    /// How often it was cut since it was opened.
+    /// A counter that increases whenever the log is truncated.
     pub fn generation(&self) -> u64 {
         self.generation
     }
@@ -304,31 +308,32 @@ impl<D: Disk> Log<D> {
         &self.epochs
     }
 
-    /// The producers.
+    /// The producer state.
     pub fn producers(&self) -> &ProducerState {
         &self.producers
     }
 
-    /// Up to where every transaction has ended, and its end is committed.
+    /// Returns the last stable offset, below which every transaction has a marker below the high watermark.
     pub fn last_stable(&self, high_watermark: Offset) -> Offset {
-        let settling = self.settling.iter().filter(|(_, marker)| high_watermark <= *marker);
-        let first = self.producers.first_open().into_iter().chain(settling.map(|(first, _)| *first)).min();
+        let unreplicated_txns = self.unreplicated_txns.iter().filter(|(_, marker)| high_watermark <= *marker);
+        let first =
+            self.producers.first_open().into_iter().chain(unreplicated_txns.map(|(first, _)| *first)).min();
         planted!("transaction/reads-what-is-open": first = None);
         planted!("transaction/reads-one-too-many": first = first.map(|first| first + 1));
         first.map_or(high_watermark, |first| first.min(high_watermark)).max(self.log_start)
     }
 
-    /// Takes in how far the log is committed.
+    /// Stops tracking the completed transactions whose markers are below `high_watermark`.
     pub fn note_committed(&mut self, high_watermark: Offset) {
-        if !self.settling.is_empty() {
-            self.settling.retain(|(_, marker)| high_watermark <= *marker);
+        if !self.unreplicated_txns.is_empty() {
+            self.unreplicated_txns.retain(|(_, marker)| high_watermark <= *marker);
         }
     }
 
-    /// A marker was appended. `first_open` is where the first transaction begins that is still open.
+    /// Records that a marker has ended a transaction. `first_open` is the first offset of the oldest open transaction.
     fn transaction_ended(&mut self, ended: Ended, first_open: Option<Offset>) {
         let Ended { producer, first, marker, is_committed } = ended;
-        self.settling.push((first, marker));
+        self.unreplicated_txns.push((first, marker));
         if !is_committed {
             let last_stable = first_open.unwrap_or(marker + 1);
             self.aborted.push(Aborted { producer, first, last: marker, last_stable });
@@ -340,25 +345,25 @@ impl<D: Disk> Log<D> {
         &self.config
     }
 
-    /// Takes new settings.
+    /// Replaces the settings.
     pub fn set_config(&mut self, config: Arc<LogConfig>) {
         self.config = config;
     }
 
-    /// The directory that holds it.
+    /// The log's directory.
     pub fn dir(&self) -> &str {
         &self.dir
     }
 
-    /// Whether the file that records are appended to is in its place. One that was closed stays closed.
+    /// Whether the active segment's file still exists at its path with all its data. A closed file stays closed.
     ///
     /// # Errors
-    /// The file cannot be opened, where it was not open.
+    /// The file was closed and cannot be opened.
     pub fn is_in_place(&self) -> io::Result<bool> {
         self.segments.last().expect("a log has an active segment").is_in_place(&self.disk)
     }
 
-    /// Where records are missing because the file that is appended to was emptied between two writes.
+    /// Returns the active segment's base offset if it has lost records because its file was emptied between two writes.
     pub fn hole(&self) -> Option<Offset> {
         self.segments.last().filter(|s| s.has_hole()).map(|s| s.base)
     }
@@ -371,33 +376,33 @@ impl<D: Disk> Log<D> {
     /// Writes a small file into the log's directory; the next sync covers it.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn write_beside(&mut self, name: &str, contents: Bytes) -> io::Result<()> {
         let path = format!("{}/{name}", self.dir);
         let file = self.disk.open(&path, OpenMode::Truncate)?;
         begin_write(&self.disk, &file, 0, contents)?;
-        self.beside_closed.push(path);
+        self.aux_paths.push(path);
         self.entries_dirty = true;
         Ok(())
     }
 
-    /// Notes that this node leads in `epoch` from the log's end on.
+    /// Records that this node's leader epoch `epoch` begins at the log end offset.
     pub fn begin_epoch(&mut self, epoch: LeaderEpoch) {
         self.epochs_dirty |= self.epochs.assign(epoch, self.log_end);
     }
 
-    /// Leads no more: an epoch in which nothing was appended is none of this log, whose next record may be of an
-    /// earlier one.
+    /// Ends this node's leadership. An epoch without records is removed, because the next fetched record may belong to
+    /// an earlier epoch.
     pub fn end_epoch(&mut self) {
         let before = self.epochs.latest();
         self.epochs.truncate_from_end(self.log_end);
         self.epochs_dirty |= before != self.epochs.latest();
     }
 
-    /// Forgets producers that were silent for too long, also while no process had the log open.
+    /// Expires producers that have been idle for `expiration_ms`, including time in which the broker was down.
     pub fn expire_producers(&mut self, time: RetentionTime, expiration_ms: i64) {
         let (segments, disk) = (&self.segments, &self.disk);
-        // Many producers wrote to the same segment last.
+        // Cache each segment's age, because many producers have their last batch in the same segment.
         let mut known: BTreeMap<Offset, i64> = BTreeMap::new();
         let idle_ms = |last: Offset| {
             let Some(segment) = segments.get(segments.partition_point(|s| s.end <= last)) else { return 0 };
@@ -413,12 +418,11 @@ impl<D: Disk> Log<D> {
         self.segments.last_mut().expect("a log has an active segment")
     }
 
-    /// Reserves the next offsets for a batch that was checked, and takes its bytes; they are written at
-    /// the next [`Log::submit`]. Patches base offset and leader epoch, which the checksum leaves out.
-    /// Returns the batch's base offset.
+    /// Assigns the next offsets to a validated batch and buffers it for the next [`Log::submit`]. Sets the base offset
+    /// and leader epoch, which the checksum does not cover, and returns the base offset.
     ///
     /// # Errors
-    /// The disk refuses to make a new segment.
+    /// The active segment cannot be opened, or a new segment cannot be created.
     ///
     /// # Panics
     /// `batch` is not one whole batch.
@@ -430,12 +434,12 @@ impl<D: Disk> Log<D> {
         Ok(base)
     }
 
-    /// Takes a batch whose offsets and epoch are set, at the end of the log.
+    /// Stages a batch whose offsets and leader epoch are already set.
     fn place(&mut self, batch: Bytes, now: Timestamp) -> io::Result<()> {
-        let view = BatchView::new(&batch).expect("it was checked");
+        let view = BatchView::new(&batch).expect("the batch was validated");
         let mut placed = Placed::of(&view, self.active().size, batch.len());
         assert!(self.log_end <= placed.base_offset, "LOG-3");
-        // Before anything is noted: without a descriptor the log stays as it is.
+        // Open the file first, so that the log is unchanged if no file descriptor is available.
         self.segments.last().expect("a log has an active segment").open_to_append(&self.disk)?;
         let base = self.active().base;
         let mut limits = self.config.roll_limits(&self.dir, base);
@@ -453,16 +457,16 @@ impl<D: Disk> Log<D> {
         }
         let interval = self.config.index_interval_bytes;
         self.active().note(&placed, interval);
-        let retained_at = self.retained_at;
+        let retention_checked_at = self.retention_checked_at;
         let active = self.active();
-        (active.written_at, active.written_after) = (Some(now), retained_at);
+        (active.written_at, active.written_after) = (Some(now), retention_checked_at);
         self.log_end = placed.last_offset + 1;
         self.written_bytes += placed.size;
         self.staged.push(batch);
         Ok(())
     }
 
-    /// Hands what was staged to the disk, in one write.
+    /// Submits all staged batches to the disk in one write.
     ///
     /// # Errors
     /// The active segment's file cannot be opened.
@@ -473,33 +477,33 @@ impl<D: Disk> Log<D> {
         let segment = self.segments.last().expect("a log has an active segment");
         let file = segment.file(&self.disk)?;
         let (base, position) = (segment.base, segment.size);
-        let again = if self.awaits_room { self.staged.clone() } else { Vec::new() };
-        let until = position + ROOM_AHEAD_BYTES;
-        if self.awaits_room && self.reserved < until - ROOM_AHEAD_BYTES / 2 && file.reserve(until) {
+        let retry = if self.retries_when_full { self.staged.clone() } else { Vec::new() };
+        let until = position + PREALLOCATE_BYTES;
+        if self.retries_when_full && self.reserved < until - PREALLOCATE_BYTES / 2 && file.reserve(until) {
             self.reserved = until;
         }
         let ticket = Some(self.disk.submit(&file, self.staged_at, &mut self.staged));
-        let again = (self.staged_at, again);
-        self.writes.push_back(Write { ticket, end: self.log_end, segment: base, position, again });
+        let retry = (self.staged_at, retry);
+        self.writes.push_back(Write { ticket, end: self.log_end, segment: base, position, retry });
         Ok(())
     }
 
-    /// Tells the disk that it had no room for records, although it said so.
+    /// Notifies the disk that a write ran out of space although the disk had reported enough.
     pub fn was_refused(&self) {
         self.disk.was_refused();
     }
 
-    /// Lets writes that find no room wait for it: see [`Log::lacks_room`].
+    /// Makes writes that fail on a full disk wait for a retry. See [`Log::lacks_room`].
     pub fn await_room(&mut self) {
-        self.awaits_room = true;
+        self.retries_when_full = true;
     }
 
-    /// Whether a write has found no room, and waits for [`Log::write_again`].
+    /// Whether a write has run out of space and is waiting for [`Log::write_again`].
     pub fn lacks_room(&self) -> bool {
         self.writes.front().is_some_and(|write| write.ticket.is_none())
     }
 
-    /// Retries a write that found no room. What was written behind it stays.
+    /// Retries the write that ran out of space. Later writes are unaffected.
     ///
     /// # Errors
     /// The segment's file cannot be opened.
@@ -507,17 +511,18 @@ impl<D: Disk> Log<D> {
         let Some(write) = self.writes.front_mut().filter(|write| write.ticket.is_none()) else {
             return Ok(());
         };
-        let segment = self.segments.iter().rfind(|s| s.base == write.segment).expect("it has writes");
-        let (at, bytes) = &write.again;
+        let segment =
+            self.segments.iter().rfind(|s| s.base == write.segment).expect("the write's segment exists");
+        let (at, bytes) = &write.retry;
         self.retries += 1;
         write.ticket = Some(self.disk.submit(&segment.file(&self.disk)?, *at, &mut bytes.clone()));
         Ok(())
     }
 
-    /// Completes writes in the order of their calls. Ready once none is in flight.
+    /// Completes writes in submission order. Returns `Ready` once none is in flight.
     ///
     /// # Errors
-    /// A write failed: the log cannot be used further, unless it [`Log::lacks_room`].
+    /// A write failed. The log is then unusable, unless [`Log::lacks_room`] returns true.
     pub fn poll_writes(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(write) = self.writes.front_mut() {
             let Some(ticket) = &mut write.ticket else {
@@ -526,8 +531,8 @@ impl<D: Disk> Log<D> {
             match Pin::new(ticket).poll(cx) {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(Err(e)) => {
-                    let is_for_now = matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted);
-                    if is_for_now && !write.again.1.is_empty() {
+                    let is_transient = matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted);
+                    if is_transient && !write.retry.1.is_empty() {
                         write.ticket = None;
                     }
                     return Poll::Ready(Err(e));
@@ -546,7 +551,7 @@ impl<D: Disk> Log<D> {
         Poll::Ready(Ok(()))
     }
 
-    /// Begins a new segment. What was staged for the old one is handed to the disk first.
+    /// Starts a new segment, after submitting the batches staged for the old one.
     fn roll(&mut self, now: Timestamp) -> io::Result<()> {
         self.submit()?;
         self.active().time_entry_due();
@@ -558,12 +563,12 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Writes which transactions were aborted; the next sync covers it.
+    /// Writes new entries of the aborted transaction index and adds the files to the next sync.
     fn persist_aborted(&mut self) -> io::Result<()> {
         let segments = &self.segments;
         let written = self.aborted.persist(&self.disk, &self.dir, |offset| base_of(segments, offset))?;
         self.entries_dirty |= !written.is_empty();
-        self.beside.extend(written);
+        self.aux_files.extend(written);
         Ok(())
     }
 
@@ -574,7 +579,7 @@ impl<D: Disk> Log<D> {
             return self.snapshot_dirty.then(|| self.disk.open(&path, OpenMode::Existing)).transpose();
         }
         let file = self.disk.open(&path, OpenMode::Truncate)?;
-        let snapshot = self.producers.snapshot(&self.aborted.census(&self.segments));
+        let snapshot = self.producers.snapshot(&self.aborted.summary(&self.segments));
         begin_write(&self.disk, &file, 0, snapshot.into())?;
         self.snapshots.push(self.log_end);
         (self.snapshot_dirty, self.entries_dirty) = (true, true);
@@ -589,15 +594,15 @@ impl<D: Disk> Log<D> {
     }
 }
 
-/// The base of the segment that has an offset.
+/// Returns the base offset of the segment that contains `offset`.
 fn base_of<D: Disk>(segments: &[Segment<D>], offset: Offset) -> Offset {
     segments[segments.partition_point(|s| s.base <= offset).saturating_sub(1)].base
 }
 
-/// Room that a log has in advance which must be written on a full disk too.
-const ROOM_AHEAD_BYTES: u64 = 1024 * 1024;
+/// The space preallocated for a log that must stay writable on a full disk.
+const PREALLOCATE_BYTES: u64 = 1024 * 1024;
 
-/// Kafka's name for the leader epochs of a partition.
+/// The name of a partition's leader epoch file, as in Kafka.
 pub const EPOCHS_FILE: &str = "leader-epoch-checkpoint";
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
-//! The state of a partition's producers (KIP-98): enough to tell the next batch from a duplicate and from a
-//! gap, and where their open transactions begin. It is rebuilt from a snapshot and the batches after it.
+//! The state of a partition's producers (KIP-98), which detects duplicates and sequence gaps and tracks open
+//! transactions. Recovery rebuilds it from a snapshot and the batches that follow.
 //!
-//! A snapshot is Kafka's version 1 and a trailer. The trailer begins with the earlier batches of each producer, so that retries are
-//! recognised after a restart. Then come base, end, size and number of aborted transactions of each segment that has any, and the
-//! same with the base inverted and their CRC-32. A `.txnindex` that is missing or differs is rebuilt from the markers.
+//! A snapshot has Kafka's version 1 format plus a trailer. The trailer begins with each producer's earlier batches, so
+//! that retries are recognised after a restart. Two rows follow for each segment with aborted transactions. The first
+//! has the segment's base offset, end offset, size and number of aborted transactions. The second has the base offset
+//! inverted and their CRC-32 in place of the number. A `.txnindex` file that is missing or does not match is rebuilt
+//! from the markers.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +25,7 @@ pub struct AppendedBatch {
     pub first_sequence: i32,
     /// The last offset.
     pub last_offset: Offset,
-    /// Last offset less first offset; last sequence less first sequence.
+    /// The difference between the last and first offsets, which is also that between the sequence numbers.
     pub delta: i32,
     /// The largest timestamp.
     pub timestamp: i64,
@@ -44,10 +46,10 @@ impl AppendedBatch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Producer {
     epoch: i16,
-    /// Without any, the first place has the time of the epoch's marker.
+    /// If `count` is 0, the first element holds only the timestamp of the epoch's marker.
     batches: [AppendedBatch; PRODUCER_BATCHES_MAX],
     count: usize,
-    /// Where its open transaction begins.
+    /// The first offset of the producer's open transaction.
     open_since: Option<Offset>,
     /// The epoch of the coordinator that ended its last transaction; -1 before the first.
     coordinator_epoch: i32,
@@ -62,7 +64,7 @@ impl Producer {
         Producer { epoch, batches, count: 0, open_since: None, coordinator_epoch: -1 }
     }
 
-    /// A new epoch begins with no batches. An open transaction stays open until its marker comes.
+    /// Switches to `epoch`, clearing the batches if it is new. An open transaction stays open until its marker arrives.
     fn enter(&mut self, epoch: i16) {
         if self.epoch != epoch {
             (self.epoch, self.batches, self.count) = (epoch, [NO_BATCH; PRODUCER_BATCHES_MAX], 0);
@@ -73,7 +75,7 @@ impl Producer {
         &self.batches[..self.count]
     }
 
-    /// Where the time of the last append stands: as in Kafka's snapshot, a marker takes the place of a batch's.
+    /// The timestamp of the last append. As in Kafka's snapshot, a marker overwrites the last batch's timestamp.
     fn last_timestamp(&mut self) -> &mut i64 {
         &mut self.batches[self.count.saturating_sub(1)].timestamp
     }
@@ -91,11 +93,11 @@ impl Producer {
 /// The decision on a client's batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The batch is the next one.
+    /// The batch is next in sequence and can be appended.
     Append,
     /// The batch was appended before.
     Duplicate(AppendedBatch),
-    /// The producer is told.
+    /// The batch is rejected with this error.
     Refuse(ErrorCode),
 }
 
@@ -104,15 +106,15 @@ pub enum Verdict {
 pub struct Ended {
     /// The producer.
     pub producer: ProducerId,
-    /// Where its first record lies.
+    /// The offset of the transaction's first record.
     pub first: Offset,
-    /// Where its marker lies.
+    /// The offset of the marker.
     pub marker: Offset,
-    /// Whether it was committed.
+    /// Whether the transaction was committed.
     pub is_committed: bool,
 }
 
-/// A producer as tools describe it (KIP-664).
+/// A producer as DescribeProducers reports it (KIP-664).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ActiveProducer {
     /// The producer's id.
@@ -125,7 +127,7 @@ pub struct ActiveProducer {
     pub last_timestamp: i64,
     /// The epoch of the coordinator that ended its last transaction, or -1.
     pub coordinator_epoch: i32,
-    /// Where its open transaction begins.
+    /// The first offset of the producer's open transaction.
     pub open_since: Option<Offset>,
 }
 
@@ -133,18 +135,20 @@ pub struct ActiveProducer {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerState {
     producers: BTreeMap<ProducerId, Producer>,
-    /// The open transactions, by where they begin.
+    /// The open transactions, by first offset.
     open: BTreeMap<Offset, ProducerId>,
 }
 
-/// Since when producers have been idle: the last offset of each, and the run of retention that saw it first, in milliseconds of
-/// the monotonic clock; below 0 if an earlier process stored it. No wall clock
-/// tells that: clients set the timestamps of records, and those of a copied topic are old when they arrive; and once a broker's
-/// clock that was behind is set right, everybody would seem to have been idle for as long.
+/// Each producer's latest activity and the time of the retention check that first saw it. Times are milliseconds on the
+/// monotonic clock, and can be negative for batches that an earlier process stored.
+///
+/// Wall-clock time cannot measure idleness. Clients set record timestamps, and those of a mirrored topic are already
+/// old on arrival. Also, correcting a broker clock that was behind would make every producer look idle.
 #[derive(Clone, Debug, Default)]
 pub struct IdleProducers(BTreeMap<ProducerId, (Activity, i64)>);
 
-/// The last sign of a producer. With an epoch for each transaction, a marker leaves no batch but raises the epoch.
+/// A producer's latest activity. It includes the epoch because, when every transaction has its own epoch, a marker
+/// clears the batches and only the epoch changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Activity {
     epoch: i16,
@@ -168,12 +172,12 @@ impl ProducerState {
         self.producers.keys().next_back().copied()
     }
 
-    /// Where the first open transaction begins.
+    /// The first offset of the oldest open transaction.
     pub fn first_open(&self) -> Option<Offset> {
         self.open.first_key_value().map(|(first, _)| *first)
     }
 
-    /// Whether a producer has an open transaction, of whatever epoch.
+    /// Whether a producer has an open transaction in any epoch.
     pub fn is_open(&self, id: ProducerId) -> bool {
         self.producers.get(&id).is_some_and(|producer| producer.open_since.is_some())
     }
@@ -188,12 +192,12 @@ impl ProducerState {
         self.producers.contains_key(&id)
     }
 
-    /// Where the last batch of each producer ends.
+    /// Returns the last offset of each producer's latest batch.
     pub fn last_offsets(&self) -> impl Iterator<Item = Offset> {
         self.producers.values().filter_map(|producer| Some(producer.batches().last()?.last_offset))
     }
 
-    /// The producers as tools describe them.
+    /// Lists the producers for DescribeProducers.
     pub fn active(&self) -> impl Iterator<Item = ActiveProducer> {
         self.producers.iter().map(|(id, producer)| {
             let last = producer.batches().last();
@@ -208,12 +212,14 @@ impl ProducerState {
         })
     }
 
-    /// Judges a marker; says whether it is to be appended. One that came before is not, unless a later coordinator sends it: its
-    /// epoch in the log is all that keeps the earlier one from ending the next transaction of a producer that keeps its epoch.
+    /// Validates a transaction marker and returns whether to append it.
+    ///
+    /// A repeated marker is appended only if it comes from a newer coordinator. When a producer keeps its epoch, that
+    /// coordinator epoch in the log is all that stops the old coordinator from ending the next transaction.
     ///
     /// # Errors
-    /// The marker is of an earlier coordinator, or of an earlier transaction of the producer. From version 2 on a marker has
-    /// a later epoch than the records that it ends (KIP-890, KIP-1228).
+    /// The marker comes from an older coordinator or belongs to an earlier transaction. From transaction version 2, a
+    /// marker has a higher producer epoch than the records that it ends (KIP-890, KIP-1228).
     pub fn judge_marker(
         &self,
         id: ProducerId,
@@ -244,8 +250,8 @@ impl ProducerState {
         judged
     }
 
-    /// Judges a client's batch. A producer that is not known may begin anywhere (KIP-360); so may one whose last
-    /// batch had no epoch, as in Kafka.
+    /// Checks a batch's producer epoch and sequence numbers. An unknown producer may start at any sequence number
+    /// (KIP-360). As in Kafka, so may a producer whose last batch had no epoch.
     pub fn judge(&self, batch: &BatchView<'_>) -> Verdict {
         let Some(producer) = batch.producer_id().and_then(|id| self.producers.get(&id)) else {
             return Verdict::Append;
@@ -257,7 +263,7 @@ impl ProducerState {
             return Verdict::Refuse(ErrorCode::InvalidProducerEpoch);
         }
         if first < 0 {
-            // Offsets that a coordinator commits within a transaction are not numbered.
+            // Transactional offset commits, which the coordinator writes, have no sequence numbers.
             return Verdict::Append;
         }
         if producer.epoch < epoch {
@@ -271,8 +277,9 @@ impl ProducerState {
             |b: &&AppendedBatch| b.first_sequence == first && b.last_sequence() == batch.last_sequence();
         if let Some(duplicate) = producer.batches().iter().find(same) {
             planted!("producer/appends-duplicates", return Verdict::Append;);
-            // After an abort, librdkafka gives the numbers of a batch without an answer to the next one. Nobody waits for a batch of
-            // a transaction that has ended, and an acknowledgement would lose the new records.
+            // After an abort, librdkafka reuses the sequence numbers of an unacknowledged batch. Acknowledging the new
+            // batch as a duplicate would lose its records. Rejecting it is safe, because no client waits for a batch of
+            // a completed transaction.
             let has_ended = producer.open_since.is_none_or(|since| duplicate.last_offset < since);
             if batch.is_transactional() && has_ended {
                 reached(Situation::OutOfOrder);
@@ -286,7 +293,7 @@ impl ProducerState {
                 reached(Situation::OutOfOrder);
                 Verdict::Refuse(ErrorCode::OutOfOrderSequenceNumber)
             }
-            // A marker has begun the epoch.
+            // A marker started this epoch, so its first batch must have sequence number 0.
             None if first != 0 && !may_begin_anywhere => {
                 reached(Situation::OutOfOrder);
                 Verdict::Refuse(ErrorCode::OutOfOrderSequenceNumber)
@@ -295,7 +302,7 @@ impl ProducerState {
         }
     }
 
-    /// Notes a batch that was appended with its offsets set; returns the transaction that it has ended.
+    /// Applies an appended batch, whose offsets must be set. Returns the transaction that it ends, if any.
     pub fn note(&mut self, batch: &BatchView<'_>) -> Option<Ended> {
         planted!("producer/notes-nothing", return None;);
         let id = batch.producer_id()?;
@@ -326,8 +333,8 @@ impl ProducerState {
         None
     }
 
-    /// Forgets producers that have been idle for `expiration_ms`. `idle_ms` tells how long ago an earlier process stored an
-    /// offset; 0 if this one did.
+    /// Removes producers that have been idle for `expiration_ms` and have no open transaction. `idle_ms` returns how
+    /// long ago an earlier process stored an offset, or 0 if this process stored it.
     pub fn expire(
         &mut self,
         idle: &mut IdleProducers,
@@ -352,9 +359,10 @@ impl ProducerState {
         });
     }
 
-    /// Kafka's snapshot file: version, CRC-32C, one entry a producer with its last batch. The batches
-    /// before the last follow behind the entries, where Kafka's reader does not look: with them a
-    /// producer's retries are recognised across a restart too. The log's `trailer` comes last.
+    /// Encodes a snapshot in Kafka's format: version, CRC-32C, and one entry per producer with its last batch.
+    ///
+    /// The earlier batches follow the entries, where Kafka's reader ignores them. They let the broker recognise retries
+    /// after a restart. The log's `trailer` comes last.
     pub fn snapshot(&self, trailer: &[u8]) -> Vec<u8> {
         let mut out = SNAPSHOT_VERSION.to_be_bytes().to_vec();
         out.extend([0; 4]);
@@ -387,7 +395,8 @@ impl ProducerState {
         out
     }
 
-    /// Reads a snapshot and its trailer; `None` if it is damaged. One of Kafka's own has no earlier batches.
+    /// Decodes a snapshot and its trailer, or returns `None` if it is corrupt. Kafka's snapshots have no earlier
+    /// batches.
     pub fn restore(bytes: &[u8]) -> Option<(ProducerState, &[u8])> {
         planted!("producer/loses-snapshots", return Some(Default::default()););
         let body = bytes.get(SNAPSHOT_HEADER_BYTES..)?;
@@ -459,7 +468,7 @@ mod tests {
         builder.build()
     }
 
-    /// Judges a batch, and appends it at `offset` if it may be.
+    /// Checks a batch and, if it is accepted, appends it at `offset`.
     fn offer(
         state: &mut ProducerState,
         epoch: i16,
@@ -502,7 +511,8 @@ mod tests {
         assert!(matches!(judged(&state, &second), Verdict::Duplicate(_)));
     }
 
-    /// A coordinator stood still, and the next one repeated its abort. When it woke, it aborted the producer's next transaction.
+    /// Regression test: a coordinator stalled and its successor repeated the abort. When the old coordinator resumed,
+    /// it aborted the producer's next transaction.
     #[test]
     fn a_repeated_marker_of_a_later_coordinator_fences_the_earlier_one() {
         let mut state = ProducerState::default();
@@ -536,7 +546,7 @@ mod tests {
             offer(&mut state, 0, sequence_after(start, 2), 2, 99),
             Err(ErrorCode::OutOfOrderSequenceNumber)
         );
-        // A part of a known batch is no duplicate of it.
+        // Part of a known batch does not count as a duplicate.
         assert_eq!(
             offer(&mut state, 0, sequence_after(start, 4), 1, 99),
             Err(ErrorCode::OutOfOrderSequenceNumber)
@@ -550,7 +560,7 @@ mod tests {
     fn a_producer_is_forgotten_when_it_was_idle_and_not_when_its_records_are_old() {
         let (mut state, mut idle) = (ProducerState::default(), IdleProducers::default());
         let after = |ms: u64| Mono(ms * 1_000_000);
-        // The producer's records are of 1970.
+        // The producer's records have timestamps from 1970.
         assert_eq!(offer(&mut state, 0, 0, 1, 0), Ok(None));
         state.expire(&mut idle, after(0), 100, |_| 0);
         state.expire(&mut idle, after(99), 100, |_| 0);

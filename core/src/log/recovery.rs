@@ -1,13 +1,13 @@
-//! Opening a log: what survived a crash, and what is cut.
+//! Opens a log and recovers it after a crash.
 //!
-//! Below the recovery point everything was durable, so it is believed; damage found there is reported and
-//! nothing is changed. Above it batches are read one by one, and the log ends before the first that is
-//! torn, does not follow its predecessor, or fails its checksum. What lies behind is removed, so that old
-//! batches cannot come back behind new ones; the caller syncs before it appends.
+//! Everything below the recovery point was durable and is trusted. Corruption found there is reported, and the log is
+//! left unchanged. Above it, recovery validates each batch and truncates the log at the first that is torn, out of
+//! sequence or fails its checksum. All later data is removed, and the caller syncs before appending, so that old
+//! batches cannot reappear after new ones.
 //!
-//! A copy that was made while the log was written is of no single moment: the recovery point may be newer than the
-//! segments. A segment only grows at its end, so such a copy lacks the end of the log and nothing else. That much
-//! [`Log::open_copy`] accepts, and reports; any other damage is damage there too.
+//! A backup copied from a running broker is not a point-in-time image: its recovery point may be newer than its
+//! segments. Segments are append-only, so such a copy can only be short at the tail of the log. [`Log::open_copy`]
+//! accepts and reports a missing tail, but still rejects other corruption.
 
 mod opening;
 
@@ -36,35 +36,35 @@ use crate::{
 /// Why a log could not be opened.
 #[derive(Debug)]
 pub enum OpenError {
-    /// The disk refused while we were `doing` this.
+    /// A disk operation failed.
     Disk {
-        /// The step.
+        /// The recovery step that failed.
         doing: &'static str,
         /// The disk's error.
         source: io::Error,
     },
-    /// A part of the log that was durable is damaged. Nothing was changed.
+    /// A durable part of the log is corrupt. Nothing was changed.
     Damaged {
         /// The segment's file.
         file: String,
-        /// Where in it.
+        /// The byte position in the file.
         position: u64,
-        /// The defect.
+        /// A description of the corruption.
         why: &'static str,
     },
     /// The first segments of the log are missing.
     Beheaded {
         /// The log's directory.
         dir: String,
-        /// Where the log starts by the directory's checkpoint.
+        /// The log start offset in the directory's checkpoint.
         log_start: Offset,
-        /// Where the first segment begins that is there.
+        /// The base offset of the first segment that exists.
         first: Offset,
     },
 }
 
 impl OpenError {
-    /// Returns what the error says about the disk.
+    /// Classifies the error as a kind of storage error.
     pub fn trouble(&self) -> Trouble {
         match self {
             OpenError::Disk { source, .. } => Trouble::of(source),
@@ -92,21 +92,21 @@ impl fmt::Display for OpenError {
 
 impl std::error::Error for OpenError {}
 
-/// The state of a log, as far as it is known before the log is opened.
+/// What is known about a log before it is opened.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Known {
     /// The recovery point, from the directory's checkpoint.
     pub recovery_point: Offset,
     /// The log start offset, from the directory's checkpoint.
     pub log_start: Offset,
-    /// The directory was closed cleanly: the whole log is believed.
+    /// The directory was closed cleanly, so the whole log is trusted.
     pub clean: bool,
-    /// The cache may show what the medium lacks: a sync has failed since the machine was started.
+    /// A sync has failed since boot, so the page cache may hold data that is not on the device.
     pub cache_in_doubt: bool,
 }
 
 impl Known {
-    /// Whether all that is known to be durable lies before the log's start: what is missing there is no damage.
+    /// Whether everything known to be durable is below the log start offset, where missing data is not corruption.
     fn needs_nothing_below_start(&self) -> bool {
         !self.clean && self.recovery_point <= self.log_start
     }
@@ -115,20 +115,20 @@ impl Known {
 /// The results of opening a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Bytes that were read to be checked.
+    /// The number of bytes read for validation.
     pub scanned_bytes: u64,
-    /// Bytes that were cut off.
+    /// The number of bytes truncated.
     pub cut_bytes: u64,
-    /// The end of a copy that lacks the end of its original.
+    /// The log end offset of a backup copy that is missing its tail.
     pub copied_to: Option<Offset>,
     /// The largest producer id in the log.
     pub last_producer: Option<ProducerId>,
-    /// Segments that were moved aside: a log that was closed cleanly ended before them.
+    /// The number of segments renamed to `.stray` because they are beyond the end of the log.
     pub strays: u32,
 }
 
-/// Removes segments that retention was about to remove: those before the one that holds the log's start, as far as the
-/// recovery point goes. Their names are made durable in any order, so that some may be gone between others.
+/// Finishes an interrupted deletion by removing the segments below both the log start offset and the recovery point.
+/// Directory changes become durable in any order, so a crash can leave gaps between these segments.
 fn remove_leftovers<D: Disk>(
     disk: &D,
     dir: &str,
@@ -143,8 +143,8 @@ fn remove_leftovers<D: Disk>(
     Ok(())
 }
 
-/// Whether a file is one that the log has renamed to remove it, or was about to rename, or has not finished.
-fn is_old(name: &str) -> bool {
+/// Whether `name` is a leftover `.deleted`, `.cleaned` or `.tmp` file of the log.
+fn is_leftover(name: &str) -> bool {
     let of = name.strip_suffix(".deleted").or(name.strip_suffix(CLEANED));
     of.is_some_and(|of| segment::parse_file_name(of).is_some())
         || name.strip_suffix(".tmp") == Some(EPOCHS_FILE)
@@ -155,10 +155,10 @@ fn step<T>(doing: &'static str, result: io::Result<T>) -> Result<T, OpenError> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Opens the log that lies in `dir`.
+    /// Opens and recovers the log in `dir`.
     ///
     /// # Errors
-    /// The disk fails, or what was durable is damaged.
+    /// A disk operation fails, or durable data is corrupt.
     pub fn open(
         disk: D,
         dir: &str,
@@ -169,10 +169,10 @@ impl<D: Disk> Log<D> {
         Log::recover(disk, dir, config, known, false, now)
     }
 
-    /// Opens a copy of a log that may have been written while it was copied.
+    /// Opens a backup copy, which may have been taken while the log was being written.
     ///
     /// # Errors
-    /// The disk fails, or more is missing than a copy may lack.
+    /// A disk operation fails, or the copy is corrupt in a way that concurrent writes cannot explain.
     pub fn open_copy(
         disk: D,
         dir: &str,
@@ -180,7 +180,7 @@ impl<D: Disk> Log<D> {
         known: Known,
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
-        // After a clean stop there is nothing that could be newer.
+        // After a clean shutdown the checkpoint cannot be newer than the segments, so the normal rules apply.
         Log::recover(disk, dir, config, known, !known.clean, now)
     }
 
@@ -199,15 +199,16 @@ impl<D: Disk> Log<D> {
                 Some((base, "log")) => bases.push(base),
                 Some((offset, "snapshot")) => snapshots.push(offset),
                 Some((base, segment::TXNINDEX)) => aborting.push(base),
-                _ if is_old(&name) => old.push(format!("{dir}/{name}")),
-                // A copy that somebody has made beside the log, say.
+                _ if is_leftover(&name) => old.push(format!("{dir}/{name}")),
+                // Ignore unknown files, such as an operator's backup of a segment.
                 _ => {}
             }
         }
         remove_leftovers(&disk, dir, &mut bases, &known)?;
         let mut strays = 0;
         if known.clean && Offset(0) < known.recovery_point {
-            // After a clean stop the log ends at its recovery point. Behind it lies what a copy has mixed in.
+            // After a clean shutdown the log ends at its recovery point. Any later segment was copied in from
+            // elsewhere.
             let own = bases.partition_point(|base| *base <= known.recovery_point);
             for base in bases.drain(own..) {
                 let path = segment::path(dir, base, "log");
@@ -231,19 +232,19 @@ impl<D: Disk> Log<D> {
             && known.needs_nothing_below_start()
             && segments.last().is_some_and(|s| s.end < known.log_start)
         {
-            // Retention had removed the whole log. A power loss brought the name of a removed segment back, and took that
-            // of the new one. Where everything up to the log's start was durable, such a segment has its records.
-            let last = segments.last().expect("it ends before the start");
+            // Retention deleted the whole log, and a power loss then restored a deleted segment's directory entry and
+            // lost the new segment's. If everything below the log start was durable, the old segment cannot be empty.
+            let last = segments.last().expect("the last segment ends before the log start");
             if last.size == 0 && known.recovery_point == known.log_start {
                 return Err(opening.damaged(last.base, 0, "the file is empty, and had records"));
             }
             opening.remove_from(&bases)?;
             segments.clear();
         }
-        // A log that is refused stays as it was found.
+        // Remove these files only after validation, so that a rejected log keeps them.
         for path in old {
             match disk.remove(&path) {
-                // While a log is opened again, retention may still remove files that it renamed before.
+                // While a log is being reopened, retention may still be removing files that it renamed earlier.
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
                 removed => step("removing an old file", removed)?,
             }
@@ -253,7 +254,7 @@ impl<D: Disk> Log<D> {
         }
         let Opening { mut report, written, last_epoch, .. } = opening;
         let mut log = Log::assemble(disk, dir, config, segments);
-        log.beside_closed = written;
+        log.aux_paths = written;
         log.snapshots = snapshots;
         aborting.retain(|base| log.segments.binary_search_by_key(base, |s| s.base).is_ok());
         log.aborted =
@@ -265,51 +266,54 @@ impl<D: Disk> Log<D> {
         // Read epochs and producers from where their checkpoints end, not from the beginning of the log.
         log.load_epochs(!is_copy)?;
         if last_epoch.is_some() && last_epoch < log.epochs.latest() {
-            // The file has no checksum. With an epoch that no batch has, this log would pass for the newest.
+            // The epoch file has no checksum. A corrupt epoch above that of the last batch would make this log look
+            // like the most up-to-date replica.
             log.distrust_epochs()?;
         }
         log.drop_later_snapshots()?;
-        let census = log.load_producers()?;
-        if log.snapshots.last().is_some_and(|at| log.aborted.lacks(&census, *at, &log.segments)) {
+        let summary = log.load_producers()?;
+        if log.snapshots.last().is_some_and(|at| log.aborted.differs_from(&summary, *at, &log.segments)) {
             log.replay_transactions(log.segments[0].base, ProducerState::default())?;
             step("writing aborted transactions", log.persist_aborted())?;
         }
         log.advance_start(known.log_start.clamp(log.log_start, log.log_end));
         if is_copy {
-            // The copy may be in the page cache alone.
+            // The copied files may exist only in the page cache.
             log.recovery_point = log.segments[0].base;
         }
         report.last_producer = log.producers.last();
         log.durable_end = log.recovery_point;
-        log.entries_dirty = !known.clean || !log.beside.is_empty();
-        // Write the epochs again: the file that was read may be in the page cache alone, and must not cover
-        // more than the medium has.
+        log.entries_dirty = !known.clean || !log.aux_files.is_empty();
+        // Rewrite the epoch file, because the version just read may exist only in the page cache. The next recovery
+        // point must not rely on epochs that are not on the device.
         log.epochs_dirty |= !known.clean;
-        // Thousands of logs are opened one after the other.
+        // Release the file descriptors, because startup may open thousands of logs.
         log.segments.iter().for_each(Segment::close);
         log.check();
         Ok((log, report))
     }
 
-    /// Reads the leader epochs from all batches. The file of a copy may be of another moment than its segments: of after a
-    /// cut, say, that they do not show. By such epochs a follower would be cut for ever, or never.
+    /// Rebuilds the leader epochs from the batches, ignoring the epoch file.
+    ///
+    /// In a backup, that file may have been copied at a different time than the segments, for example after a
+    /// truncation. With wrong epochs a follower would truncate endlessly, or fail to truncate.
     ///
     /// # Errors
-    /// The disk fails, or a batch is damaged.
+    /// A disk operation fails, or a batch is corrupt.
     pub fn distrust_epochs(&mut self) -> Result<(), OpenError> {
         self.load_epochs(false)
     }
 
-    fn load_epochs(&mut self, is_believed: bool) -> Result<(), OpenError> {
+    fn load_epochs(&mut self, is_trusted: bool) -> Result<(), OpenError> {
         let path = format!("{}/{EPOCHS_FILE}", self.dir);
         let text = step("reading the leader epochs", read_file(&self.disk, &path))?;
         let stored = text.and_then(|bytes| LeaderEpochs::parse(std::str::from_utf8(&bytes).ok()?));
-        let stored = stored.filter(|_| is_believed);
+        let stored = stored.filter(|_| is_trusted);
         let known = stored.is_some();
         self.epochs = stored.unwrap_or_default();
         let latest = self.epochs.latest();
-        // The file covers what lies below the recovery point; without it every batch is asked. What it says of the rest
-        // may be of before a cut, when other batches were there.
+        // Trust the file only below the recovery point, because later entries may predate a truncation. Without the
+        // file, scan every batch.
         self.epochs.truncate_from_end(self.recovery_point);
         let from = if known { self.recovery_point } else { self.log_start };
         let mut epochs = std::mem::take(&mut self.epochs);
@@ -320,8 +324,8 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Removes the snapshots behind the recovery point. A loss of power may have left them, and not what they need of the index
-    /// of aborted transactions.
+    /// Removes the snapshots above the recovery point. They may have survived a power loss without the aborted
+    /// transaction entries that they depend on.
     fn drop_later_snapshots(&mut self) -> Result<(), OpenError> {
         while let Some(offset) = self.snapshots.pop_if(|offset| self.recovery_point < *offset) {
             let removed = self.disk.remove(&segment::path(&self.dir, offset, "snapshot"));
@@ -330,10 +334,10 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Loads the latest snapshot that the log reaches, replays what follows, removes later ones. Returns the snapshot's census
-    /// of aborted transactions.
+    /// Loads the latest valid snapshot within the log, removes later snapshots and replays the batches after it.
+    /// Returns the snapshot's summary of the aborted transaction index.
     pub(super) fn load_producers(&mut self) -> Result<Vec<u8>, OpenError> {
-        let (mut producers, mut census) = Default::default();
+        let (mut producers, mut summary) = Default::default();
         while let Some(&offset) = self.snapshots.last() {
             let path = segment::path(&self.dir, offset, "snapshot");
             let bytes = step("reading a snapshot", read_file(&self.disk, &path))?;
@@ -341,10 +345,10 @@ impl<D: Disk> Log<D> {
             if state.is_some() {
                 reached(Situation::SnapshotRestored);
             }
-            // Between one below the first segment and that segment producers did what nobody knows any more.
-            let is_bridged = (self.segments[0].base..=self.log_end).contains(&offset);
-            if let Some((state, trailer)) = state.filter(|_| is_bridged) {
-                (producers, census) = (state, trailer.to_vec());
+            // A snapshot below the first segment is unusable, because the batches in between can no longer be replayed.
+            let is_within_log = (self.segments[0].base..=self.log_end).contains(&offset);
+            if let Some((state, trailer)) = state.filter(|_| is_within_log) {
+                (producers, summary) = (state, trailer.to_vec());
                 break;
             }
             step("removing a snapshot", self.disk.remove(&path))?;
@@ -352,10 +356,11 @@ impl<D: Disk> Log<D> {
         }
         let from = self.snapshots.last().copied().unwrap_or(self.segments[0].base);
         self.producers = self.replay_transactions(from, producers)?;
-        Ok(census)
+        Ok(summary)
     }
 
-    /// Finds the transactions again that end from an offset on, given the producers there. Returns those at the log's end.
+    /// Replays the log from `from` to rebuild the transactions that end there or later. Takes the producer state at
+    /// `from` and returns the state at the log end.
     fn replay_transactions(
         &mut self,
         from: Offset,
@@ -368,7 +373,7 @@ impl<D: Disk> Log<D> {
         self.walk_from(from, |view, _| {
             ended.extend(producers.note(view).map(|transaction| (transaction, producers.first_open())));
         })?;
-        self.settling.clear();
+        self.unreplicated_txns.clear();
         ended
             .into_iter()
             .for_each(|(transaction, first_open)| self.transaction_ended(transaction, first_open));

@@ -1,7 +1,8 @@
-//! Deleting old records: which segments go, and how a log lets go of them.
+//! Retention: selects and deletes the oldest segments of a log.
 //!
-//! A record without a timestamp begins a new segment if the active one began with a timestamp. With `retention.ms=-1` it does not:
-//! under a later limit it may expire with its segment's newest timestamp, as in Kafka.
+//! A record without a timestamp starts a new segment if the active segment began with a timestamp. That does not happen
+//! with `retention.ms=-1`. If a limit is set later, such a record may expire by its segment's largest timestamp, as in
+//! Kafka.
 
 use std::{fmt, io};
 
@@ -18,11 +19,11 @@ use crate::{
 /// The properties of a segment that retention looks at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentAge {
-    /// The offset after its last.
+    /// The offset after the segment's last record.
     pub end: Offset,
     /// The segment's size in bytes.
     pub size: u64,
-    /// The time that its age counts from; `None` if that is not to be looked at, or cannot be told.
+    /// The time from which the segment's age counts. `None` if it is unknown or time-based retention does not apply.
     pub newest_ms: Option<i64>,
 }
 
@@ -58,16 +59,16 @@ impl fmt::Display for Reason {
     }
 }
 
-/// Records that are removed: the log starts behind them.
+/// A range of records to delete. The log start offset advances to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Removal {
-    /// The first of them.
+    /// The first deleted offset.
     pub from: Offset,
-    /// The offset after the last.
+    /// The offset after the last deleted record.
     pub to: Offset,
     /// The size of the segments that are removed with the records, in bytes.
     pub bytes: u64,
-    /// Why they go.
+    /// The reason for the deletion.
     pub reason: Reason,
 }
 
@@ -78,8 +79,8 @@ impl fmt::Display for Removal {
     }
 }
 
-/// How many of the oldest segments go, and why: those that are too old, or those that exceed the size if they are more.
-/// None goes that reaches beyond the high watermark.
+/// Returns how many of the oldest segments to delete, and why. Applies the time limit or the size limit, whichever
+/// deletes more. A segment that extends past the high watermark is never deleted.
 pub fn segments_to_delete(
     segments: &[SegmentAge],
     config: &LogConfig,
@@ -119,7 +120,8 @@ impl<D: Disk> Log<D> {
             let newest = s.newest_ms(&self.disk).ok()?;
             let is_ours = self.config.log_append_time || s.is_untimed();
             if is_ours {
-                // Where the disk does not know when an earlier process wrote, the time counts at which this one began.
+                // If the disk has no modification time for an earlier process's segment, count from this process's
+                // start.
                 let in_this_process =
                     s.written_at.is_some() || s.is_untimed() && s.stored_before(&self.disk).ok()?.is_none();
                 return Some(time.stored_ms(newest, in_this_process, s.written_after));
@@ -133,7 +135,7 @@ impl<D: Disk> Log<D> {
             size: s.size,
             newest_ms: by_time.and_then(|time| newest_ms(s, time)),
         };
-        // Segments go in their order: while the first one stays, the ages of the others do not matter.
+        // Segments are deleted in order, so if the first is retained, the ages of the others do not matter.
         let is_too_large = self.config.retention_bytes.is_some_and(|bytes| bytes <= self.size_bytes());
         if !is_too_large {
             segments_to_delete(&[age(&self.segments[0])], &self.config, high_watermark, time)?;
@@ -147,9 +149,9 @@ impl<D: Disk> Log<D> {
         self.removal(ages[count.checked_sub(1)?].end, reason)
     }
 
-    /// Notes that retention has looked at the log at `now`: what is written from here on is no older than that.
+    /// Records a retention check at `now`, which is a lower bound on the write time of all later appends.
     pub fn note_retention(&mut self, now: Mono) {
-        self.retained_at = Some(now);
+        self.retention_checked_at = Some(now);
     }
 
     /// Returns the records that are removed if the log starts at `to`; `None` if it starts there already.
@@ -163,8 +165,8 @@ impl<D: Disk> Log<D> {
         self.segments.first().is_some_and(|s| 0 < s.size && s.end <= self.log_start)
     }
 
-    /// Moves the log's start; what lies below may no longer be read. The caller makes the new start
-    /// durable before it lets [`Log::delete_below_start`] remove files.
+    /// Advances the log start offset, which makes earlier records unreadable. The caller must make the new offset
+    /// durable before calling [`Log::delete_below_start`].
     pub fn advance_start(&mut self, to: Offset) {
         assert!(to <= self.log_end, "LOG-1");
         if self.log_start < to {
@@ -174,15 +176,14 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Takes segments that lie below `durable_start` out of the log, renames their files to end in
-    /// `.deleted`, and returns the renamed paths, to be removed later. The active segment is replaced by a
-    /// new one if it goes.
+    /// Removes the segments below `durable_start` from the log, adds the `.deleted` suffix to their files, and returns
+    /// the new paths for later removal. Rolls a new segment if the active one is deleted.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn delete_below_start(&mut self, durable_start: Offset, now: Timestamp) -> io::Result<Vec<String>> {
         let idle = self.staged.is_empty() && self.writes.is_empty();
-        // Not above the recovery point: what producers did there is known from nothing but the batches.
+        // Keep segments above the recovery point, because recovery needs their batches to rebuild the producer state.
         let below = durable_start.min(self.log_start).min(self.recovery_point);
         let mut count = self.segments.iter().take_while(|s| 0 < s.size && s.end <= below).count();
         if count == self.segments.len() {
@@ -193,12 +194,12 @@ impl<D: Disk> Log<D> {
             }
         }
         if let Some(first) = self.segments.get(count) {
-            self.aborted.begins_at(first.base);
+            self.aborted.drop_below(first.base);
         }
         let mut renamed = Vec::new();
         for old in self.segments.drain(..count) {
-            for ending in segment::ENDINGS {
-                let path = segment::path(&self.dir, old.base, ending);
+            for extension in segment::EXTENSIONS {
+                let path = segment::path(&self.dir, old.base, extension);
                 renamed.extend(segment::rename_deleted(&self.disk, &path)?);
             }
         }
@@ -223,7 +224,7 @@ mod tests {
     const DAY_MS: i64 = 86_400_000;
     const TODAY: Timestamp = Timestamp(1_780_000_000_000);
 
-    /// A clock that is believed.
+    /// Returns the retention time of a trusted clock that shows `now`.
     fn at(now: Timestamp) -> Option<RetentionTime> {
         Some(RetentionClock::new(Mono(0), now).time(now))
     }
@@ -268,7 +269,7 @@ mod tests {
         log
     }
 
-    /// The time when a process that began today has run for so long.
+    /// Returns the retention time of a process that started at `TODAY` and has run for `ran_ms`.
     fn after(ran_ms: i64) -> Option<RetentionTime> {
         let mut clock = RetentionClock::new(Mono(0), TODAY);
         let wall = Timestamp(TODAY.0 + ran_ms);
@@ -288,7 +289,7 @@ mod tests {
             assert_eq!(log.expired(end, after(MINUTE_MS)), None);
             assert_eq!(log.expired(end, after(7 * DAY_MS)), None);
             assert!(log.expired(end, after(7 * DAY_MS + 1)).is_some(), "it ages all the same");
-            // Written after a run of retention, it is no older than that run.
+            // A record written after a retention check cannot be older than that check.
             log.note_retention(Mono(DAY_MS as u64 * 1_000_000));
             let mut batch = BatchBuilder::new(Codec::None);
             batch.push(timestamp, None, Some(b"value"), &[]);
@@ -298,7 +299,7 @@ mod tests {
         }
     }
 
-    /// The records have the times of a client that runs on the same machine.
+    /// The timestamps come from a client on the same machine, which shares the unset clock.
     #[test]
     fn stamps_of_a_clock_that_was_not_set_make_nothing_old() {
         let disk = MemDisk::default();
@@ -321,7 +322,7 @@ mod tests {
         assert!(log.expired(end, after(7 * DAY_MS + 1)).is_some());
     }
 
-    /// After a restart they went with the old record that their segment began with.
+    /// Regression test: after a restart, these records expired with the old record at the start of their segment.
     #[test]
     fn records_without_a_timestamp_outlive_older_ones_after_a_restart() {
         let disk = MemDisk::default();
@@ -338,12 +339,12 @@ mod tests {
     #[test]
     fn records_without_a_timestamp_count_from_when_they_were_written() {
         let later = |days: i64| Timestamp(TODAY.0 + days * DAY_MS);
-        // Alone, and beside a record of long ago, whose segment they are in.
+        // Test them alone, and in one segment with a very old record.
         for timestamps in [&[-1, -1][..], &[-1, 1_000]] {
             let log = log_of(&MemDisk::default(), timestamps, TODAY);
             let end = log.log_end();
             assert_eq!(log.expired(end, after(7 * DAY_MS)), None, "{timestamps:?}");
-            let gone = log.expired(end, after(7 * DAY_MS + 1)).expect("they are old");
+            let gone = log.expired(end, after(7 * DAY_MS + 1)).expect("the records have expired");
             assert_eq!((gone.from, gone.to, gone.bytes), (Offset(0), end, log.size_bytes()));
         }
         let old = log_of(&MemDisk::default(), &[0, 1_000], TODAY);

@@ -1,59 +1,60 @@
-//! The time that retention goes by: the wall clock, as far as it can be believed.
+//! The clock for time-based retention: the wall clock, with protection against jumps.
 //!
-//! A broker cannot see that its clock is wrong, but it can see that the clock has jumped: since the directory was last
-//! used, more time has passed by the wall clock than the broker has been running. Either the broker was off for so long,
-//! or the clock is wrong. Both are served by one rule: what was stored before the jump ages only while the broker runs,
-//! and what was stored after it ages by the wall clock. So a wrong clock removes nothing that is not old, and a broker that
-//! was off removes what is old after [`LogConfig::retention_ms`](super::LogConfig) of running at the latest.
+//! A broker cannot tell that its clock is wrong, but it can detect a jump: since the log directory was last used, the
+//! wall clock has advanced by more than the broker's uptime. Either the broker was down or the clock is wrong. One rule
+//! handles both cases. Data stored before the jump ages only while the broker runs, and data stored after it ages by
+//! the wall clock. A wrong clock therefore deletes nothing early, and a broker that was down deletes expired data after
+//! at most [`LogConfig::retention_ms`](super::LogConfig) of uptime.
 //!
-//! Each jump is believed once the broker has run for as long as it was, in one process or in several: a machine that is on
-//! for some hours of each day follows the wall clock some days behind.
+//! A jump becomes trusted once the broker has run for as long as the jump, summed across restarts. A machine that runs
+//! for a few hours each day therefore trails the wall clock by a few days.
 //!
-//! While the clock is behind, what the broker stamps itself looks older than it is. Such a time is written down as a [`Lag`],
-//! so that a later process, whose clock is right again, knows how old those records are.
+//! While the clock is behind, timestamps that the broker assigns look too old. Each such period is persisted as a
+//! [`Lag`], so that a later process with a correct clock can compute the true age of those records.
 //!
 //! | clock of the leader | effect |
 //! |---|---|
-//! | more than an hour ahead of the other brokers, or before 2024 (never set) | nothing is removed by time |
-//! | jumped ahead by more than an hour | the rule above, even if other brokers agree |
-//! | more than an hour behind the other brokers | their time expires offsets of groups, and checks producers' timestamps |
+//! | more than an hour ahead of the other brokers, or before 2024 (never set) | time-based retention is suspended |
+//! | jumped ahead by more than an hour | the rule above applies, even if other brokers agree |
+//! | more than an hour behind the other brokers | their time is used to expire group offsets and validate producer timestamps |
 //! | set late, as on machines without a battery | records, offsets and transactional ids from before it was set age by elapsed time |
-//! | was right while most others stepped back | their stamps age from the right time, if this broker saw the step: it looks every 10 s |
-//! | was ahead for a while | records beyond `message.timestamp.after.max.ms` do the same, and hold up no later ones |
+//! | was right while most others stepped back | their timestamps are corrected if this broker saw the step (it checks every 10 s) |
+//! | was ahead for a while | records beyond `message.timestamp.after.max.ms` age by elapsed time and do not block the deletion of later records |
 
 use crate::types::{Mono, Timestamp};
 
-/// Largest difference from the expected time, or from the clocks of the other brokers, that says nothing.
+/// The largest difference from the expected time, or from other brokers' clocks, that is tolerated as normal skew.
 pub const DIFFERENCE_MAX_MS: i64 = 60 * 60 * 1000;
 
-/// A clock that shows an earlier time, 1 January 2024, was never set: machines without a battery begin in 1970 or 2000.
+/// 1 January 2024. A clock that shows an earlier time was never set: machines without a clock battery boot in 1970 or
+/// 2000.
 const SET_FROM: Timestamp = Timestamp(1_704_067_200_000);
 
-/// Whether retention believes the wall clock.
+/// Whether retention trusts the wall clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Belief {
-    /// The wall clock counts.
+    /// The wall clock is trusted.
     Believed,
-    /// The clock was never set: nothing is removed by time.
+    /// The clock was never set: time-based retention is suspended.
     NotSet,
     /// The clock has jumped ahead: records from before the jump age while the broker runs.
     Jumped,
-    /// The clock is behind the other brokers' by so much: what it makes old is old.
+    /// The clock is behind the other brokers' clocks. Records that have expired by it really have expired.
     BehindPeers {
         /// How far it is behind their median.
         by_ms: i64,
     },
-    /// The clock is ahead of the other brokers' by so much: nothing is removed by time.
+    /// The clock is ahead of the other brokers' clocks, so time-based retention is suspended.
     AheadOfPeers {
         /// How far it is ahead of their median.
         by_ms: i64,
     },
 }
 
-/// Most jumps that are followed one by one.
+/// The maximum number of jumps tracked separately. Beyond it, the oldest are merged.
 const JUMPS_MAX: usize = 100;
 
-/// A jump of the wall clock that is not believed yet.
+/// A forward jump of the wall clock that is not trusted yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Jump {
     /// How far the clock jumped ahead.
@@ -62,48 +63,48 @@ pub struct Jump {
     pub ran_ms: i64,
 }
 
-/// A time in which the wall clock was behind: what the broker stamped itself then is younger than it says.
+/// A period in which the wall clock was behind, so that timestamps assigned by the broker look too old.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lag {
     /// How far the clock was behind.
     pub by_ms: i64,
-    /// What the clock showed when that was first seen.
+    /// The clock's reading when the lag was first observed.
     pub from: Timestamp,
-    /// The same for the last time.
+    /// The clock's reading when the lag was last observed.
     pub until: Timestamp,
 }
 
-/// The latest lags; those that never were are zero.
+/// The most recent lag periods. Unused entries are zero.
 pub type Lags = [Lag; 8];
 
-/// Follows the wall clock, and notices its jumps.
+/// Tracks the wall clock and detects its jumps.
 #[derive(Clone, Debug)]
 pub struct RetentionClock {
     began_at: Mono,
     /// The wall clock without the jumps.
     steady: Timestamp,
     jumps: Vec<Jump>,
-    /// The wall clock if it had never gone back: while it is behind, it makes no earlier record old.
+    /// The wall clock as if it had never gone back, so that a period of being behind does not age earlier records.
     furthest: Timestamp,
     lags: Lags,
     observed_at: Mono,
 }
 
-/// The time by which what this broker has stamped itself expires: it goes by clocks that do not contradict each other, and
-/// may lag behind.
+/// The time used to expire state that the broker has timestamped itself. It is one that all the tracked clocks have
+/// reached, so it may trail the real time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Expiry {
-    /// Offsets and ids that were to be kept until this time have expired.
+    /// Group offsets and transactional ids have expired if their deadline is at or before this time.
     pub at: Timestamp,
     /// The wall clock at that time.
     shown: Timestamp,
-    /// The same clock as `at` when the process began.
+    /// The start of this process, on the same clock as `at`.
     began: Timestamp,
     lags: Lags,
 }
 
 impl Expiry {
-    /// The time by a clock that was never wrong. It begins in 1970, before which nothing has expired.
+    /// Returns the expiry time for a clock that has always been correct and now shows `at`.
     pub const fn by(at: Timestamp) -> Expiry {
         Expiry {
             at,
@@ -118,8 +119,8 @@ impl Expiry {
         age_ms(&[self.at, self.shown], timestamp)
     }
 
-    /// Whether something was stamped so long ago. What a clock has stamped that was never set counts from the beginning of
-    /// this process, unless it is younger.
+    /// Whether `lasts_ms` have passed since `stamped`. A timestamp from a clock that was never set counts from the
+    /// start of this process, unless it is later than that.
     pub fn is_over(&self, stamped: Timestamp, lasts_ms: i64) -> bool {
         let stored_ms = match stamped < SET_FROM {
             true => stamped.0.max(self.began.0),
@@ -143,23 +144,23 @@ fn lag_ms(lags: &Lags, stamped_ms: i64) -> i64 {
     lags.iter().filter(is_in).map(|lag| lag.by_ms).max().unwrap_or(0)
 }
 
-/// The time of one run of retention.
+/// The clock readings for one retention check.
 #[derive(Clone, Copy, Debug)]
 pub struct RetentionTime {
     /// The wall clock.
     wall: Timestamp,
-    /// The wall clock without the jumps that are not believed.
+    /// The wall clock without the untrusted jumps.
     steady: Timestamp,
     /// The wall clock if it had never gone back.
     furthest: Timestamp,
     lags: Lags,
-    /// When this run is, and when the process began, by the monotonic clock.
+    /// The time of this check on the monotonic clock. `began_at` is the start of the process.
     now: Mono,
     began_at: Mono,
 }
 
 impl RetentionClock {
-    /// Begins at `now` in a directory that was last used at `last_used`.
+    /// Starts the clock at `now` for a log directory that was last used at `last_used`.
     pub fn new(now: Mono, last_used: Timestamp) -> RetentionClock {
         let (steady, furthest) = (last_used, last_used);
         RetentionClock {
@@ -172,20 +173,20 @@ impl RetentionClock {
         }
     }
 
-    /// The same for a directory in which a later time was believed before, these jumps were not yet, and the clock lagged.
+    /// Restores the state that an earlier process persisted: the latest trusted time, untrusted jumps and lag periods.
     pub fn after(self, furthest: Timestamp, jumps: Vec<Jump>, lags: Lags) -> RetentionClock {
         RetentionClock { furthest: furthest.max(self.furthest), jumps, lags, ..self }
     }
 
-    /// Notes whether the wall clock is behind; says whether that is to be written down at once.
+    /// Records a lag if the wall clock is behind. Returns whether it is new and must be persisted immediately.
     pub fn notice_lag(&mut self, now: Mono, wall: Timestamp) -> bool {
         let passed_ms = now.since(self.observed_at).as_millis() as i64;
         SET_FROM <= wall
             && self.note_lag(wall, self.furthest.0.saturating_add(passed_ms).saturating_sub(wall.0))
     }
 
-    /// Notes that the other brokers' clocks are `behind_ms` behind this one, which has not moved: what they stamp would look old
-    /// here. Says whether that is to be written down at once.
+    /// Records that the other brokers' clocks are `behind_ms` behind, provided that this clock has not jumped. Their
+    /// timestamps would otherwise look old here. Returns whether the lag is new and must be persisted immediately.
     pub fn notice_lag_of_peers(&mut self, now: Mono, wall: Timestamp, behind_ms: i64) -> bool {
         let passed_ms = now.since(self.observed_at).as_millis() as i64;
         let is_at =
@@ -209,24 +210,24 @@ impl RetentionClock {
         !goes_on
     }
 
-    /// Takes over how far the clocks of other brokers have jumped, for a directory that has no history of its own.
+    /// Adopts a jump of `by_ms` that other brokers have observed, for a directory with no clock history of its own.
     pub fn doubt(&mut self, wall: Timestamp, by_ms: i64) {
         if DIFFERENCE_MAX_MS < by_ms {
             for clock in [&mut self.steady, &mut self.furthest] {
-                // A checkpoint of before the jump tells of it, too.
+                // A checkpoint from before the jump already reflects it, so do not subtract it twice.
                 clock.0 = clock.0.min(wall.0.saturating_sub(by_ms));
             }
         }
     }
 
-    /// How far the wall clock is ahead of what is believed, in milliseconds.
+    /// How far the wall clock is ahead of the trusted time, in milliseconds, or 0 if that is within the tolerance.
     pub fn doubted_ms(&self, wall: Timestamp) -> i64 {
         let ahead_ms = wall.0.saturating_sub(self.steady.0);
         if DIFFERENCE_MAX_MS < ahead_ms { ahead_ms } else { 0 }
     }
 
-    /// Takes in what the clocks show now; `ahead_of_peers_ms` is how far the wall clock is ahead of the other brokers', if
-    /// there are others.
+    /// Processes the current clock readings. `ahead_of_peers_ms` is how far the wall clock is ahead of the other
+    /// brokers' clocks, if there are other brokers.
     pub fn observe(&mut self, now: Mono, wall: Timestamp, ahead_of_peers_ms: Option<i64>) -> Belief {
         let passed_ms = now.since(self.observed_at).as_millis() as i64;
         for clock in [&mut self.steady, &mut self.furthest] {
@@ -258,7 +259,7 @@ impl RetentionClock {
         Belief::Believed
     }
 
-    /// Takes in how far the wall clock is ahead, and believes the jumps that have lasted.
+    /// Records any new jump, and starts to trust the jumps that have lasted long enough.
     fn follow(&mut self, wall: Timestamp, passed_ms: i64) {
         let ahead_ms = wall.0.saturating_sub(self.steady.0);
         let known_ms = self.jumps.iter().fold(0i64, |sum, jump| sum.saturating_add(jump.by_ms));
@@ -274,33 +275,33 @@ impl RetentionClock {
             let next = &mut self.jumps[0];
             next.by_ms = next.by_ms.saturating_add(oldest.by_ms);
         }
-        // After as long a time as a jump was, nothing from before it is younger than the jump by any clock.
+        // Once the broker has run for the length of a jump, all earlier data is at least that old by either clock.
         let steady = &mut self.steady;
         self.jumps.retain(|jump| {
-            let is_believed = jump.by_ms <= jump.ran_ms;
-            if is_believed {
+            let is_trusted = jump.by_ms <= jump.ran_ms;
+            if is_trusted {
                 steady.0 = steady.0.saturating_add(jump.by_ms);
             }
-            !is_believed
+            !is_trusted
         });
     }
 
-    /// The jumps that are not believed yet: a later process is to know them.
+    /// The jumps that are not trusted yet. The caller persists them for the next process.
     pub fn jumps(&self) -> &[Jump] {
         &self.jumps
     }
 
-    /// The wall clock without the jumps that are not believed: a later process begins with it.
+    /// The wall clock without the untrusted jumps. The next process starts from this time.
     pub fn steady(&self) -> Timestamp {
         self.steady
     }
 
-    /// The latest time that was believed, as far as it has gone on since: a later process is to know that, too.
+    /// The latest time that was ever trusted, plus the uptime since. The caller persists it for the next process.
     pub fn furthest(&self) -> Timestamp {
         self.furthest
     }
 
-    /// When the clock was behind: a later process is to know that, too.
+    /// The periods in which the clock was behind. The caller persists them for the next process.
     pub fn lags(&self) -> &Lags {
         &self.lags
     }
@@ -312,31 +313,33 @@ impl RetentionClock {
     }
 }
 
-/// The limits of a segment's stamps.
+/// Bounds on the plausible timestamps of a segment.
 #[derive(Clone, Copy, Debug)]
 pub struct Stamps {
-    /// How far ahead of the clock a record's may lie, in milliseconds.
+    /// How far a record's timestamp may be ahead of the clock, in milliseconds.
     pub ahead_max_ms: i64,
     /// The last run of retention before the segment was last written to, if there was one in this process.
     pub after: Option<Mono>,
 }
 
 impl RetentionTime {
-    /// The age of what was stored at `timestamp`, in milliseconds; negative if that lies ahead. Of the clocks the one
-    /// counts that `timestamp` is nearest to: it was stamped by that one.
+    /// Returns the age of `timestamp` in milliseconds, which is negative for a future time. Uses the clock whose
+    /// reading is nearest, on the assumption that the timestamp came from that clock.
     pub fn age_ms(self, timestamp: i64) -> i64 {
         age_ms(&[self.wall, self.steady, self.furthest], timestamp)
     }
 
-    /// When this run is, by the monotonic clock.
+    /// The time of this check on the monotonic clock.
     pub fn now(self) -> Mono {
         self.now
     }
 
-    /// When something was stored that this broker stamped `stamped_ms` itself, in milliseconds since 1970. The clock may have
-    /// been wrong then. How long ago it was is known for what came in this process: later than `after`, if that is given. Of
-    /// an earlier process a stamp is wrong where the clock was behind, and by how much is known; or where it was never set:
-    /// such records age from the beginning of this process.
+    /// Corrects a timestamp that this broker assigned while its clock may have been wrong. Returns milliseconds since
+    /// 1970.
+    ///
+    /// Data written by this process is no older than `after`, or than the process if `after` is `None`. A timestamp
+    /// from an earlier process is corrected by the recorded lag. If that process's clock was never set, the data ages
+    /// from the start of this process.
     pub fn stored_ms(self, stamped_ms: i64, in_this_process: bool, after: Option<Mono>) -> i64 {
         if !in_this_process && SET_FROM.0 <= stamped_ms {
             return stamped_ms.saturating_add(lag_ms(&self.lags, stamped_ms));
@@ -344,15 +347,17 @@ impl RetentionTime {
         stamped_ms.max(self.known_since_ms(after))
     }
 
-    /// When something was stored at the earliest of which is known that it came in this process, and later than `after`.
+    /// Converts `after`, or else the start of the process, to wall-clock time. Nothing written since can be older.
     fn known_since_ms(self, after: Option<Mono>) -> i64 {
         let elapsed = self.now.since(after.unwrap_or(self.began_at));
         self.wall.0.saturating_sub(elapsed.as_millis() as i64)
     }
 
-    /// The same for the newest record of a segment, which the client or this broker has stamped. A segment that was written
-    /// while the clock was not set tells nothing by stamps of that time; nor does a stamp that lies further ahead than a
-    /// record's may: the clock was ahead when it was accepted. Both count from the beginning of this process, or from `after`.
+    /// Returns the time from which a segment ages, given its largest timestamp, set by a client or by the broker.
+    ///
+    /// Two kinds of timestamp are ignored: one from before 2024 in a segment written while the clock was unset, and one
+    /// further in the future than the topic allows, which was accepted while the clock was ahead. Such a segment ages
+    /// from `stamps.after`, or else from the start of this process.
     pub fn believable_ms(
         self,
         newest_ms: i64,
@@ -424,7 +429,7 @@ mod tests {
                 assert_eq!(time.age_ms(wall.0 - HOUR_MS), HOUR_MS);
                 assert_eq!(time.expiry().at, truth);
             }
-            // Set right, it counts again.
+            // Once corrected, the clock is trusted again.
             let (now, truth) = after(300 * DAY_MS);
             assert_eq!(clock.observe(now, truth, None), Belief::Believed);
         }
@@ -456,7 +461,7 @@ mod tests {
         let mut clock = RetentionClock::new(Mono(0), jumped);
         assert_eq!(clock.doubted_ms(jumped), 0);
         clock.doubt(jumped, 30 * DAY_MS);
-        // A second time changes nothing: a checkpoint of before the jump may have told the same.
+        // The call is idempotent, because a checkpoint from before the jump may already reflect it.
         clock.doubt(jumped, 30 * DAY_MS);
         assert_eq!(clock.observe(after(HOUR_MS).0, Timestamp(jumped.0 + HOUR_MS), Some(0)), Belief::Jumped);
         let wall = Timestamp(jumped.0 + HOUR_MS);
@@ -553,7 +558,7 @@ mod tests {
         assert!(clock.notice_lag(Mono(0), behind(TODAY)), "it is news");
         let (now, noon) = after(DAY_MS / 2);
         assert!(!clock.notice_lag(now, behind(noon)), "it is known");
-        // In the next the clock is right.
+        // The next process has a correct clock.
         let mut clock = RetentionClock::new(Mono(0), noon).after(noon, Vec::new(), *clock.lags());
         assert_eq!(clock.observe(Mono(0), noon, None), Belief::Believed);
         assert!(!clock.notice_lag(Mono(0), noon));

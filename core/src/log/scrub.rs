@@ -1,8 +1,7 @@
-//! Reading a log through, to find damage while other copies are good.
+//! Scrubbing reads a whole log to find corruption while other replicas are still intact.
 //!
-//! An old segment is otherwise read only when a consumer asks for it. A scrub checks the same as recovery:
-//! that batches follow each other, that their checksums hold, and that each is of the epoch in which its
-//! offset was written.
+//! Otherwise an old segment is read only when a consumer fetches it. Like recovery, a scrub checks that batches are
+//! contiguous, that their checksums match and that each has the right leader epoch for its offset.
 
 use std::{io, ops::Range};
 
@@ -14,11 +13,11 @@ use crate::{
     types::Offset,
 };
 
-/// Bytes read at a time, but for a batch that is longer.
+/// The size of a read, unless a single batch is larger.
 const READ_BYTES: u64 = 512 * 1024;
 
-/// A segment that is being read through, up to where it was written when that began. It needs no lock: the log goes on
-/// meanwhile, and may be cut.
+/// A scrub of one segment, up to the size that it had when the scrub began. It holds no lock, so the log may be
+/// appended to or truncated in the meantime.
 pub struct Scrub<D: Disk> {
     file: D::File,
     path: String,
@@ -27,12 +26,12 @@ pub struct Scrub<D: Disk> {
     next: Offset,
     end: Offset,
     epochs: LeaderEpochs,
-    /// How often the log had been cut when this began: after another cut what is found here says nothing.
+    /// The log's generation when the scrub began. If the log has been truncated since, the findings must be ignored.
     pub generation: u64,
 }
 
 impl<D: Disk> Log<D> {
-    /// Begins to read the first segment through that begins at `from` or later.
+    /// Starts a scrub of the first non-empty segment whose base offset is at least `from`.
     ///
     /// # Errors
     /// The segment's file cannot be opened.
@@ -57,24 +56,25 @@ impl<D: Disk> Scrub<D> {
         generation: u64,
     ) -> io::Result<Scrub<D>> {
         let path = segment::path(dir, offsets.start, "log");
-        // A handle of its own: it is open no longer than it is read.
+        // Use a separate handle, so that the file is closed when the scrub ends.
         let file = disk.open(&path, OpenMode::Existing)?;
         file.prefetch(0, READ_BYTES);
         Ok(Scrub { file, path, size, at: 0, next: offsets.start, end: offsets.end, epochs, generation })
     }
 
-    /// Reads on for half a megabyte, which the disk was told to fetch before; returns how many bytes that were, 0 at the end.
+    /// Checks the next 512 KiB, which were prefetched. Returns the number of bytes checked, or 0 at the segment's end.
     ///
     /// # Errors
-    /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], the segment is damaged at [`Scrub::next`].
+    /// A read fails, or the segment is corrupt at [`Scrub::next`] ([`io::ErrorKind::InvalidData`]).
     pub fn step(&mut self) -> io::Result<u64> {
-        self.sound_batches(READ_BYTES).map(|bytes| bytes.len() as u64)
+        self.read_valid_batches(READ_BYTES).map(|bytes| bytes.len() as u64)
     }
 
-    /// Returns the next batches that fit into `window_bytes`, or one that is longer; none at the segment's end.
-    pub(super) fn sound_batches(&mut self, window_bytes: u64) -> io::Result<Vec<u8>> {
+    /// Validates and returns the next batches that fit in `window_bytes`, or one larger batch. The result is empty at
+    /// the segment's end.
+    pub(super) fn read_valid_batches(&mut self, window_bytes: u64) -> io::Result<Vec<u8>> {
         let from = self.at;
-        // Where the disk cannot read all of it, one batch at a time shows which.
+        // If the window cannot be read, read one batch at a time to locate the failure.
         let mut bytes = self.read(window_bytes).or_else(|_| self.read(HEADER_BYTES as u64))?;
         if let Some(size) = BatchView::new(&bytes).and_then(|first| first.size())
             && bytes.len() < size
@@ -84,7 +84,7 @@ impl<D: Disk> Scrub<D> {
         }
         for (_, batch) in batches(&bytes) {
             self.check(&batch).map_err(|why| self.damaged(why))?;
-            self.at += batch.size().expect("it is whole") as u64;
+            self.at += batch.size().expect("the batch is complete") as u64;
             self.next = batch.last_offset() + 1;
         }
         if self.at == from && self.at < self.size {
@@ -106,7 +106,7 @@ impl<D: Disk> Scrub<D> {
     }
 
     fn check(&self, batch: &BatchView<'_>) -> Result<(), &'static str> {
-        // The epochs of what lies before the log's start may be forgotten.
+        // The epoch may be unknown for offsets below the log start offset.
         let epoch = self.epochs.epoch_at(self.next);
         if batch.magic() != 2 || !batch.is_intact() {
             return Err("a checksum is wrong");
@@ -125,12 +125,12 @@ impl<D: Disk> Scrub<D> {
         io::Error::new(io::ErrorKind::InvalidData, message)
     }
 
-    /// The offset of the next batch: what lies below is sound.
+    /// The offset of the next batch. All earlier batches of the segment are valid.
     pub fn next(&self) -> Offset {
         self.next
     }
 
-    /// Ends it: what was read for this alone leaves the cache to others.
+    /// Ends the scrub and drops the file's clean pages, to leave the page cache to other data.
     pub fn finish(self) {
         self.file.forget_clean();
     }
@@ -144,7 +144,7 @@ mod tests {
         log::contiguity::tests::log_of_batches,
     };
 
-    /// Where a scrub of everything finds damage.
+    /// Scrubs the whole log. Returns its end offset, or the offset of the first corrupt batch as the error.
     fn scrub(log: &Log<MemDisk>) -> Result<Offset, Offset> {
         let mut from = Offset(0);
         while let Some(mut scrub) = log.scrub(from).unwrap() {

@@ -12,7 +12,7 @@ use crate::{
     types::{LeaderEpoch, Mono, Offset, Timestamp},
 };
 
-/// A batch as its header places it in a segment.
+/// A batch's position in a segment, and its main header fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Placed {
     /// Position in the file.
@@ -27,7 +27,7 @@ pub struct Placed {
     pub max_timestamp: i64,
     /// Epoch of the leader that appended it.
     pub leader_epoch: LeaderEpoch,
-    /// Whether records are left in it: compaction leaves batches that stand for offsets alone.
+    /// Whether the batch has records. Compaction leaves empty batches that only cover offsets.
     pub has_records: bool,
 }
 
@@ -51,15 +51,15 @@ impl Placed {
     }
 }
 
-/// The endings of a segment's files.
-pub(super) const ENDINGS: [&str; 4] = ["log", "index", "timeindex", TXNINDEX];
-/// The ending of the file of aborted transactions.
+/// The extensions of a segment's files.
+pub(super) const EXTENSIONS: [&str; 4] = ["log", "index", "timeindex", TXNINDEX];
+/// The extension of the aborted transaction index.
 pub(super) const TXNINDEX: &str = "txnindex";
 
-/// Removes the files of a segment, as far as they are there.
+/// Removes a segment's files, ignoring those that do not exist.
 pub(super) fn remove_segment<D: Disk>(disk: &D, dir: &str, base: Offset) -> io::Result<()> {
-    for ending in ENDINGS {
-        match disk.remove(&path(dir, base, ending)) {
+    for extension in EXTENSIONS {
+        match disk.remove(&path(dir, base, extension)) {
             Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
             _ => {}
         }
@@ -79,25 +79,26 @@ pub(super) fn rename_deleted<D: Disk>(disk: &D, path: &str) -> io::Result<Option
 
 /// A segment: batches from `base` up to `end`.
 pub struct Segment<D: Disk> {
-    /// The offset that names it.
+    /// The base offset, which is also the name of the segment's files.
     pub base: Offset,
     /// The offset after its last record.
     pub end: Offset,
     /// The segment's size in bytes, writes in flight included.
     pub size: u64,
-    /// How many of them can be read: the writes are complete.
+    /// The number of bytes whose writes have completed, and which can therefore be read.
     pub readable: u64,
     /// The largest timestamp and the last offset of the batch that has it.
     pub max_timestamp: Option<(i64, Offset)>,
     /// The largest timestamp of its first batch that has records.
     pub first_timestamp: Option<i64>,
-    /// When it was made or opened, by the wall clock.
+    /// The wall-clock time at which the segment was created or opened.
     pub created: Timestamp,
-    /// When a batch was last placed in it, by the wall clock, if that was since it was opened.
+    /// The wall-clock time of the last append, if there was one since the segment was opened.
     pub written_at: Option<Timestamp>,
-    /// The last run of retention before that, if there was one in this process.
+    /// The last retention check before that append, if there was one in this process.
     pub written_after: Option<Mono>,
-    /// Some records have no timestamp. Of a segment that an earlier process wrote, only the first and the last batches tell.
+    /// Whether some records have no timestamp. If an earlier process wrote the segment, this reflects only its first
+    /// and last batches.
     pub has_untimed: bool,
     /// Offset to position.
     pub offsets: Index<OffsetEntry>,
@@ -105,30 +106,31 @@ pub struct Segment<D: Disk> {
     pub times: Index<TimeEntry>,
     since_entry_bytes: u64,
     path: String,
-    /// Its file while it is open: a descriptor each, and a log may have thousands of segments.
+    /// The file while it is open. It is opened on demand, because a log may have thousands of segments and each open
+    /// file uses a descriptor.
     file: Mutex<Option<D::File>>,
 }
 
 /// Bytes read at a time to walk from header to header.
 const WALK_WINDOW_BYTES: usize = 4096;
 
-/// The path of a segment's file: Kafka's 20 digits and an ending.
-pub fn path(dir: &str, base: Offset, ending: &str) -> String {
-    format!("{dir}/{base:020}.{ending}", base = base.0)
+/// Returns the path of a segment file: the base offset in 20 digits, as in Kafka, and an extension.
+pub fn path(dir: &str, base: Offset, extension: &str) -> String {
+    format!("{dir}/{base:020}.{extension}", base = base.0)
 }
 
-/// Offset and ending of such a file. Any other name is no segment's.
+/// Splits a segment file's name into its base offset and extension. Returns `None` for any other name.
 pub fn parse_file_name(name: &str) -> Option<(Offset, &str)> {
-    let (digits, ending) = name.split_at_checked(20)?;
+    let (digits, extension) = name.split_at_checked(20)?;
     let base = digits.bytes().all(|b| b.is_ascii_digit()).then(|| digits.parse().ok())??;
-    Some((Offset(base), ending.strip_prefix('.').filter(|ending| !ending.contains('.'))?))
+    Some((Offset(base), extension.strip_prefix('.').filter(|extension| !extension.contains('.'))?))
 }
 
 impl<D: Disk> Segment<D> {
-    /// Makes an empty segment and its file.
+    /// Creates an empty segment and its file.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn create(disk: &D, dir: &str, base: Offset, now: Timestamp) -> io::Result<Segment<D>> {
         let path = path(dir, base, "log");
         let file = disk.open(&path, OpenMode::Truncate)?;
@@ -151,7 +153,7 @@ impl<D: Disk> Segment<D> {
         })
     }
 
-    /// A segment that lies on the disk, with indexes that the caller found good.
+    /// Describes an existing segment whose indexes the caller has validated.
     pub fn existing(
         dir: &str,
         base: Offset,
@@ -179,23 +181,23 @@ impl<D: Disk> Segment<D> {
         }
     }
 
-    /// A segment that lies on the disk, whose indexes are to be made anew from its batches.
+    /// Describes an existing segment whose indexes must be rebuilt from its batches.
     pub fn unindexed(dir: &str, base: Offset, size: u64, now: Timestamp) -> Segment<D> {
         let (offsets, times) = (path(dir, base, "index"), path(dir, base, "timeindex"));
         Segment::existing(dir, base, size, now, Index::new(offsets), Index::new(times))
     }
 
-    /// Writes what the files of its indexes lack.
+    /// Writes the index entries that are not yet in the index files.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn persist_indexes(&mut self, disk: &D) -> io::Result<()> {
         self.time_entry_due();
         self.offsets.persist(disk)?;
         self.times.persist(disk).map(drop)
     }
 
-    /// Closes its file until it is needed: a partition that nobody writes to takes no descriptor.
+    /// Closes the file until it is next needed, so that an idle partition uses no file descriptor.
     pub fn close(&self) {
         *self.held() = None;
     }
@@ -204,10 +206,10 @@ impl<D: Disk> Segment<D> {
         self.file.lock().expect("no thread panics with the lock")
     }
 
-    /// Whether its file has its name and its batches still; keeps no file open for the look.
+    /// Whether the file still exists at its path with all its batches. A closed file stays closed.
     ///
     /// # Errors
-    /// The disk cannot open it.
+    /// The file cannot be opened.
     pub fn is_in_place(&self, disk: &D) -> io::Result<bool> {
         let holds = |file: &D::File| disk.holds(&self.path, file, self.readable);
         match &*self.held() {
@@ -216,15 +218,16 @@ impl<D: Disk> Segment<D> {
         }
     }
 
-    /// Whether its file is open, and was emptied between two writes.
+    /// Whether the file is open and begins with a hole, because it was emptied between two writes.
     pub(super) fn has_hole(&self) -> bool {
         0 < self.readable && self.held().as_ref().is_some_and(File::begins_with_hole)
     }
 
-    /// Opens its file for more batches, unless it is open. Behind a file that has become shorter they would follow a hole.
+    /// Opens the file for appending if it is closed. Rejects a file that has shrunk, because appending would leave a
+    /// hole.
     ///
     /// # Errors
-    /// The disk cannot open it; or, as [`io::ErrorKind::NotFound`], the file lacks batches.
+    /// The file cannot be opened, or is shorter than expected ([`io::ErrorKind::NotFound`]).
     pub(super) fn open_to_append(&self, disk: &D) -> io::Result<()> {
         if self.is_open() || disk.holds(&self.path, &self.file(disk)?, self.readable) {
             return Ok(());
@@ -241,7 +244,7 @@ impl<D: Disk> Segment<D> {
     /// Returns the segment's file, which is opened when it is first needed.
     ///
     /// # Errors
-    /// The disk cannot open it.
+    /// The file cannot be opened.
     pub fn file(&self, disk: &D) -> io::Result<D::File> {
         let mut held = self.held();
         if let Some(file) = &*held {
@@ -252,7 +255,7 @@ impl<D: Disk> Segment<D> {
         Ok(file)
     }
 
-    /// Takes in the header of a batch that was placed at the end, and adds index entries when due.
+    /// Updates the segment's metadata for an appended batch, and adds index entries when they are due.
     pub fn note(&mut self, batch: &Placed, interval_bytes: u64) {
         let relative = (batch.last_offset - self.base) as u32;
         if self.max_timestamp.is_none_or(|(max, _)| max < batch.max_timestamp) {
@@ -272,7 +275,7 @@ impl<D: Disk> Segment<D> {
         self.end = batch.last_offset + 1;
     }
 
-    /// Takes in the batch that the last index entry points at, when a segment is read again from there.
+    /// Updates the segment's metadata for the batch at the last index entry, where recovery starts its scan.
     pub fn resume(&mut self, batch: &Placed) {
         if self.max_timestamp.is_none_or(|(max, _)| max < batch.max_timestamp) {
             self.max_timestamp = Some((batch.max_timestamp, batch.last_offset));
@@ -283,11 +286,11 @@ impl<D: Disk> Segment<D> {
         self.end = batch.last_offset + 1;
     }
 
-    /// The time that retention counts from: the largest timestamp. Records without one count from when the segment was
-    /// last written to (Kafka's rule, by the file's time of modification).
+    /// Returns the time from which retention counts, normally the largest timestamp. As in Kafka, records without a
+    /// timestamp count from the file's modification time.
     ///
     /// # Errors
-    /// The disk cannot tell when the file was written.
+    /// The modification time cannot be read.
     pub fn newest_ms(&self, disk: &D) -> io::Result<i64> {
         let stamped = self.max_timestamp.map_or(-1, |(timestamp, _)| timestamp);
         if 0 <= stamped && !self.is_untimed() {
@@ -300,26 +303,27 @@ impl<D: Disk> Segment<D> {
         Ok(stamped.max(written_at.unwrap_or(self.created).0))
     }
 
-    /// When an earlier process wrote its last record; `None` if this one has written to it, or the disk does not know.
+    /// Returns when an earlier process last wrote to the segment. Returns `None` if this process has written to it or
+    /// the disk has no modification times.
     ///
     /// # Errors
-    /// The disk cannot tell.
+    /// The modification time cannot be read.
     pub fn stored_before(&self, disk: &D) -> io::Result<Option<Timestamp>> {
         match &*self.held() {
             _ if self.written_at.is_some() => Ok(None),
             Some(file) => file.modified(),
-            // Not kept open: nobody reads it.
+            // Do not keep the file open, because the segment has no readers.
             None => disk.open(&self.path, OpenMode::Existing)?.modified(),
         }
     }
 
-    /// Whether its own batches are as old as its time index says, which has no checksum.
+    /// Checks against the batches that the segment really has expired, because the time index has no checksum.
     pub fn is_truly(&self, disk: &D, is_old: impl Fn(i64) -> bool) -> bool {
         let Some((newest, offset)) = self.max_timestamp.filter(|(newest, _)| 0 <= *newest) else {
             return true;
         };
         let found = self.find(disk, offset).ok().flatten();
-        // Without entries, only the last batches have told their time.
+        // With an empty time index, `max_timestamp` reflects only the last batches, so a full scan is needed.
         if 0 < self.times.count() && found.is_some_and(|batch| batch.max_timestamp == newest) {
             return true;
         }
@@ -331,12 +335,12 @@ impl<D: Disk> Segment<D> {
         walked.is_ok() && is_old(newest)
     }
 
-    /// Whether it is known to have records without a timestamp.
+    /// Whether the segment is known to have records without a timestamp.
     pub fn is_untimed(&self) -> bool {
         self.has_untimed || self.first_timestamp.is_some_and(|first| first < 0)
     }
 
-    /// Adds a time entry for the largest timestamp, unless it has one.
+    /// Adds a time index entry for the largest timestamp, unless there already is one.
     pub fn time_entry_due(&mut self) {
         let Some((timestamp, offset)) = self.max_timestamp else { return };
         let entry = TimeEntry { timestamp, relative: (offset - self.base) as u32 };
@@ -345,17 +349,17 @@ impl<D: Disk> Segment<D> {
         }
     }
 
-    /// The first batch whose last offset is at least `offset`. No checksum covers the offset of a batch, or the index: each must
-    /// confirm the other.
+    /// Finds the first batch whose last offset is at least `offset`. Neither base offsets nor the index have a
+    /// checksum, so they are checked against each other.
     ///
     /// # Errors
-    /// The disk cannot read; or, as [`io::ErrorKind::InvalidData`], that batch or the index has a wrong offset.
+    /// A read fails, or the batch and the index disagree ([`io::ErrorKind::InvalidData`]).
     pub fn find(&self, disk: &D, offset: Offset) -> io::Result<Option<Placed>> {
         let relative = (offset - self.base).max(0);
         let (floor, after) = self.offsets.around(disk, relative)?;
         let from = floor.map_or(0, |entry| entry.position.into());
-        // Batches that are larger than the index's interval have an entry each: then the next one is the
-        // batch itself, and the one before need not be read to get there.
+        // Batches larger than the index interval each have an entry. The next entry then points at the wanted batch,
+        // which saves reading the batch before it.
         let is_readable = |position: u32| u64::from(position) + HEADER_BYTES as u64 <= self.readable;
         if let Some(after) =
             after.filter(|a| from + WALK_WINDOW_BYTES as u64 <= a.position.into() && is_readable(a.position))
@@ -387,11 +391,11 @@ impl<D: Disk> Segment<D> {
         }
     }
 
-    /// Shows `visit` the header of each batch that can be read from position `from` on, while it says to go on. Of a marker it
-    /// sees all.
+    /// Calls `visit` with the header of each readable batch from position `from`, until it returns false. For a
+    /// transaction marker, the view contains the whole batch.
     ///
     /// # Errors
-    /// The disk cannot read.
+    /// A disk read fails.
     pub fn walk(
         &self,
         disk: &D,
@@ -418,10 +422,10 @@ impl<D: Disk> Segment<D> {
         Ok(())
     }
 
-    /// Cuts the batch that holds `to` and what lies behind it.
+    /// Truncates the segment at the start of the batch that contains `to`.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn cut(&mut self, disk: &D, to: Offset) -> io::Result<()> {
         let Some(first) = (if self.end <= to { None } else { self.find(disk, to)? }) else {
             // The segment is the active one again: load its indexes.
@@ -453,7 +457,7 @@ impl<D: Disk> Segment<D> {
         Ok(())
     }
 
-    /// The batch whose header, at least, was read from `position`.
+    /// Parses the batch header that was read at `position`.
     fn placed<'a>(&self, header: &'a [u8], position: u64) -> io::Result<(BatchView<'a>, Placed)> {
         let placed = BatchView::new(header).and_then(|v| Some((v, Placed::of(&v, position, v.size()?))));
         placed.ok_or_else(|| {
@@ -469,7 +473,7 @@ impl<D: Disk> Segment<D> {
             return false;
         }
         let age_ms = match self.first_timestamp {
-            // A start sees by a segment's first batch whether its records age by their timestamps.
+            // Roll, because recovery infers from a segment's first batch whether its records age by their timestamps.
             Some(0..) if limits.expires && batch.is_untimed() => return true,
             Some(first @ 0..) => batch.max_timestamp.saturating_sub(first),
             _ => now.0.saturating_sub(self.created.0),
@@ -482,7 +486,7 @@ impl<D: Disk> Segment<D> {
     }
 }
 
-/// When a segment is full.
+/// The limits at which a segment is rolled.
 #[derive(Clone, Copy, Debug)]
 pub struct RollLimits {
     /// Kafka's `segment.bytes`.

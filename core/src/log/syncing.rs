@@ -1,4 +1,4 @@
-//! The durable part of a log: the files that a sync and a checkpoint cover, and those that are closed after it.
+//! Makes a log durable: selects the files for a sync or checkpoint, and closes them afterwards.
 
 use std::io;
 
@@ -11,15 +11,15 @@ use crate::{
     types::Offset,
 };
 
-/// Small files that one sync covers: each takes a descriptor.
-const BESIDE_MAX: usize = 16;
+/// The maximum number of auxiliary files that one sync opens, since each uses a file descriptor.
+const AUX_FILES_MAX: usize = 16;
 
 /// Whether a path is that of a segment's file.
 fn is_of_segment(path: &str) -> bool {
     path.rsplit('/').next().is_some_and(|name| segment::parse_file_name(name).is_some())
 }
 
-/// The files and directories that one round of syncs must cover, and up to where the log is then durable.
+/// The files and directories to sync in one round, and the offset up to which the log is then durable.
 pub struct SyncSet<D: Disk> {
     /// Files with writes.
     pub files: Vec<D::File>,
@@ -27,24 +27,24 @@ pub struct SyncSet<D: Disk> {
     pub dirs: Vec<String>,
     /// The end of the log when the set was made.
     pub end: Offset,
-    /// The recovery point that may be written down once this is synced.
+    /// The recovery point that may be checkpointed once this set is synced.
     pub recovery_point: Option<Offset>,
-    /// A checkpoint needs further sets: one of all files might need more descriptors than there are.
+    /// More sets must follow. The work is split because one set of all files could exhaust the file descriptors.
     pub is_partial: bool,
-    /// How many bytes of records no earlier sync has covered.
+    /// The number of appended bytes that no earlier sync has covered.
     pub bytes: u64,
-    /// How many had been written in all.
+    /// The total bytes appended since the log was opened.
     pub written: u64,
-    /// How often the log had been cut when the set was made.
+    /// The log's generation when the set was made.
     pub generation: u64,
-    /// How many writes had been made again by then, and where the complete ones ended.
+    /// The number of retried writes and the completed end offset when the set was made.
     pub retries: (u64, Offset),
-    /// Files that get their names once their contents are durable: from, and to.
+    /// The files to rename once their contents are durable, as `(from, to)`.
     pub renames: Vec<(String, String)>,
 }
 
 impl<D: Disk> Log<D> {
-    /// How many sealed segments have records that no sync has covered: each takes a descriptor until then.
+    /// The number of sealed segments with unsynced records. Each holds a file descriptor until it is synced.
     pub fn unsynced_segments(&self) -> usize {
         let sealed = &self.segments[..self.segments.len() - 1];
         sealed.iter().rev().take_while(|s| self.durable_end < s.end).count()
@@ -69,16 +69,16 @@ impl<D: Disk> Log<D> {
             .filter(|(at, s)| durable < s.end || made && *at == last)
             .map(|(_, s)| s);
         let mut files = dirty.map(|s| s.file(&self.disk)).collect::<io::Result<Vec<_>>>()?;
-        let some = self.beside_closed.len().min(BESIDE_MAX);
-        for path in &self.beside_closed[..some] {
+        let some = self.aux_paths.len().min(AUX_FILES_MAX);
+        for path in &self.aux_paths[..some] {
             match self.disk.open(path, OpenMode::Existing) {
-                // Retention or a cut has removed the segment since.
+                // Retention or truncation has since removed the segment.
                 Err(e) if e.kind() == io::ErrorKind::NotFound && is_of_segment(path) => {}
                 file => files.push(file?),
             }
         }
-        self.beside_closed.drain(..some);
-        files.append(&mut self.beside);
+        self.aux_paths.drain(..some);
+        files.append(&mut self.aux_files);
         let mut dirs = Vec::new();
         if std::mem::take(&mut self.entries_dirty) {
             dirs = vec![self.dir.clone(), String::new()];
@@ -101,8 +101,10 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Returns at most `count` of the oldest sealed segments that no sync has covered, if there are any. A log that was just opened
-    /// may have more of them than the process may have files. [`Log::sync_set`] must follow: it has the directories.
+    /// Returns a set of at most `count` of the oldest unsynced sealed segments, if there are any.
+    ///
+    /// A newly opened log may have more such segments than the process has file descriptors. The caller must finish
+    /// with [`Log::sync_set`], which includes the directories.
     ///
     /// # Errors
     /// A file cannot be opened.
@@ -114,50 +116,50 @@ impl<D: Disk> Log<D> {
         Ok(Some(SyncSet { end: last.end, is_partial: true, ..self.set_of(files, Vec::new()) }))
     }
 
-    /// Gives the last segment's time index its last entry: nothing more comes. Says whether it got one: the next
-    /// checkpoint writes it.
+    /// Adds the final entry to the active segment's time index, when no more appends will follow. Returns whether an
+    /// entry was added, which the next checkpoint then writes.
     pub fn finish(&mut self) -> bool {
         let before = self.active().times.count();
         self.active().time_entry_due();
         before < self.active().times.count()
     }
 
-    /// Returns the files to sync, so that recovery can begin at the durable end: data, indexes, epochs, and a
-    /// snapshot of the producers. Writes those that are missing. A set that is partial is followed by another one.
+    /// Writes pending index entries, leader epochs and a producer snapshot, and returns them with the data files to
+    /// sync. After that sync, recovery can begin at the durable end. If the set is partial, sync it and call again.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn checkpoint_set(&mut self) -> io::Result<SyncSet<D>> {
         let recovery_point = self.recovery_point;
         let active = self.active().base;
-        // Files that were written before a step fails are noted: the next sync covers them.
+        // Record each file as soon as it is written, so that the next sync covers it even if a later step fails.
         for segment in self.segments.iter_mut().filter(|s| recovery_point < s.end || s.base == active) {
-            // A segment has two.
-            if BESIDE_MAX < self.beside_closed.len() + 2 {
+            // Each segment adds up to two index files.
+            if AUX_FILES_MAX < self.aux_paths.len() + 2 {
                 return Ok(SyncSet { is_partial: true, ..self.sync_set()? });
             }
             if segment.offsets.persist(&self.disk)?.is_some() {
-                self.beside_closed.push(segment.offsets.path().to_owned());
+                self.aux_paths.push(segment.offsets.path().to_owned());
                 self.entries_dirty = true;
             }
             if segment.times.persist(&self.disk)?.is_some() {
-                self.beside_closed.push(segment.times.path().to_owned());
+                self.aux_paths.push(segment.times.path().to_owned());
                 self.entries_dirty = true;
             }
         }
         self.persist_aborted()?;
         if let Some(snapshot) = self.write_snapshot()? {
-            self.beside.push(snapshot);
+            self.aux_files.push(snapshot);
             (self.snapshot_dirty, self.entries_dirty) = (false, true);
         }
         let mut renames = Vec::new();
         if self.epochs_dirty {
             let name = format!("{}/{EPOCHS_FILE}", self.dir);
-            let beside = format!("{name}.tmp");
-            let file = self.disk.open(&beside, OpenMode::Truncate)?;
+            let temporary = format!("{name}.tmp");
+            let file = self.disk.open(&temporary, OpenMode::Truncate)?;
             begin_write(&self.disk, &file, 0, self.epochs.print().into())?;
-            self.beside.push(file);
-            renames.push((beside, name));
+            self.aux_files.push(file);
+            renames.push((temporary, name));
         }
         let mut set = self.sync_set()?;
         self.epochs_dirty = false;
@@ -165,7 +167,7 @@ impl<D: Disk> Log<D> {
         Ok(set)
     }
 
-    /// Takes in that a set was synced. One that was made before the log was cut counts for nothing.
+    /// Records that `set` has been synced. A set made before a truncation does not advance the durable end.
     pub fn synced(&mut self, set: &SyncSet<D>) {
         self.synced_bytes = self.synced_bytes.max(set.written);
         if set.generation != self.generation {
@@ -179,7 +181,7 @@ impl<D: Disk> Log<D> {
             return self.check();
         };
         self.recovery_point = self.recovery_point.max(point.min(self.durable_end));
-        // A partition that is written now and then takes no descriptor in between.
+        // A partition that is rarely written should hold no file descriptor between writes.
         self.close_idle();
         let (_, sealed) = self.segments.split_last_mut().expect("a log has an active segment");
         for segment in sealed.iter_mut().filter(|s| s.end <= self.recovery_point) {
@@ -189,13 +191,13 @@ impl<D: Disk> Log<D> {
         self.check();
     }
 
-    /// Closes the segments that nobody writes to any more: a reader opens them again.
+    /// Closes the sealed segments that are durable. Reads reopen them on demand.
     fn close_sealed(&mut self) {
         let (durable, last) = (self.durable_end, self.segments.len() - 1);
         self.segments[..last].iter().filter(|s| s.end <= durable).for_each(Segment::close);
     }
 
-    /// The same, and the active segment if everything in it is durable.
+    /// Closes all fully durable segments, including the active one.
     pub fn close_idle(&mut self) {
         self.close_sealed();
         if !self.is_writing() && self.durable_end == self.log_end {
@@ -210,8 +212,8 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Removes snapshots that nobody will need: of those that the recovery point covers, as it stands in the
-    /// directory's checkpoint, the last one is recovery's, and where a segment begins it is for a cut within the segment.
+    /// Removes obsolete producer snapshots at or below the recovery point, which must already be in the directory's
+    /// checkpoint. Keeps the latest one for recovery, and those at segment base offsets for truncation.
     pub fn drop_snapshots(&mut self) {
         let covered = self.snapshots.iter().filter(|s| **s <= self.recovery_point).count();
         let Some(last) = covered.checked_sub(1) else { return };
@@ -222,7 +224,7 @@ impl<D: Disk> Log<D> {
             let is_kept = last <= at || is_base(offset);
             at += 1;
             if !is_kept {
-                // One that stays costs a file; it is removed at the next start.
+                // A failure only leaves an extra file, which is removed after the next startup.
                 let _ = disk.remove(&segment::path(dir, *offset, "snapshot"));
             }
             is_kept

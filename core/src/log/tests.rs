@@ -1,4 +1,4 @@
-//! The log against a slow, obvious twin: a list of batches.
+//! Tests the log against a simple reference model: a list of batches.
 
 mod damage;
 
@@ -59,9 +59,9 @@ enum Step {
     PowerLoss,
     CleanRestart,
     AdvanceStart(usize),
-    /// Cut to so many hundredths of the offsets; whether the process ends before that is synced.
+    /// Truncates to this percentage of the offsets. If the flag is set, the process crashes before the sync.
     Truncate(usize, bool),
-    /// As a follower takes it.
+    /// Appends a batch as a follower does.
     Fetched(usize, i64),
 }
 
@@ -82,7 +82,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// The expected contents of a log: offset and timestamp of each record, last offset and bytes of each batch.
 #[derive(Default)]
-struct Twin {
+struct Model {
     records: Vec<(i64, i64)>,
     batches: Vec<(i64, bytes::Bytes)>,
     start: i64,
@@ -90,11 +90,11 @@ struct Twin {
     recovery_point: i64,
     sequence: i32,
     epoch: i32,
-    /// Where the log's first segment began when it was cut.
+    /// The base offset of the log's first segment at each truncation.
     cut_above: Vec<Offset>,
 }
 
-impl Twin {
+impl Model {
     fn cut(&mut self, to: i64) {
         self.batches.retain(|(last, _)| *last < to);
         self.records.truncate(self.batches.last().map_or(0, |(last, _)| *last as usize + 1));
@@ -127,152 +127,152 @@ fn run(steps: Vec<Step>) {
     let mut log = Log::create(disk.clone(), DIR, config.clone(), Offset(0), NOW).unwrap();
     let set = log.checkpoint_set().unwrap();
     sync(&mut log, &disk, set);
-    let mut twin = Twin::default();
+    let mut model = Model::default();
     for step in steps {
         match step {
-            Step::Append(count, size, timestamp) => append(&mut log, &mut twin, count, size, timestamp),
+            Step::Append(count, size, timestamp) => append(&mut log, &mut model, count, size, timestamp),
             Step::Epoch => {
-                twin.epoch += 1;
-                log.begin_epoch(LeaderEpoch(twin.epoch));
+                model.epoch += 1;
+                log.begin_epoch(LeaderEpoch(model.epoch));
             }
             Step::Sync => {
                 let set = log.sync_set().unwrap();
                 sync(&mut log, &disk, set);
-                twin.durable = twin.batches.len();
+                model.durable = model.batches.len();
             }
             Step::Checkpoint | Step::CleanRestart => {
                 let set = log.checkpoint_set().unwrap();
                 sync(&mut log, &disk, set);
                 log.drop_snapshots();
-                twin.durable = twin.batches.len();
-                twin.recovery_point = twin.records.len() as i64;
+                model.durable = model.batches.len();
+                model.recovery_point = model.records.len() as i64;
                 if matches!(step, Step::CleanRestart) {
-                    log = reopen(&disk, &mut twin, true);
+                    log = reopen(&disk, &mut model, true);
                 }
             }
             Step::ProcessCrash => {
-                log = reopen(&disk, &mut twin, false);
-                twin.durable = twin.batches.len();
+                log = reopen(&disk, &mut model, false);
+                model.durable = model.batches.len();
             }
             Step::PowerLoss => {
                 disk = disk.after_power_loss();
-                twin.batches.truncate(twin.durable);
-                twin.records.truncate(twin.batches.last().map_or(0, |(last, _)| *last as usize + 1));
-                twin.sequence = twin.records.len() as i32;
-                log = reopen(&disk, &mut twin, false);
+                model.batches.truncate(model.durable);
+                model.records.truncate(model.batches.last().map_or(0, |(last, _)| *last as usize + 1));
+                model.sequence = model.records.len() as i32;
+                log = reopen(&disk, &mut model, false);
             }
             Step::AdvanceStart(percent) => {
-                // Only what is durable may be deleted: the high watermark holds it.
-                let durable = twin.durable.checked_sub(1).map_or(0, |at| twin.batches[at].0 + 1);
+                // Only durable records may be deleted. In a broker, the high watermark enforces that.
+                let durable = model.durable.checked_sub(1).map_or(0, |at| model.batches[at].0 + 1);
                 let to = durable * percent as i64 / 100;
-                twin.start = twin.start.max(to);
-                log.advance_start(Offset(twin.start));
-                log.delete_below_start(Offset(twin.start), NOW).unwrap();
+                model.start = model.start.max(to);
+                log.advance_start(Offset(model.start));
+                log.delete_below_start(Offset(model.start), NOW).unwrap();
             }
             Step::Truncate(percent, ends) => {
-                let to = twin.start + (twin.records.len() as i64 - twin.start) * percent as i64 / 100;
-                let first = |twin: &Twin| twin.batches.iter().position(|(last, _)| to <= *last);
+                let to = model.start + (model.records.len() as i64 - model.start) * percent as i64 / 100;
+                let first = |model: &Model| model.batches.iter().position(|(last, _)| to <= *last);
                 let begins =
-                    first(&twin).map_or(to, |at| at.checked_sub(1).map_or(0, |at| twin.batches[at].0 + 1));
-                if begins < twin.start {
+                    first(&model).map_or(to, |at| at.checked_sub(1).map_or(0, |at| model.batches[at].0 + 1));
+                if begins < model.start {
                     continue;
                 }
                 log.lower_recovery_point(Offset(to));
                 let written = log.recovery_point();
                 let set = log.truncate(Offset(to), NOW).unwrap();
-                twin.cut(to);
+                model.cut(to);
                 // The checkpoint keeps this recovery point until the next one is written.
-                twin.recovery_point = written.0;
-                twin.cut_above.push(log.segments[0].base);
+                model.recovery_point = written.0;
+                model.cut_above.push(log.segments[0].base);
                 if ends {
-                    log = reopen(&disk, &mut twin, false);
-                    twin.durable = twin.batches.len();
+                    log = reopen(&disk, &mut model, false);
+                    model.durable = model.batches.len();
                 } else {
                     sync(&mut log, &disk, set);
-                    twin.durable = twin.batches.len();
+                    model.durable = model.batches.len();
                 }
             }
-            Step::Fetched(count, timestamp) => fetch(&mut log, &mut twin, count, timestamp),
+            Step::Fetched(count, timestamp) => fetch(&mut log, &mut model, count, timestamp),
         }
-        compare(&log, &twin);
+        compare(&log, &model);
     }
 }
 
-fn append(log: &mut Log<MemDisk>, twin: &mut Twin, count: usize, size: usize, timestamp: i64) {
+fn append(log: &mut Log<MemDisk>, model: &mut Model, count: usize, size: usize, timestamp: i64) {
     let mut builder = BatchBuilder::new(if size.is_multiple_of(2) { Codec::None } else { Codec::Lz4 });
     builder.producer = Some((ProducerId(1), 0));
-    builder.base_sequence = twin.sequence;
+    builder.base_sequence = model.sequence;
     for n in 0..count {
         let timestamp = timestamp + n as i64 % 2;
         builder.push(timestamp, None, Some(&vec![7; size]), &[]);
-        twin.records.push((twin.records.len() as i64, timestamp));
+        model.records.push((model.records.len() as i64, timestamp));
     }
-    twin.sequence += count as i32;
-    let base = log.stage(BytesMut::from(&builder.build()[..]), LeaderEpoch(twin.epoch), NOW).unwrap();
-    assert_eq!(base.0 as usize, twin.records.len() - count);
+    model.sequence += count as i32;
+    let base = log.stage(BytesMut::from(&builder.build()[..]), LeaderEpoch(model.epoch), NOW).unwrap();
+    assert_eq!(base.0 as usize, model.records.len() - count);
     complete(log);
     let mut bytes = builder.build().to_vec();
     bytes[..8].copy_from_slice(&base.0.to_be_bytes());
-    bytes[12..16].copy_from_slice(&twin.epoch.to_be_bytes());
-    twin.batches.push((twin.records.len() as i64 - 1, bytes.into()));
+    bytes[12..16].copy_from_slice(&model.epoch.to_be_bytes());
+    model.batches.push((model.records.len() as i64 - 1, bytes.into()));
 }
 
-/// A batch comes from a leader, of its epoch or of the one that the log ends in; and once more, and from an epoch that is
-/// not fetched in.
-fn fetch(log: &mut Log<MemDisk>, twin: &mut Twin, count: usize, timestamp: i64) {
+/// Appends a fetched batch with the leader's epoch or the log's last epoch. Also checks that duplicate, corrupt,
+/// non-contiguous and wrong-epoch batches are rejected.
+fn fetch(log: &mut Log<MemDisk>, model: &mut Model, count: usize, timestamp: i64) {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.producer = Some((ProducerId(1), 0));
-    builder.base_sequence = twin.sequence;
+    builder.base_sequence = model.sequence;
     // A follower no longer leads: end its epoch.
     log.end_epoch();
-    let before = twin.batches.last().map_or(LeaderEpoch(0), |(_, bytes)| epoch_of(bytes));
-    let epoch = if timestamp % 2 == 0 { before } else { LeaderEpoch(twin.epoch) };
+    let before = model.batches.last().map_or(LeaderEpoch(0), |(_, bytes)| epoch_of(bytes));
+    let epoch = if timestamp % 2 == 0 { before } else { LeaderEpoch(model.epoch) };
     builder.leader_epoch = epoch;
     builder.base_offset = log.log_end();
     for _ in 0..count {
         builder.push(timestamp, None, Some(b"fetched"), &[]);
-        twin.records.push((twin.records.len() as i64, timestamp));
+        model.records.push((model.records.len() as i64, timestamp));
     }
-    twin.sequence += count as i32;
+    model.sequence += count as i32;
     let batch = builder.build();
     assert_eq!(log.stage_fetched(batch.clone(), LeaderEpoch(epoch.0 - 1), NOW).unwrap(), Err(Unfit::Epoch));
     assert_eq!(
-        log.stage_fetched(batch.slice(1..), LeaderEpoch(twin.epoch), NOW).unwrap(),
+        log.stage_fetched(batch.slice(1..), LeaderEpoch(model.epoch), NOW).unwrap(),
         Err(Unfit::Damaged)
     );
     let mut behind = batch.to_vec();
     behind[..8].copy_from_slice(&(log.log_end() + 1).0.to_be_bytes());
-    assert_eq!(log.stage_fetched(behind.into(), LeaderEpoch(twin.epoch), NOW).unwrap(), Err(Unfit::Gap));
-    let fetched_in = LeaderEpoch(twin.epoch);
+    assert_eq!(log.stage_fetched(behind.into(), LeaderEpoch(model.epoch), NOW).unwrap(), Err(Unfit::Gap));
+    let fetched_in = LeaderEpoch(model.epoch);
     assert_eq!(log.stage_fetched(batch.clone(), fetched_in, NOW).unwrap(), Ok(()));
     assert_eq!(log.stage_fetched(batch.clone(), fetched_in, NOW).unwrap(), Err(Unfit::Overlaps));
     complete(log);
-    twin.batches.push((twin.records.len() as i64 - 1, batch));
+    model.batches.push((model.records.len() as i64 - 1, batch));
 }
 
 fn epoch_of(batch: &Bytes) -> LeaderEpoch {
     BatchView::new(batch).unwrap().leader_epoch()
 }
 
-fn reopen(disk: &MemDisk, twin: &mut Twin, clean: bool) -> Log<MemDisk> {
+fn reopen(disk: &MemDisk, model: &mut Model, clean: bool) -> Log<MemDisk> {
     let known = Known {
-        recovery_point: Offset(twin.recovery_point),
-        log_start: Offset(twin.start),
+        recovery_point: Offset(model.recovery_point),
+        log_start: Offset(model.start),
         clean,
         cache_in_doubt: true,
     };
     let (mut log, _) = Log::open(disk.clone(), DIR, Arc::new(CONFIG), known, NOW).unwrap();
     assert!(clean || log.needs_sync() || log.log_end() == log.durable_end());
-    if !twin.cut_above.is_empty() {
-        // Segments before the log's start may have gone only now.
-        twin.cut_above.push(log.segments[0].base);
+    if !model.cut_above.is_empty() {
+        // Recovery may just have removed segments below the log start offset.
+        model.cut_above.push(log.segments[0].base);
     }
     let set = log.sync_set().unwrap();
     sync(&mut log, disk, set);
     log
 }
 
-/// The first record that is as late, as a broker finds it.
+/// Finds the first record at or after `timestamp`, as the broker does.
 fn find_timestamp(log: &Log<MemDisk>, timestamp: i64) -> Result<Option<FoundRecord>, LookupError> {
     let mut from = Offset(0);
     loop {
@@ -287,36 +287,36 @@ fn find_timestamp(log: &Log<MemDisk>, timestamp: i64) -> Result<Option<FoundReco
     }
 }
 
-fn compare(log: &Log<MemDisk>, twin: &Twin) {
-    assert_eq!((log.log_start().0, log.log_end().0), (twin.start, twin.records.len() as i64));
-    // Every offset is read as the batch that holds it, and as many after it as fit.
-    for offset in (twin.start..log.log_end().0).step_by(3) {
+fn compare(log: &Log<MemDisk>, model: &Model) {
+    assert_eq!((log.log_start().0, log.log_end().0), (model.start, model.records.len() as i64));
+    // A read at any offset starts with the batch that contains it.
+    for offset in (model.start..log.log_end().0).step_by(3) {
         let slice =
             log.read(Offset(offset), 1, true, log.completed_end()).unwrap().expect("there is a batch");
         let bytes = slice.region().read().unwrap();
         let (_, view) = batches(&bytes).next().unwrap();
-        let (last, expected) = twin.batches.iter().find(|(last, _)| offset <= *last).unwrap();
+        let (last, expected) = model.batches.iter().find(|(last, _)| offset <= *last).unwrap();
         assert_eq!(view.last_offset().0, *last);
         assert_eq!(&bytes[..expected.len()], &expected[..]);
     }
     for timestamp in [0, 300, 700, 999, 1001] {
-        let expected = twin.records.iter().find(|(offset, t)| twin.start <= *offset && timestamp <= *t);
+        let expected = model.records.iter().find(|(offset, t)| model.start <= *offset && timestamp <= *t);
         let found = find_timestamp(log, timestamp).unwrap();
         assert_eq!(found.map(|f| (f.offset.0, f.timestamp)), expected.copied());
     }
-    // Every record is of the epoch that its batch says.
-    for (last, bytes) in twin.batches.iter().filter(|(last, _)| twin.start <= *last) {
+    // The leader epoch cache agrees with every batch header.
+    for (last, bytes) in model.batches.iter().filter(|(last, _)| model.start <= *last) {
         assert_eq!(log.epochs().epoch_at(Offset(*last)), Some(epoch_of(bytes)), "offset {last}");
     }
-    // A cut below a snapshot that a power loss took leaves of what was deleted before nothing.
+    // If a truncation needs a snapshot that a power loss removed, the producer state of deleted segments is lost.
     let producers = |from: Offset| {
         let mut producers = ProducerState::default();
-        let views = twin.batches.iter().map(|(_, bytes)| BatchView::new(bytes).unwrap());
+        let views = model.batches.iter().map(|(_, bytes)| BatchView::new(bytes).unwrap());
         views.filter(|view| from <= view.base_offset()).for_each(|view| _ = producers.note(&view));
         producers
     };
     let is_known = *log.producers() == producers(Offset(0));
-    assert!(is_known || twin.cut_above.iter().any(|base| *log.producers() == producers(*base)));
+    assert!(is_known || model.cut_above.iter().any(|base| *log.producers() == producers(*base)));
     let file_bytes: u64 = log.segments.iter().map(|s| s.file(&log.disk).unwrap().len().unwrap()).sum();
     assert_eq!(file_bytes, log.size_bytes());
 }
@@ -330,23 +330,24 @@ proptest! {
 }
 
 #[test]
-fn records_that_nobody_can_read_are_no_failure_of_the_disk() {
+fn undecodable_records_are_not_a_disk_failure() {
     let mut log = Log::create(MemDisk::default(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
     let mut builder = BatchBuilder::new(Codec::Gzip);
     builder.push(5, None, Some(b"value"), &[]);
     let mut batch = builder.build().to_vec();
-    // No gzip file begins so.
+    // Corrupt the gzip magic number.
     batch[HEADER_BYTES] ^= 1;
     seal(&mut batch);
     log.stage(BytesMut::from(&batch[..]), LeaderEpoch(0), NOW).unwrap();
     complete(&mut log);
     assert!(matches!(find_timestamp(&log, 5), Err(LookupError::Unreadable(_))));
-    let latest = log.search_latest().unwrap().expect("it holds a record");
+    let latest = log.search_latest().unwrap().expect("the log holds a record");
     assert!(matches!(latest.search(&mut 1000), Err(LookupError::Unreadable(_))));
     assert!(find_timestamp(&log, 6).unwrap().is_none());
 }
 
-/// A controller confirmed what lay on no disk: the write had no room at first, and was made while a sync ran.
+/// Regression test: a controller acknowledged a record that was not durable. The write had failed on a full disk and
+/// was retried during a sync.
 #[test]
 fn a_sync_covers_no_write_that_is_made_again_meanwhile() {
     let disk = MemDisk::default();
@@ -357,7 +358,7 @@ fn a_sync_covers_no_write_that_is_made_again_meanwhile() {
     log.stage(BytesMut::from(&builder.build()[..]), LeaderEpoch(0), NOW).unwrap();
     disk.fill(true);
     log.submit().unwrap();
-    // The failure may be known by then, or not.
+    // The sync may start before or after the log sees the failure.
     let unknown = log.sync_set().unwrap();
     assert!(log.poll_writes(&mut Context::from_waker(Waker::noop())).is_ready() && log.lacks_room());
     let known = log.sync_set().unwrap();
@@ -382,7 +383,7 @@ fn plain_records_have_no_bound_but_the_topics_own() {
     builder.push(2, None, Some(b"value"), &[]);
     log.stage(BytesMut::from(&builder.build()[..]), LeaderEpoch(0), NOW).unwrap();
     complete(&mut log);
-    let found = find_timestamp(&log, 2).unwrap().expect("it is there");
+    let found = find_timestamp(&log, 2).unwrap().expect("the record exists");
     assert_eq!(found.offset, Offset(1));
 }
 
@@ -398,7 +399,7 @@ fn opening_reads_nothing_that_the_checkpoints_cover() {
     }
     let set = log.checkpoint_set().unwrap();
     sync(&mut log, &disk, set);
-    // A header that cannot be walked over: whoever came by would stop with an error.
+    // Corrupt a header, so that any scan that reaches it fails.
     let at = log.segments[0].find(&disk, Offset(10)).unwrap().unwrap().position;
     let file = disk.open(&segment::path(DIR, Offset(0), "log"), OpenMode::Existing).unwrap();
     drop(disk.submit(&file, at + 8, &mut vec![Bytes::from_static(&[0xff; 4])]));
@@ -412,12 +413,12 @@ fn opening_reads_nothing_that_the_checkpoints_cover() {
 }
 
 #[test]
-fn a_log_that_is_cut_within_its_first_batch_begins_anew() {
+fn a_log_truncated_within_its_first_batch_is_reset() {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
-    let mut twin = Twin::default();
-    append(&mut log, &mut twin, 3, 10, 5);
-    append(&mut log, &mut twin, 3, 10, 5);
+    let mut model = Model::default();
+    append(&mut log, &mut model, 3, 10, 5);
+    append(&mut log, &mut model, 3, 10, 5);
     log.advance_start(Offset(4));
     let epoch = log.epochs().latest().expect("there are records");
     let set = log.truncate(Offset(5), NOW).unwrap();
@@ -438,9 +439,9 @@ fn a_log_that_is_cut_within_its_first_batch_begins_anew() {
 fn what_retention_left_between_its_removals_goes_at_the_next_start() {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
-    let mut twin = Twin::default();
+    let mut model = Model::default();
     for _ in 0..60 {
-        append(&mut log, &mut twin, 2, 120, 5);
+        append(&mut log, &mut model, 2, 120, 5);
     }
     let set = log.checkpoint_set().unwrap();
     sync(&mut log, &disk, set);
@@ -449,18 +450,18 @@ fn what_retention_left_between_its_removals_goes_at_the_next_start() {
     };
     let before = segments(&disk);
     assert!(5 < before.len(), "{before:?}");
-    // Of three that were removed, the name of the one between came back.
+    // Three segments were deleted, and the middle one reappeared after a power loss.
     for gone in [&before[0], &before[2]] {
         disk.remove(&format!("{DIR}/{gone}")).unwrap();
     }
     let start: i64 = before[3].trim_end_matches(".log").parse().unwrap();
-    (twin.start, twin.recovery_point) = (start, twin.records.len() as i64);
-    let log = reopen(&disk, &mut twin, false);
-    compare(&log, &twin);
+    (model.start, model.recovery_point) = (start, model.records.len() as i64);
+    let log = reopen(&disk, &mut model, false);
+    compare(&log, &model);
     assert_eq!(segments(&disk), before[3..]);
 }
 
-/// The look for removed logs kept a descriptor for each.
+/// Regression test: the check for removed logs left a file descriptor open for each log.
 #[test]
 fn a_look_for_the_file_opens_none() {
     let disk = MemDisk::default();

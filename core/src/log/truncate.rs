@@ -1,11 +1,11 @@
-//! A follower's log: it takes batches as its leader has them, and cuts what its leader lacks.
+//! The follower's side of a log: appending fetched batches, and truncating records that the leader does not have.
 //!
-//! Cutting is three steps of which the caller waits for the first and the last:
+//! Truncation has three steps, and the caller waits for the disk in the first and the last:
 //!
-//! 1. [`Log::lower_recovery_point`], and the directory's checkpoint says so durably: a crash in the middle of the cut
-//!    is then recovered like any torn tail.
-//! 2. [`Log::truncate`], or [`Log::restart_at`].
-//! 3. What that returns is synced before anything is appended: what was cut cannot come back behind new batches.
+//! 1. Call [`Log::lower_recovery_point`] and make the directory's checkpoint durable. A crash during the truncation is
+//!    then recovered like any torn tail.
+//! 2. Call [`Log::truncate`] or [`Log::restart_at`].
+//! 3. Sync the returned set before appending, so that truncated batches cannot reappear after new ones.
 
 use std::io;
 
@@ -28,28 +28,28 @@ use crate::{
     types::{LeaderEpoch, Offset, Timestamp},
 };
 
-/// After so many cuts for missing markers, a follower fetches its whole copy again.
-const MARKER_CUTS_MAX: u32 = 16;
+/// After this many truncations for missing markers, a follower refetches its whole log.
+const MARKER_TRUNCATIONS_MAX: u32 = 16;
 
-/// Why a fetched batch was not taken.
+/// The reason a fetched batch was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unfit {
-    /// The batch is cut off, or its checksum is wrong.
+    /// The batch is incomplete or fails its checksum.
     Damaged,
-    /// The batch lies before the log's end.
+    /// The batch begins below the log end offset.
     Overlaps,
-    /// The batch lies behind the log's end: the leader's copy is damaged, or records are missing there.
+    /// The batch begins above the log end offset, so the leader's log is corrupt or is missing records.
     Gap,
-    /// The batch was appended in an epoch before the last batch's, or after the one that was fetched in.
+    /// The batch's leader epoch is below the log's latest epoch or above the epoch of the fetch.
     Epoch,
 }
 
 impl<D: Disk> Log<D> {
-    /// Takes a batch as the leader has it, offsets and epoch included; it is written at the next [`Log::submit`].
-    /// No batch of an epoch after `fetched_in` is taken: the leader's log had changed while it was sent.
+    /// Stages a fetched batch for the next [`Log::submit`], keeping its offsets and leader epoch. An epoch above
+    /// `fetched_in` is rejected, because it shows that the leader's log changed while the response was being sent.
     ///
     /// # Errors
-    /// The disk refuses to make a new segment; or, inside, the batch does not fit.
+    /// The outer error means that a segment cannot be opened or created. The inner error rejects the batch.
     pub fn stage_fetched(
         &mut self,
         batch: Bytes,
@@ -65,7 +65,7 @@ impl<D: Disk> Log<D> {
             return Ok(Err(Unfit::Damaged));
         };
         if view.base_offset() < self.log_end {
-            // The leader has compacted what this log had already, and more.
+            // After compaction on the leader, a filler batch can span this log's end. Append only its new part.
             let goes_on = is_filler(&view) && self.log_end <= view.last_offset();
             if !goes_on || fetched_in < view.leader_epoch() {
                 return Ok(Err(Unfit::Overlaps));
@@ -74,7 +74,7 @@ impl<D: Disk> Log<D> {
             return self.stage_fetched(rest, fetched_in, now);
         }
         let has_gap = self.log_end < view.base_offset();
-        // The followers that had that bug took gaps too.
+        // The original bug also accepted gaps, so the injected one disables this check too.
         planted!("replica/appends-of-older-epochs": has_gap = false);
         if has_gap {
             return Ok(Err(Unfit::Gap));
@@ -88,19 +88,26 @@ impl<D: Disk> Log<D> {
         self.place(batch, now).map(Ok)
     }
 
-    /// Begins to follow again, after a while in which the leader may have removed markers.
+    /// Records that the replica follows again after an interruption, during which the leader may have compacted markers
+    /// away.
     pub fn resume_following(&mut self) {
-        (self.resumed_end, self.marker_cuts) = (self.log_end, 0);
+        (self.resumed_end, self.marker_truncations) = (self.log_end, 0);
     }
 
-    /// Returns where to cut if fetched batches may lack the marker of a transaction that was open when this log was opened, or
-    /// went on to follow. Here it would stay open for ever, or end with its producer's next one.
+    /// Returns the offset to truncate to if `fetched` may be missing the marker of a transaction that was open when
+    /// this log was opened or resumed following. Without its marker, the transaction would stay open forever on this
+    /// replica, or end with the producer's next transaction.
     pub fn misses_markers(&mut self, fetched: &[u8]) -> Option<Offset> {
         let first = self.producers.first_open().filter(|first| *first < self.resumed_end)?;
         batches(fetched).find(|(_, batch)| hides_marker(batch))?;
-        // Where transactions overlap, each cut opens an earlier one again, down to the log's start.
-        self.marker_cuts += 1;
-        Some(if self.marker_cuts <= MARKER_CUTS_MAX { first } else { first.min(self.log_start) })
+        // When transactions overlap, each truncation reopens an earlier one, possibly back to the log start. Limit the
+        // number of rounds.
+        self.marker_truncations += 1;
+        Some(if self.marker_truncations <= MARKER_TRUNCATIONS_MAX {
+            first
+        } else {
+            first.min(self.log_start)
+        })
     }
 
     /// Whether writes are staged or in flight.
@@ -108,8 +115,9 @@ impl<D: Disk> Log<D> {
         !self.staged.is_empty() || !self.writes.is_empty()
     }
 
-    /// Recovery is to begin where the segment begins that a cut at `to` leaves last: a batch may hold `to`, and go with
-    /// what is behind it. Says whether the directory's checkpoint may say otherwise.
+    /// Prepares for truncation at `to` by lowering the recovery point to the base of the segment that will be last.
+    /// Lowering it to `to` is not enough, because a batch that spans `to` is removed whole. Returns whether the
+    /// directory's checkpoint needs rewriting.
     pub fn lower_recovery_point(&mut self, to: Offset) -> bool {
         let kept = self.segments.partition_point(|s| s.base < to).max(1);
         let begins = to.min(self.segments[kept - 1].base);
@@ -120,20 +128,20 @@ impl<D: Disk> Log<D> {
         is_above
     }
 
-    /// Cuts everything from `to` on, and the batch that holds `to` if it begins earlier.
+    /// Removes all records at or after `to`, including the whole batch that contains `to`.
     ///
     /// # Errors
-    /// The disk refuses: the log cannot be used further.
+    /// A disk operation fails. The log is then unusable.
     ///
     /// # Panics
-    /// Writes are in flight, `to` lies before the log's start, or recovery begins above it.
+    /// Writes are in flight, or `to` is below the log start offset or the recovery point.
     pub fn truncate(&mut self, to: Offset, now: Timestamp) -> io::Result<SyncSet<D>> {
         assert!(!self.is_writing(), "LOG-6: a cut waits for the writes before it");
         assert!(self.log_start <= to && self.recovery_point <= to.max(self.segments[0].base), "LOG-6");
         if to < self.log_end {
             let kept = self.segments.partition_point(|s| s.base < to).max(1);
             for gone in self.segments.drain(kept..).rev() {
-                // The last handle that is closed frees the file.
+                // The file's space is freed only when its last handle is closed.
                 gone.close();
                 remove_segment(&self.disk, &self.dir, gone.base)?;
             }
@@ -142,18 +150,18 @@ impl<D: Disk> Log<D> {
             self.reserved = 0;
             self.log_end = self.active().end;
             if self.log_end < self.log_start {
-                // The log began within the batch that was cut.
+                // The log start offset was inside the batch that was removed.
                 return self.restart_at(self.log_start, now);
             }
-            self.cut_down()?;
+            self.reset_to_log_end()?;
         }
-        self.after_cut()
+        self.truncation_sync_set()
     }
 
-    /// Drops everything; the next batch gets `start` or a later offset.
+    /// Deletes all segments and restarts the log, empty, at offset `start`.
     ///
     /// # Errors
-    /// The disk refuses: the log cannot be used further.
+    /// A disk operation fails. The log is then unusable.
     ///
     /// # Panics
     /// Writes are in flight.
@@ -166,16 +174,16 @@ impl<D: Disk> Log<D> {
         self.segments = vec![Segment::create(&self.disk, &self.dir, start, now)?];
         (self.log_start, self.log_end) = (start, start);
         (self.durable_end, self.recovery_point, self.reserved) = (start, start, 0);
-        // The removed epochs say nothing of the leader's records below `start`.
+        // The old epochs may not match the leader's records below `start`.
         self.epochs = LeaderEpochs::default();
-        // The files of aborted transactions went with the segments.
+        // The `.txnindex` files were removed with their segments.
         self.aborted = AbortedIndex::default();
-        self.cut_down()?;
-        self.after_cut()
+        self.reset_to_log_end()?;
+        self.truncation_sync_set()
     }
 
-    /// Lets positions, epochs and producers follow the log's new end.
-    fn cut_down(&mut self) -> io::Result<()> {
+    /// Resets the tracked offsets, leader epochs and producer state to the new log end.
+    fn reset_to_log_end(&mut self) -> io::Result<()> {
         let end = self.log_end;
         self.generation += 1;
         self.completed_end = end;
@@ -191,8 +199,8 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// The cut itself is to be synced, with the names that it removed.
-    fn after_cut(&mut self) -> io::Result<SyncSet<D>> {
+    /// Returns the set that makes the truncation durable, including the removal of files.
+    fn truncation_sync_set(&mut self) -> io::Result<SyncSet<D>> {
         self.entries_dirty = true;
         self.check();
         self.sync_set()

@@ -1,9 +1,11 @@
-//! The partitions that may have acknowledged records that no sync has covered.
+//! Tracks the partitions that may have acknowledged records before syncing them.
 //!
-//! A topic with page-cache flush acknowledges records once they are written, and a power loss may take them.
-//! A replica that comes back from one must not pass for complete. So a file of the log directory names each
-//! partition, durably, before its first such acknowledgement. The file also notes the kernel's boot and the
-//! mount: a process that is started again under the same ones finds everything in the page cache.
+//! A topic that relies on the page cache acknowledges records as soon as they are written, so a power loss can lose
+//! them. The replica must not be considered complete afterwards. Each such partition is therefore recorded durably in a
+//! file in the log directory before its first unsynced acknowledgement.
+//!
+//! The file also records the boot and mount ids. If both are unchanged after a restart, the page cache still has all
+//! the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +20,8 @@ use crate::{
 /// The file's name.
 pub const UNSYNCED_FILE: &str = ".ottla-unsynced";
 
-/// Names the page cache of a disk: the boot, told apart by the mount. A volume that has failed is mounted again without a boot.
+/// Identifies a disk's page cache by the boot id and mount id. The mount id is needed because a failed volume can be
+/// remounted without a reboot.
 pub fn cache_id(env: &impl Env, disk: &impl Disk) -> Uuid {
     Uuid((u128::from_be_bytes(env.boot_id().0) ^ u128::from(disk.mount_id())).to_be_bytes())
 }
@@ -30,11 +33,11 @@ pub struct Unsynced(BTreeMap<PartitionId, Uuid>);
 #[derive(Clone, PartialEq, prost::Message)]
 struct Stored {
     #[prost(message, repeated, tag = "1")]
-    partitions: Vec<StoredPlace>,
+    partitions: Vec<StoredPartition>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct StoredPlace {
+struct StoredPartition {
     #[prost(bytes = "vec", tag = "1")]
     topic_id: Vec<u8>,
     #[prost(int32, tag = "2")]
@@ -44,24 +47,24 @@ struct StoredPlace {
 }
 
 impl Unsynced {
-    /// Notes a partition.
-    pub fn insert(&mut self, place: PartitionId, cache: Uuid) {
-        self.0.insert(place, cache);
+    /// Records a partition under the given [`cache_id`].
+    pub fn insert(&mut self, partition: PartitionId, cache: Uuid) {
+        self.0.insert(partition, cache);
     }
 
-    /// The partitions that may lack something in the page cache of this [`cache_id`]: all that were noted under another one, and
-    /// the others where the page cache cannot be believed.
+    /// Returns the partitions that may have lost records: those recorded under a different [`cache_id`], or all of them
+    /// if the page cache cannot be trusted.
     pub fn in_doubt(&self, cache: Uuid, cache_in_doubt: bool) -> BTreeSet<PartitionId> {
         self.0
             .iter()
             .filter(|(_, noted)| cache_in_doubt || **noted != cache)
-            .map(|(place, _)| *place)
+            .map(|(partition, _)| *partition)
             .collect()
     }
 
     /// The file's bytes, framed.
     pub fn to_file(&self) -> Vec<u8> {
-        let stored = |(PartitionId { topic, index }, boot): (&PartitionId, &Uuid)| StoredPlace {
+        let stored = |(PartitionId { topic, index }, boot): (&PartitionId, &Uuid)| StoredPartition {
             topic_id: topic.0.to_vec(),
             index: index.0,
             boot: boot.0.to_vec(),
@@ -69,10 +72,10 @@ impl Unsynced {
         frame(&Stored { partitions: self.0.iter().map(stored).collect() }.encode_to_vec())
     }
 
-    /// Reads the file; `None` if it is damaged.
+    /// Decodes the file, or returns `None` if it is corrupt.
     pub fn from_file(bytes: &[u8]) -> Option<Unsynced> {
         let stored = Stored::decode(unframe(bytes)?).ok()?;
-        let read = |p: StoredPlace| {
+        let read = |p: StoredPartition| {
             let (topic, boot) = (p.topic_id.try_into().ok()?, p.boot.try_into().ok()?);
             Some((PartitionId { topic: Uuid(topic), index: PartitionIndex(p.index) }, Uuid(boot)))
         };

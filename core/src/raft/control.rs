@@ -22,13 +22,13 @@ pub enum Control {
         /// The voters.
         voters: Vec<NodeId>,
     },
-    /// The voters, from here on.
+    /// The voter set that applies from this record on.
     Voters(VoterSet),
     /// The quorum is formed: Kafka's `kraft.version` 1.
     Formed,
-    /// A snapshot begins; the time of the last record that it covers.
+    /// The start of a snapshot, with the timestamp of the last record that it covers.
     SnapshotHeader(Timestamp),
-    /// A snapshot is whole.
+    /// The end of a complete snapshot.
     SnapshotFooter,
 }
 
@@ -53,7 +53,8 @@ impl Control {
         let mut out = Vec::new();
         match self {
             Control::LeaderChange { leader, voters } => {
-                // Kafka's tools read no later version; the directories of the voters stand in KRaftVoters.
+                // Write version 0, because Kafka's tools read no later one. The voters' directory ids are in
+                // KRaftVoters.
                 out.extend(0i16.to_be_bytes());
                 out.extend(leader.0.to_be_bytes());
                 write_length(&mut out, voters.len());
@@ -172,12 +173,12 @@ impl<'a> Reader<'a> {
         String::from_utf8(text.to_vec()).ok()
     }
 
-    /// No release has written tagged fields.
+    /// Expects an empty list of tagged fields, since no release writes any.
     fn no_tags(&mut self) -> Option<()> {
         (self.take()? == [0]).then_some(())
     }
 
-    /// Version 0, which earlier releases wrote, has no directories.
+    /// Reads a LeaderChangeMessage of version 0 or 1. Only version 1 has directory ids.
     fn leader_change(&mut self) -> Option<Control> {
         let version = i16::from_be_bytes(self.take()?);
         let has_directories = (0..=1).contains(&version).then_some(version == 1)?;
@@ -222,7 +223,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A control batch of these records.
+/// Builds a control batch from `controls`.
 pub fn control_batch(controls: &[Control], base: Offset, epoch: LeaderEpoch, now: Timestamp) -> BytesMut {
     let mut builder = BatchBuilder::new(Codec::None);
     (builder.flags, builder.leader_epoch, builder.base_offset) = (attributes::CONTROL, epoch, base);
@@ -233,7 +234,7 @@ pub fn control_batch(controls: &[Control], base: Offset, epoch: LeaderEpoch, now
     BytesMut::from(&builder.build()[..])
 }
 
-/// The control records of a batch, and where they lie; none in a batch of other records.
+/// Returns a batch's control records with their offsets. The result is empty for a data batch.
 ///
 /// # Errors
 /// The batch has a control record that this release does not know.
@@ -266,9 +267,9 @@ mod tests {
             Control::SnapshotFooter,
         ];
         let bytes = control_batch(&all, Offset(40), LeaderEpoch(3), Timestamp(5));
-        let view = BatchView::new(&bytes).expect("it is whole");
+        let view = BatchView::new(&bytes).expect("the batch is complete");
         assert!(view.is_control() && view.is_intact());
-        let read = controls_of(&view).expect("all are known");
+        let read = controls_of(&view).expect("all control record types are known");
         let expected: Vec<_> = (40..).map(Offset).zip(all.clone()).collect();
         assert_eq!(read, expected);
         for control in &all {

@@ -13,12 +13,12 @@ pub struct VoterHistory {
 }
 
 impl VoterHistory {
-    /// A log that says nothing yet, behind what the settings or a snapshot say.
+    /// Starts a history with the membership from the configuration or a snapshot.
     pub fn new(first: Membership) -> VoterHistory {
         VoterHistory { first, ..VoterHistory::default() }
     }
 
-    /// A control record was appended; says whether it is about voters.
+    /// Applies an appended control record. Returns whether it affects the membership.
     pub fn note(&mut self, at: Offset, control: &Control) -> bool {
         match control {
             Control::Voters(voters) => self.sets.push((at, voters.clone())),
@@ -28,13 +28,13 @@ impl VoterHistory {
         true
     }
 
-    /// The log was cut at `to`.
+    /// Discards the changes at or after `to`, where the log was truncated.
     pub fn cut(&mut self, to: Offset) {
         self.sets.retain(|(at, _)| *at < to);
         self.formed_at = self.formed_at.filter(|at| *at < to);
     }
 
-    /// Returns the membership by the log below `end`.
+    /// Returns the membership according to the records below `end`.
     pub fn up_to(&self, end: Offset) -> Membership {
         let count = self.sets.partition_point(|(at, _)| *at < end);
         let is_formed = self.first.is_formed || self.formed_at.is_some_and(|at| at < end);
@@ -48,7 +48,7 @@ impl VoterHistory {
         }
     }
 
-    /// Returns the membership by the whole log.
+    /// Returns the membership according to the whole log.
     pub fn latest(&self) -> Membership {
         self.up_to(Offset(i64::MAX))
     }

@@ -1,4 +1,4 @@
-//! A leader's view of the other voters: their progress, whether enough are heard of, what is committed.
+//! The Raft leader's duties: tracking the voters' progress, checking the quorum and advancing the high watermark.
 
 use super::{Effect, Progress, Raft, ReplicaKey, Role, majority};
 use crate::{
@@ -30,7 +30,8 @@ impl Raft {
         self.commit(effects);
     }
 
-    /// When the quorum is lost unless somebody fetches: a majority, itself counted, must have been heard of.
+    /// Returns when the leader loses its quorum unless more fetches arrive. It needs recent contact with a majority,
+    /// counting itself if it is a voter.
     pub(super) fn quorum_deadline(&self) -> Mono {
         let Role::Leader { voters, .. } = &self.role else { return Mono::NEVER };
         let needed = majority(self.members.voters.len()) - usize::from(self.is_voter());
@@ -60,8 +61,8 @@ impl Raft {
         self.detach(now, u64::MAX, effects);
     }
 
-    /// Commits what a majority of the voters has made durable, once that reaches into its own epoch; all of them, until
-    /// the quorum is formed.
+    /// Commits the entries that are durable on a majority of voters, once they include one from the leader's own epoch.
+    /// Until the quorum is formed, all voters are required.
     pub(super) fn commit(&mut self, effects: &mut Vec<Effect>) {
         let Role::Leader { epoch_start: Some(start), .. } = self.role else { return };
         let committed = self.durable_on(self.needed()).filter(|end| start < *end);
@@ -70,7 +71,7 @@ impl Raft {
         }
     }
 
-    /// Returns the end of what so many voters have made durable.
+    /// Returns the offset up to which the log is durable on at least `count` voters.
     pub(super) fn durable_on(&self, count: usize) -> Option<Offset> {
         let Role::Leader { voters, .. } = &self.role else { return None };
         let own = self.is_voter().then_some(self.durable);

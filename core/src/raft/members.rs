@@ -1,4 +1,4 @@
-//! How voters come and go, as the leader and the others go by it.
+//! Membership changes: adding and removing voters, and forming a new quorum.
 
 use super::{Effect, Membership, NoChange, Progress, Raft, ReplicaKey, Role, Voter, VoterSet, majority};
 use crate::{
@@ -7,8 +7,8 @@ use crate::{
 };
 
 impl Raft {
-    /// Goes by what the log says of the voters now.
-    pub(super) fn take_members(
+    /// Applies the membership that the log now specifies.
+    pub(super) fn apply_membership(
         &mut self,
         now: Mono,
         random: u64,
@@ -19,7 +19,7 @@ impl Raft {
             reached(Situation::VotersChanged);
         }
         self.members = members;
-        let (others, may_stand): (Vec<ReplicaKey>, _) = (self.others().collect(), self.may_stand());
+        let (others, may_campaign): (Vec<ReplicaKey>, _) = (self.others().collect(), self.may_campaign());
         match &mut self.role {
             Role::Leader { voters, is_changing, .. } => {
                 *is_changing = false;
@@ -32,14 +32,14 @@ impl Raft {
                 self.deadline = self.quorum_deadline();
                 self.commit(effects);
             }
-            Role::Prospective { .. } | Role::Candidate { .. } if !may_stand => {
+            Role::Prospective { .. } | Role::Candidate { .. } if !may_campaign => {
                 self.detach(now, random, effects);
             }
             _ => {}
         }
     }
 
-    /// Changes the voters, if it leads and everything before is settled.
+    /// Starts a change of the voter set, if this node is the leader and the previous change is committed.
     pub(super) fn change(&mut self, now: Mono, to: VoterSet, effects: &mut Vec<Effect>) {
         let (formed, named) = (self.members.is_formed, self.members.at);
         let is_near = self.members.voters.is_next_to(&to) && !to.is_empty();
@@ -49,29 +49,30 @@ impl Raft {
             return effects.push(Effect::NoChange(NoChange::NotLeader));
         };
         let is_settled = |at: Option<Offset>| at.is_some_and(|at| at < committed);
-        // A leader that has committed nothing may not know the last change (dissertation's errata; KIP-853).
+        // A leader that has committed nothing in its epoch may not know the last change (errata of Ongaro's
+        // dissertation, and KIP-853).
         if !formed || *is_changing || !is_settled(named) || !is_settled(*epoch_start) {
             return effects.push(Effect::NoChange(NoChange::NotYet));
         }
         if !is_near {
             return effects.push(Effect::NoChange(NoChange::TooMuch));
         }
-        // A new voter has caught up just now, so it counts as heard of.
-        let is_there = |node: &NodeId| {
+        // A voter that is being added has just caught up, so it counts as reachable.
+        let is_reachable = |node: &NodeId| {
             let heard = voters.get(node).filter(|progress| progress.has_fetched);
             *node == me
                 || known.get(*node).is_none()
                 || heard.is_some_and(|p| now < p.heard_at + silent_since)
         };
-        if to.nodes().filter(is_there).count() < majority(to.len()) {
+        if to.nodes().filter(is_reachable).count() < majority(to.len()) {
             return effects.push(Effect::NoChange(NoChange::TooFew));
         }
         *is_changing = true;
         effects.push(Effect::WriteVoters(epoch, to));
     }
 
-    /// Forms a new quorum, and resigns where the voters do without this node.
-    pub(super) fn settle(&mut self, now: Mono, effects: &mut Vec<Effect>) {
+    /// Takes the next step in forming a new quorum, or resigns once this leader's removal is committed.
+    pub(super) fn advance_membership(&mut self, now: Mono, effects: &mut Vec<Effect>) {
         let (committed, epoch, me) = (self.high_watermark, self.state.epoch, self.me);
         let (is_voter, is_formed, named) = (self.is_voter(), self.members.is_formed, self.members.at);
         let Role::Leader { epoch_start: Some(_), voters, is_changing } = &mut self.role else { return };

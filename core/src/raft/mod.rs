@@ -1,5 +1,7 @@
-//! The quorum of the metadata log: who leads it, and what is committed (Raft, Ongaro and Ousterhout 2014; KIP-595;
-//! pre-vote as in KIP-996; a leader that hears of no majority steps down, as in §6.2 of Ongaro's dissertation).
+//! Leader election and commitment for the metadata log.
+//!
+//! This is Raft (Ongaro and Ousterhout, 2014) with fetch-based replication (KIP-595) and pre-vote (KIP-996). A leader
+//! that loses contact with the majority steps down (§6.2 of Ongaro's dissertation).
 //!
 //! | in role                            | on                                        | becomes                                           |
 //! |------------------------------------|-------------------------------------------|---------------------------------------------------|
@@ -24,17 +26,20 @@
 //! | Prospective, Candidate             | it is no voter any more                   | Unattached                                        |
 //! | any                                | word of a later epoch                     | Unattached in it, or Follower of its leader       |
 //!
-//! Followers fetch: how far a follower has fetched is how far it has the log on disk. A vote is told only after it is
-//! on disk; an entry counts only where it is durable, and commits once a majority has it and it, or one behind it, is
-//! of the leader's own epoch (§5.4.2). A single voter is a quorum of one. Who is no voter follows, and stands in one case
-//! only: somebody counts it as a voter, by a change that others do not know of, and has less of the log. Neither the one
-//! without its vote nor anybody else could win then. Once it has committed what it has, it resigns.
+//! A follower's fetch offset shows how much of the log it has on disk. A vote is sent only after it is durable. An
+//! entry is committed once it is durable on a majority, and it or a later such entry belongs to the leader's own epoch
+//! (§5.4.2). A single voter is a quorum of one.
 //!
-//! The voters are those that the log names last, even before that record has committed (dissertation, §4.1).
-//! Voters come and go one at a time, and only after the change before has committed and the leader has
-//! committed in its epoch. How a new quorum learns its voters' directories is in [`voters`](VoterSet). A vote
-//! does not say for which directory of the candidate it was. A node that comes back with another directory
-//! has forgotten its epochs, but it stands in a later epoch than it was added in.
+//! A non-voter normally only follows. It runs for election if a node with a less up-to-date log asks for its vote,
+//! which happens when the nodes disagree about a membership change. That node cannot win without this vote, and no
+//! other node could win either. The non-voter resigns once it has committed its log.
+//!
+//! The latest voter set in the log applies even before it is committed (dissertation, §4.1). Voters are added or
+//! removed one at a time, and only after the previous change and an entry of the leader's epoch are committed. The
+//! [`voters`](VoterSet) module describes how a new quorum learns its voters' directory ids.
+//!
+//! A vote does not record the candidate's directory id. A node that returns with a new directory has forgotten its
+//! epochs, but it can only run in a later epoch than the one in which it was added.
 
 pub mod control;
 mod history;
@@ -59,19 +64,18 @@ use crate::{
 /// The election state that a voter must remember across restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ElectionState {
-    /// The latest epoch it knows of.
+    /// The latest epoch that the node knows of.
     pub epoch: LeaderEpoch,
     /// The node's vote in that epoch.
     pub voted_for: Option<NodeId>,
 }
 
-/// Where a log ends: the epoch of its last record, and the offset behind it. Of two logs the greater one is the more
-/// up-to-date (§5.4.1).
+/// The end of a log: its last record's epoch and its end offset. The greater value is more up to date (§5.4.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct LogEnd {
     /// The epoch of the last record.
     pub epoch: LeaderEpoch,
-    /// The offset behind it.
+    /// The offset after the last record.
     pub offset: Offset,
 }
 
@@ -80,24 +84,24 @@ pub struct LogEnd {
 pub struct Ballot {
     /// The candidate only asks whether it would get the vote.
     pub is_pre_vote: bool,
-    /// The candidate's epoch: of a pre-vote the one that it is in.
+    /// The candidate's epoch. In a pre-vote, it has not been incremented yet.
     pub epoch: LeaderEpoch,
     /// The candidate.
     pub candidate: NodeId,
-    /// Where its log ends.
+    /// The end of the candidate's log.
     pub last: LogEnd,
 }
 
-/// An answer to a request for a vote.
+/// The response to a vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
-    /// The answer is to a pre-vote.
+    /// Whether this responds to a pre-vote.
     pub is_pre_vote: bool,
     /// The voter's epoch.
     pub epoch: LeaderEpoch,
     /// The voter.
     pub voter: NodeId,
-    /// Whether the candidate has it.
+    /// Whether the vote is granted.
     pub is_granted: bool,
     /// The leader of the voter's epoch, if the voter hears from it.
     pub leader: Option<NodeId>,
@@ -106,13 +110,13 @@ pub struct Vote {
 /// An input of the state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The node is up, with its log opened and its end told.
+    /// The node has started. Its log is open, and its end has been reported with [`Input::Log`].
     Start,
     /// Time has passed.
     Tick,
     /// The given state is on disk.
     Persisted(ElectionState),
-    /// The log ends there, and is durable up to the offset.
+    /// The log's current end, and the offset up to which it is durable.
     Log(LogEnd, Offset),
     /// The leader change record was appended; the leader's epoch begins at its offset.
     EpochBegan(Offset),
@@ -120,67 +124,68 @@ pub enum Input {
     Asked(Ballot),
     /// A voter has answered a request for its vote.
     Answered(Vote),
-    /// A node leads an epoch: BeginQuorumEpoch, or the answer to a fetch.
+    /// The given node leads the epoch, according to a BeginQuorumEpoch request or a fetch response.
     Leads(LeaderEpoch, NodeId),
-    /// The leader of the epoch has answered a fetch of ours; what it has committed.
+    /// The leader of the epoch has responded to a fetch with this high watermark.
     Heard(LeaderEpoch, Offset),
     /// The connection to the leader of the epoch was lost.
     Lost(LeaderEpoch, NodeId),
     /// A replica has fetched in this epoch from this offset: it has everything below on disk.
     Fetched(ReplicaKey, LeaderEpoch, Offset),
-    /// The leader of the epoch has resigned; who should stand, in this order.
+    /// The leader of the epoch has resigned and named its preferred successors, in order.
     Ended(LeaderEpoch, Vec<NodeId>),
-    /// The node is to lead no more.
+    /// A request to give up leadership.
     Resign,
-    /// The log names these voters, now that it has grown or was truncated.
+    /// The membership has changed because the log was appended to or truncated.
     Members(Membership),
-    /// The voters are to be these.
+    /// A request to change to this voter set.
     Change(VoterSet),
 }
 
-/// Why voters are not changed.
+/// The reason a voter change was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoChange {
-    /// The node does not lead.
+    /// The node is not the leader.
     NotLeader,
     /// The leader has committed nothing in its epoch, the quorum is not formed, or another change has not committed.
     NotYet,
-    /// More than one voter would be another, or none is left.
+    /// The change adds or removes more than one voter, or leaves none.
     TooMuch,
-    /// Of the voters that there would be, no majority is heard of: nothing could be committed any more.
+    /// No majority of the new voter set is reachable, so nothing could be committed after the change.
     TooFew,
 }
 
 /// An action that the driver must take.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Write the state down durably, then say [`Input::Persisted`].
+    /// Persist the state durably, then report [`Input::Persisted`].
     Persist(ElectionState),
-    /// Ask a voter; one with another directory is not whom this node means.
+    /// Send a vote request to this voter. The same node with a different directory id is not that voter.
     Ask(ReplicaKey, Ballot),
-    /// Answer a candidate.
+    /// Send a vote response to a candidate.
     Answer(NodeId, Vote),
-    /// Append a leader change record in this epoch, then say [`Input::EpochBegan`], and tell all voters who leads.
+    /// Append a leader change record in this epoch, report [`Input::EpochBegan`], and announce the leader to all
+    /// voters.
     Lead(LeaderEpoch),
-    /// Lead no more.
+    /// Stop acting as the leader.
     StepDown,
-    /// Tell all voters that the epoch has ended, and who should stand.
+    /// Notify all voters that the epoch has ended, and name the preferred successors.
     EndEpoch(LeaderEpoch, Vec<NodeId>),
     /// Fetch from this leader.
     Follow(LeaderEpoch, NodeId),
-    /// Ask other nodes who leads: no leader is known.
+    /// Ask other nodes for the leader, because none is known.
     FindLeader,
     /// All entries below the offset are committed.
     Commit(Offset),
-    /// Append a record of these voters in this epoch, then say [`Input::Members`].
+    /// Append a record with this voter set in this epoch, then report [`Input::Members`].
     WriteVoters(LeaderEpoch, VoterSet),
-    /// Append the record that the quorum is formed, then say [`Input::Members`].
+    /// Append the record that marks the quorum as formed, then report [`Input::Members`].
     WriteFormed(LeaderEpoch),
-    /// The change that was asked for last is not made.
+    /// Reject the most recently requested voter change.
     NoChange(NoChange),
 }
 
-/// How far a voter has fetched, and when it was last heard of.
+/// A voter's fetch offset and the time of its last fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Progress {
     directory: Uuid,
@@ -218,7 +223,7 @@ enum Role {
         epoch_start: Option<Offset>,
         /// The other voters.
         voters: BTreeMap<NodeId, Progress>,
-        /// A record about voters is being appended.
+        /// A membership record is being appended.
         is_changing: bool,
     },
 }
@@ -238,14 +243,14 @@ pub struct Raft {
     log: LogEnd,
     durable: Offset,
     high_watermark: Offset,
-    /// The node is no voter, but a candidate with less of the log has asked for its vote.
-    is_missed: bool,
-    /// When [`Input::Tick`] has something to do.
+    /// This node is not a voter, but a candidate with a less up-to-date log has asked for its vote.
+    is_needed_as_candidate: bool,
+    /// The time at which the current role's timeout expires.
     deadline: Mono,
 }
 
 impl Raft {
-    /// A node with the state that it had persisted; everything below `committed` is known to be.
+    /// Creates a node from its persisted state. All entries below `committed` are known to be committed.
     pub fn new(
         me: ReplicaKey,
         members: Membership,
@@ -264,12 +269,12 @@ impl Raft {
             log: LogEnd::default(),
             durable: Offset(0),
             high_watermark: committed,
-            is_missed: false,
+            is_needed_as_candidate: false,
             deadline: Mono::NEVER,
         }
     }
 
-    /// Gives this node another directory id. The voters in the log have the old one, so that the node has no vote.
+    /// Changes this node's directory id. The voter set in the log still has the old id, so the node loses its vote.
     pub fn set_directory(&mut self, directory: Uuid) {
         self.me.directory = directory;
     }
@@ -279,7 +284,7 @@ impl Raft {
         matches!(self.role, Role::Leader { .. }).then_some(self.state.epoch)
     }
 
-    /// The latest epoch it knows of, and who leads it, if it knows.
+    /// Returns the latest known epoch, and its leader if that is known.
     pub fn leader(&self) -> (LeaderEpoch, Option<NodeId>) {
         let leader = match &self.role {
             Role::Leader { .. } => Some(self.me.node),
@@ -306,12 +311,13 @@ impl Raft {
         }
     }
 
-    /// Where committed entries end.
+    /// The offset below which all entries are committed.
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
     }
 
-    /// Of a leader: how far each other voter has the log on disk, and when it last fetched; never, if it has not yet.
+    /// Returns each other voter's durable end offset and last fetch time, which is `None` before its first fetch. The
+    /// result is empty unless this node is the leader.
     pub fn progress(&self) -> Vec<(ReplicaKey, Offset, Option<Mono>)> {
         match &self.role {
             Role::Leader { voters, .. } => {
@@ -332,28 +338,29 @@ impl Raft {
         silent.map(|(voter, ..)| voter).collect()
     }
 
-    /// When to say [`Input::Tick`].
+    /// The time at which the driver must send the next [`Input::Tick`].
     pub fn deadline(&self) -> Mono {
         self.deadline
     }
 
-    /// Takes an input; appends what must be done. `random` decides between nodes whose time is over at once.
+    /// Processes an input and appends the resulting actions to `effects`. `random` adds jitter to timeouts, which
+    /// breaks ties between nodes.
     pub fn step(&mut self, now: Mono, random: u64, input: Input, effects: &mut Vec<Effect>) {
         let first = effects.len();
-        let is_told_down =
+        let is_accepted_while_down =
             matches!(input, Input::Start | Input::Log(..) | Input::Persisted(_) | Input::Members(_));
-        if self.role == Role::Down && !is_told_down {
+        if self.role == Role::Down && !is_accepted_while_down {
             return;
         }
         match input {
             Input::Start => self.start(now, random, effects),
-            Input::Tick if self.deadline <= now => self.time_is_over(now, random, effects),
+            Input::Tick if self.deadline <= now => self.on_timeout(now, random, effects),
             Input::Tick => {}
             Input::Persisted(state) => {
                 self.persisted = state;
                 if state == self.state {
                     effects.append(&mut self.held);
-                    self.has_voted(now, effects);
+                    self.count_own_vote(now, effects);
                 }
             }
             Input::Log(end, durable) => {
@@ -366,15 +373,15 @@ impl Raft {
                     self.commit(effects);
                 }
             }
-            Input::Asked(ballot) => self.asked(now, random, ballot, effects),
-            Input::Answered(vote) => self.answered(now, random, vote, effects),
+            Input::Asked(ballot) => self.on_vote_request(now, random, ballot, effects),
+            Input::Answered(vote) => self.on_vote_response(now, random, vote, effects),
             Input::Leads(epoch, leader) => self.follow(now, random, epoch, leader, effects),
             Input::Heard(epoch, high_watermark) => {
                 if epoch == self.state.epoch
                     && let Role::Follower { has_answered, .. } = &mut self.role
                 {
                     *has_answered = true;
-                    self.is_missed = false;
+                    self.is_needed_as_candidate = false;
                     self.deadline = now + self.timing.fetch(random);
                     self.advance(high_watermark.min(self.log.offset), effects);
                 }
@@ -395,21 +402,22 @@ impl Raft {
                     let rank = successors.iter().position(|node| *node == self.me.node);
                     self.detach(now, random, effects);
                     match rank {
-                        // The one that was chosen need not ask whether it would be: others may not know yet.
-                        Some(0) if self.may_stand() => self.stand(now, random, effects),
+                        // The first successor skips the pre-vote, which voters that have not yet seen the resignation
+                        // would refuse.
+                        Some(0) if self.may_campaign() => self.become_candidate(now, random, effects),
                         rank => self.deadline = now + self.timing.successor(rank, random),
                     }
                 }
             }
             Input::Resign => self.resign(now, effects),
-            Input::Members(members) => self.take_members(now, random, members, effects),
+            Input::Members(members) => self.apply_membership(now, random, members, effects),
             Input::Change(voters) => self.change(now, voters, effects),
         }
-        self.settle(now, effects);
+        self.advance_membership(now, effects);
         self.hold_back(effects, first);
     }
 
-    /// Holds back the effects that tell others of a state, until that state is on disk.
+    /// Holds back the effects that reveal the election state to other nodes until that state is durable.
     fn hold_back(&mut self, effects: &mut Vec<Effect>, first: usize) {
         planted!("raft/votes-before-disk", return;);
         if self.persisted == self.state {
@@ -429,7 +437,7 @@ impl Raft {
         // Begin unattached: the node must not lead an epoch again that it may have led before the restart.
         self.detach(now, random, effects);
         if self.is_alone() {
-            self.stand(now, random, effects);
+            self.become_candidate(now, random, effects);
         }
     }
 
@@ -441,12 +449,13 @@ impl Raft {
         self.members.voters.has(self.me)
     }
 
-    /// Whether it stands: also where it is about to be let go, and nobody else may have what was committed
-    /// (dissertation, §4.2.2), and where it is missed.
-    fn may_stand(&self) -> bool {
+    /// Whether this node may run for election. Besides voters, that includes a node whose removal is not yet committed,
+    /// because it may be the only one with all committed entries (dissertation, §4.2.2), and a non-voter without which
+    /// no leader can be elected.
+    fn may_campaign(&self) -> bool {
         let is_settled = self.members.at.is_none_or(|at| at < self.high_watermark);
         let was = self.members.before.get(self.me.node).map(|voter| voter.directory);
-        self.is_voter() || self.is_missed || !is_settled && was == Some(self.me.directory)
+        self.is_voter() || self.is_needed_as_candidate || !is_settled && was == Some(self.me.directory)
     }
 
     /// Returns the node's own vote, if it has one: a candidate need not be a voter any more.
@@ -454,8 +463,9 @@ impl Raft {
         self.is_voter().then_some(self.me.node).into_iter().collect()
     }
 
-    /// How many voters decide: more than half of them, and all of them until the quorum is formed. Fresh disks that
-    /// know each other by their settings only elect nobody while a quorum has been formed without them.
+    /// The number of voters needed to elect or commit: a majority, or all of them until the quorum is formed. This
+    /// stops nodes with empty disks, which know only the configured voters, from electing a leader of their own when a
+    /// quorum already exists.
     fn needed(&self) -> usize {
         let voters = self.members.voters.len();
         self.needed_or_planted(if self.members.is_formed { majority(voters) } else { voters.max(1) })
@@ -467,7 +477,7 @@ impl Raft {
         self.members.voters.iter().map(key).filter(move |voter| voter.node != me)
     }
 
-    /// Gives up the node's role: the node knows of no leader.
+    /// Becomes unattached, with no known leader.
     fn detach(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
         if matches!(self.role, Role::Leader { .. }) {
             effects.push(Effect::StepDown);
@@ -477,31 +487,31 @@ impl Raft {
         effects.push(Effect::FindLeader);
     }
 
-    fn time_is_over(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
+    fn on_timeout(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
         match &self.role {
             Role::Down => self.deadline = Mono::NEVER,
             Role::Leader { .. } => self.check_quorum(now, random, effects),
-            Role::Unattached | Role::Follower { .. } if !self.may_stand() => {
+            Role::Unattached | Role::Follower { .. } if !self.may_campaign() => {
                 self.detach(now, random, effects);
             }
             Role::Unattached | Role::Follower { .. } | Role::Candidate { .. } => {
-                self.probe(now, random, effects);
+                self.start_pre_vote(now, random, effects);
             }
             // Too few voters answer: ask again after a random time, which differs from node to node.
             Role::Prospective { .. } => self.detach(now, random, effects),
         }
     }
 
-    /// Asks whether it would be elected: who would not be disturbs nobody (KIP-996).
-    fn probe(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
+    /// Starts a pre-vote, so that a node that cannot win does not disrupt the quorum (KIP-996).
+    fn start_pre_vote(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
         self.role = Role::Prospective { granted: self.own_vote(), refused: BTreeSet::new() };
         self.deadline = now + self.timing.election(random);
         self.ask_all(true, effects);
         self.count(now, random, effects);
     }
 
-    /// Stands in the next epoch.
-    fn stand(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
+    /// Becomes a candidate in the next epoch.
+    fn become_candidate(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
         let epoch = LeaderEpoch(self.state.epoch.0 + 1);
         self.write(ElectionState { epoch, voted_for: Some(self.me.node) }, effects);
         self.role = Role::Candidate { granted: BTreeSet::new(), refused: BTreeSet::new() };
@@ -522,8 +532,8 @@ impl Raft {
         effects.push(Effect::Persist(state));
     }
 
-    /// The state is on disk: its own vote counts.
-    fn has_voted(&mut self, now: Mono, effects: &mut Vec<Effect>) {
+    /// Counts a candidate's own vote, now that it is durable.
+    fn count_own_vote(&mut self, now: Mono, effects: &mut Vec<Effect>) {
         let own = self.own_vote();
         if let Role::Candidate { granted, .. } = &mut self.role {
             granted.extend(own);
@@ -537,7 +547,9 @@ impl Raft {
         let count = |said: &BTreeSet<NodeId>| said.iter().filter(|node| voters.get(**node).is_some()).count();
         let is_lost = |refused: &BTreeSet<NodeId>| voters.len() < needed + count(refused);
         match &self.role {
-            Role::Prospective { granted, .. } if needed <= count(granted) => self.stand(now, random, effects),
+            Role::Prospective { granted, .. } if needed <= count(granted) => {
+                self.become_candidate(now, random, effects)
+            }
             Role::Candidate { granted, .. } if needed <= count(granted) => self.lead(now, effects),
             Role::Prospective { refused, .. } | Role::Candidate { refused, .. } if is_lost(refused) => {
                 self.detach(now, random, effects);
@@ -553,13 +565,14 @@ impl Raft {
         effects.push(Effect::Lead(self.state.epoch));
     }
 
-    fn asked(&mut self, now: Mono, random: u64, ballot: Ballot, effects: &mut Vec<Effect>) {
-        self.learn(now, random, ballot.epoch, effects);
+    fn on_vote_request(&mut self, now: Mono, random: u64, ballot: Ballot, effects: &mut Vec<Effect>) {
+        self.observe_epoch(now, random, ballot.epoch, effects);
         let is_current = ballot.epoch == self.state.epoch;
         let is_up_to_date = self.log <= ballot.last;
         planted!("raft/elects-shorter-logs": is_up_to_date = true);
-        // A node that hears from its leader elects no other (dissertation, §4.2.3). An unconfirmed leader
-        // prevents no pre-vote: nodes that tell each other of a leader that is gone would never elect one.
+        // A node in contact with its leader grants no votes (dissertation, §4.2.3). An unconfirmed leader does not
+        // block a pre-vote. Otherwise nodes that keep referring each other to a dead leader would never elect a new
+        // one.
         let has_leader = match self.role {
             Role::Leader { .. } => true,
             Role::Follower { has_answered, .. } => has_answered || !ballot.is_pre_vote,
@@ -577,7 +590,7 @@ impl Raft {
             self.role = Role::Unattached;
             self.deadline = now + self.timing.election(random);
         }
-        self.is_missed |= is_current && !is_up_to_date && !has_leader && !self.is_voter();
+        self.is_needed_as_candidate |= is_current && !is_up_to_date && !has_leader && !self.is_voter();
         let epoch = self.state.epoch;
         let leader = match self.role {
             Role::Leader { .. } => Some(self.me.node),
@@ -591,8 +604,8 @@ impl Raft {
         effects.push(Effect::Answer(ballot.candidate, vote));
     }
 
-    fn answered(&mut self, now: Mono, random: u64, vote: Vote, effects: &mut Vec<Effect>) {
-        self.learn(now, random, vote.epoch, effects);
+    fn on_vote_response(&mut self, now: Mono, random: u64, vote: Vote, effects: &mut Vec<Effect>) {
+        self.observe_epoch(now, random, vote.epoch, effects);
         if vote.epoch != self.state.epoch || self.members.voters.get(vote.voter).is_none() {
             return;
         }
@@ -610,9 +623,9 @@ impl Raft {
         self.count(now, random, effects);
     }
 
-    /// Goes to a later epoch, if this is one.
-    fn learn(&mut self, now: Mono, random: u64, epoch: LeaderEpoch, effects: &mut Vec<Effect>) {
-        // No epoch follows the largest: nobody could stand any more.
+    /// Moves to `epoch` if it is newer than the current epoch.
+    fn observe_epoch(&mut self, now: Mono, random: u64, epoch: LeaderEpoch, effects: &mut Vec<Effect>) {
+        // Ignore the maximum epoch, because no election could follow it.
         if self.state.epoch < epoch && epoch.0 < i32::MAX {
             self.write(ElectionState { epoch, voted_for: None }, effects);
             self.detach(now, random, effects);
@@ -627,7 +640,7 @@ impl Raft {
         leader: NodeId,
         effects: &mut Vec<Effect>,
     ) {
-        self.learn(now, random, epoch, effects);
+        self.observe_epoch(now, random, epoch, effects);
         let is_news = !matches!(self.role, Role::Down | Role::Leader { .. } | Role::Follower { .. });
         if epoch != self.state.epoch || leader == self.me.node || !is_news {
             return;
@@ -638,7 +651,7 @@ impl Raft {
     }
 }
 
-/// How many voters are more than half.
+/// Returns the smallest number that is more than half of `voters`.
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }

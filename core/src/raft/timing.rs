@@ -1,13 +1,13 @@
-//! The times of the quorum.
+//! The quorum's timeouts and their jitter.
 
 use std::time::Duration;
 
-/// The times of the quorum.
+/// The configured timeouts of the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// `controller.quorum.election.timeout.ms`: a node waits so long for a leader, and up to twice as long.
+    /// `controller.quorum.election.timeout.ms`. A node waits between one and two times this long for a leader.
     pub election_timeout: Duration,
-    /// `controller.quorum.fetch.timeout.ms`: a follower whose fetches fail for so long stands.
+    /// `controller.quorum.fetch.timeout.ms`. A follower starts an election after this long without a successful fetch.
     pub fetch_timeout: Duration,
 }
 
@@ -18,27 +18,27 @@ impl Default for Timing {
     }
 }
 
-/// A time of its own for each node, up to twice as long.
-fn spread(time: Duration, random: u64) -> Duration {
+/// Returns a random duration between `time` and twice `time`, so that nodes time out at different moments.
+fn with_jitter(time: Duration, random: u64) -> Duration {
     let most = time.as_nanos() as u64;
     time + Duration::from_nanos(if most == 0 { 0 } else { random % most })
 }
 
 impl Timing {
     pub(super) fn election(&self, random: u64) -> Duration {
-        spread(self.election_timeout, random)
+        with_jitter(self.election_timeout, random)
     }
 
     pub(super) fn fetch(&self, random: u64) -> Duration {
         self.fetch_timeout + Duration::from_nanos(random % (self.fetch_timeout.as_nanos() as u64 / 4).max(1))
     }
 
-    /// A follower whose connection to the leader was lost, and stays so, stands after this time.
+    /// How long a follower that has lost its connection to the leader waits before it starts an election.
     pub(super) fn lost(&self, random: u64) -> Duration {
-        spread(self.election_timeout / 50, random)
+        with_jitter(self.election_timeout / 50, random)
     }
 
-    /// A leader that hears of no majority for so long leads no more (KAFKA-15489: half as long again).
+    /// How long a leader goes without fetches from a majority before it steps down: 1.5 fetch timeouts (KAFKA-15489).
     pub(super) fn check_quorum(&self) -> Duration {
         self.fetch_timeout * 3 / 2
     }
@@ -48,7 +48,7 @@ impl Timing {
         self.fetch_timeout / 2
     }
 
-    /// The first successor stands at once, the others one after the other.
+    /// How long a successor waits after the leader resigns. The first runs at once, and the others in order of rank.
     pub(super) fn successor(&self, rank: Option<usize>, random: u64) -> Duration {
         match rank {
             Some(rank) => self.election_timeout / 4 * rank.min(8) as u32,

@@ -1,14 +1,15 @@
-//! The voters: nodes, each with the log directory that it votes by (KIP-853).
+//! The voter set, in which a voter is identified by its node id and directory id (KIP-853).
 //!
-//! A voter whose disk is lost is another one: what it had acknowledged and voted for is gone. So a voter is a node and
-//! a directory, and the log says which. A cluster that is new knows its nodes only, by its settings; it is *formed* in
-//! two steps, before anything is committed without one of them:
+//! A node that loses its disk also loses its votes and acknowledged entries, so it must count as a different voter. The
+//! log therefore records each voter's directory id. A new cluster knows only the configured node ids, and its quorum is
+//! *formed* in two steps:
 //!
-//! 1. Once all have fetched, the leader writes down the voters with their directories. Until the second step, whoever
-//!    leads was elected by all, and what commits is on the disks of all.
-//! 2. Once all have that, the leader writes down that the quorum is formed. From then on a majority commits.
+//! 1. Once all voters have fetched, the leader appends the voter set with their directory ids. Until step 2, elections
+//!    and commits require all voters.
+//! 2. Once all voters have that record, the leader appends a record that marks the quorum as formed. From then on, a
+//!    majority is enough.
 //!
-//! So whoever votes or stands knows the directories of all, but for those that were never there.
+//! Every voter and candidate therefore knows all the directory ids, unless it has never been part of the quorum.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ use crate::types::{NodeId, Offset, Uuid};
 pub struct ReplicaKey {
     /// The node.
     pub node: NodeId,
-    /// The directory; zero where it is not known.
+    /// The directory id, or zero if it is unknown.
     pub directory: Uuid,
 }
 
@@ -35,7 +36,7 @@ pub struct VoterEndpoint {
 }
 
 impl VoterEndpoint {
-    /// Host and port; an IPv6 host stands in brackets.
+    /// Returns `host:port`, with an IPv6 host in brackets.
     pub fn address(&self) -> String {
         crate::env::net::join_address(&self.host, self.port)
     }
@@ -44,9 +45,9 @@ impl VoterEndpoint {
 /// A voter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Voter {
-    /// The voter's log directory; zero stands for any.
+    /// The voter's directory id. Zero matches any directory.
     pub directory: Uuid,
-    /// Where its controller listens; nowhere if nobody else is to reach it.
+    /// The endpoints of the voter's controller. Empty if no other node needs to reach it.
     pub endpoints: Vec<VoterEndpoint>,
 }
 
@@ -55,22 +56,22 @@ pub struct Voter {
 pub struct VoterSet(BTreeMap<NodeId, Voter>);
 
 impl VoterSet {
-    /// Whether this replica is one of them.
+    /// Whether `replica` is a voter.
     pub fn has(&self, replica: ReplicaKey) -> bool {
         self.get(replica.node).is_some_and(|v| v.directory == Uuid::ZERO || v.directory == replica.directory)
     }
 
-    /// The voter of a node.
+    /// Returns the voter with this node id.
     pub fn get(&self, node: NodeId) -> Option<&Voter> {
         self.0.get(&node)
     }
 
-    /// How many they are.
+    /// The number of voters.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether the set has no voters.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -106,7 +107,8 @@ impl VoterSet {
         voters
     }
 
-    /// Whether at most one replica is in only one of the two: then each majority of one meets each of the other.
+    /// Whether the sets differ by at most one replica, so that every majority of one overlaps every majority of the
+    /// other.
     pub fn is_next_to(&self, other: &VoterSet) -> bool {
         let key = |(node, voter): (NodeId, &Voter)| ReplicaKey { node, directory: voter.directory };
         let lacks = |a: &VoterSet, b: &VoterSet| a.iter().map(key).filter(|replica| !b.has(*replica)).count();
@@ -120,12 +122,12 @@ impl FromIterator<(NodeId, Voter)> for VoterSet {
     }
 }
 
-/// The voters in force, and where the log says so.
+/// The current voter set, and the record that established it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
     /// The voters.
     pub voters: VoterSet,
-    /// The offset of the record that names them; `None` if only the settings do.
+    /// The offset of the voters record, or `None` if the set comes from the configuration.
     pub at: Option<Offset>,
     /// The voters before that record.
     pub before: VoterSet,

@@ -1,15 +1,17 @@
-//! The leader of a partition: who is in sync, and what is committed (KIP-497, KIP-841, KIP-903, KIP-966).
+//! The partition leader's state machine, which maintains the in-sync set and computes the high watermark (KIP-497,
+//! KIP-841, KIP-903, KIP-966).
 //!
-//! The machine is told how far followers have fetched, which is how far they have the log on disk, and how far the
-//! leader itself has kept it. What everybody in sync has is committed, if enough are in sync:
+//! Its inputs are the followers' fetch offsets, which show how much of the log they have on disk, and the offset up to
+//! which the leader has stored the log. A record is committed once all in-sync replicas have it, under these rules:
 //!
-//! - *Maximal in-sync set*: while the controller has been asked to add somebody, that node counts already, for the
-//!   controller may have agreed and elect it. Somebody who is to be taken out counts until that is agreed.
-//! - Nothing commits while fewer than `min.insync.replicas` are in sync: so whoever was in sync when there were enough
-//!   has everything, and is eligible to lead.
-//! - A follower joins once it has everything committed, and everything from before this leader's epoch: its high
-//!   watermark may still be behind the last leader's.
-//! - A follower leaves that has not had all of the log within `replica.lag.time.max.ms`, and stays out until it has.
+//! - Commits use the *maximal in-sync set*. A replica counts as soon as the leader proposes to add it, because the
+//!   controller may already have accepted and could elect it. A replica being removed counts until the controller
+//!   confirms the removal.
+//! - Nothing is committed while fewer than `min.insync.replicas` replicas are in sync. A replica that was in sync when
+//!   there were last enough therefore has all committed records and is eligible to lead.
+//! - A follower joins once it has reached both the high watermark and the start of this leader's epoch. The second
+//!   condition is needed because this leader's high watermark may still trail the previous leader's.
+//! - A follower that has not caught up within `replica.lag.time.max.ms` leaves the set until it catches up.
 
 mod mutants;
 
@@ -21,25 +23,25 @@ use crate::{
     types::{BrokerEpoch, LeaderEpoch, Mono, NodeId, Offset, PartitionEpoch},
 };
 
-/// How far a follower has come.
+/// A follower's replication progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Follower {
     /// The follower has everything below this offset on disk.
     end: Offset,
-    /// Where its log starts: it has deleted everything below.
+    /// The follower's log start offset.
     log_start: Offset,
-    /// The broker epoch that it fetched in.
+    /// The broker epoch of the follower's last fetch.
     broker_epoch: BrokerEpoch,
-    /// When it last had everything that the leader had.
+    /// The last time at which the follower was fully caught up.
     caught_up_at: Mono,
-    /// When it fetched last, and where the leader's log ended then.
+    /// The time of the last fetch, and the leader's log end offset at that time.
     last_fetch: (Mono, Offset),
-    /// The follower's copy turned out to be damaged. Earlier fetches say nothing of the next copy, which
-    /// begins at the log's start.
+    /// The replica was found to be corrupt. Its fetches are ignored until it is rebuilt from the log start, because
+    /// they do not describe the rebuilt replica.
     is_damaged: bool,
 }
 
-/// A leader's part in the replication of a partition.
+/// The replication state of a partition's leader.
 #[derive(Clone, Debug)]
 pub struct Leader {
     me: NodeId,
@@ -48,28 +50,28 @@ pub struct Leader {
     partition_epoch: PartitionEpoch,
     in_sync: Vec<i32>,
     min_in_sync: usize,
-    /// The in-sync set that the controller was asked for, while it has not answered. Each broker epoch stays what it was then:
-    /// a later one may be of an empty disk.
+    /// The proposed in-sync set, until the controller responds. It keeps the original broker epochs, because a broker
+    /// with a later epoch may have restarted with an empty disk.
     proposed: Option<Vec<(i32, BrokerEpoch)>>,
     followers: BTreeMap<NodeId, Follower>,
-    /// Replicas whose copies are damaged, as the controller knows.
+    /// The replicas that the controller has marked as corrupt.
     damaged: Vec<i32>,
     began_at: Mono,
 }
 
-/// A proposal for the controller.
+/// A change of the in-sync set that the leader proposes to the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
-    /// The epoch that the leader leads in.
+    /// The current leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// The partition's epoch that it goes by.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: PartitionEpoch,
     /// The proposed in-sync set: each replica with the broker epoch that it fetched in, -1 for the leader.
     pub in_sync: Vec<(i32, BrokerEpoch)>,
 }
 
 impl Leader {
-    /// Leads from `epoch_start` on, where the log ends.
+    /// Creates the state for a new leader epoch, which begins at the log end offset `epoch_start`.
     pub fn new(
         me: NodeId,
         partition: &PartitionImage,
@@ -86,7 +88,7 @@ impl Leader {
             min_in_sync,
             proposed: None,
             followers: BTreeMap::new(),
-            // A fetch in this epoch was sent after these were known: it is of the next copy.
+            // These replicas were marked before this epoch, so any fetch in it comes from a rebuilt replica.
             damaged: partition.damaged.clone(),
             began_at: now,
         };
@@ -94,12 +96,12 @@ impl Leader {
         leader
     }
 
-    /// The epoch that it leads in.
+    /// The leader epoch.
     pub fn epoch(&self) -> LeaderEpoch {
         self.epoch
     }
 
-    /// Where its epoch began.
+    /// The start offset of the leader epoch.
     pub fn epoch_start(&self) -> Offset {
         self.epoch_start
     }
@@ -117,21 +119,22 @@ impl Leader {
         self.in_sync.iter().chain(added).map(|node| NodeId(*node))
     }
 
-    /// Whether there are enough in sync to commit anything.
+    /// Whether at least `min.insync.replicas` replicas are in sync, so that records can be committed.
     pub fn has_enough(&self) -> bool {
         self.min_in_sync <= self.in_sync.len()
     }
 
-    /// Returns followers of which at least one hears of a later leader before that leader commits anything.
+    /// Returns a set of followers of which at least one learns of any newer leader before that leader can commit.
     ///
-    /// `None` if there are no such followers: with too few in sync the others are eligible, and they are enough to commit.
+    /// Returns `None` if there is no such set. That happens when too few replicas are in sync, which makes the others
+    /// eligible to lead, and there are enough of those to commit on their own.
     pub fn witnesses(&self) -> Option<Vec<NodeId>> {
         let witnesses: Vec<NodeId> = self.maximal_in_sync().filter(|node| *node != self.me).collect();
         let others = self.followers.len().saturating_sub(witnesses.len());
         (self.has_enough() || others < self.min_in_sync).then_some(witnesses)
     }
 
-    /// The controller has decided so in the same leader epoch. What is older than what is known counts for nothing.
+    /// Applies the controller's partition state within the same leader epoch. A stale partition epoch is ignored.
     pub fn update(&mut self, partition: &PartitionImage, min_in_sync: usize) {
         self.min_in_sync = min_in_sync;
         if partition.partition_epoch <= self.partition_epoch {
@@ -150,8 +153,8 @@ impl Leader {
             last_fetch: (self.began_at, Offset(0)),
             is_damaged: false,
         };
-        let is_news = |node: &&i32| !self.damaged.contains(node) && **node != me.0;
-        for node in partition.damaged.iter().filter(is_news).map(|node| NodeId(*node)) {
+        let is_newly_corrupt = |node: &&i32| !self.damaged.contains(node) && **node != me.0;
+        for node in partition.damaged.iter().filter(is_newly_corrupt).map(|node| NodeId(*node)) {
             let broker_epoch =
                 self.followers.get(&node).map_or(BrokerEpoch::NONE, |follower| follower.broker_epoch);
             self.followers.insert(node, Follower { is_damaged: true, broker_epoch, ..begin });
@@ -167,13 +170,13 @@ impl Leader {
         !self.followers.is_empty()
     }
 
-    /// Whether another node holds the partition too.
+    /// Whether `node` is a follower of the partition.
     pub fn is_followed_by(&self, node: NodeId) -> bool {
         self.followers.contains_key(&node)
     }
 
-    /// A follower says that its copy is damaged. Returns whether it may begin the next one: not before this leader knows
-    /// from the controller that the damaged one counts for nothing, or it would take the next one for that.
+    /// Handles a follower's report that its replica is corrupt, and returns whether it may start to rebuild. It must
+    /// wait until the controller has marked the replica, or this leader would confuse the new replica with the old one.
     pub fn may_begin(&mut self, node: NodeId) -> bool {
         let is_known = self.damaged.contains(&node.0);
         if let Some(follower) = self.followers.get_mut(&node).filter(|_| is_known) {
@@ -182,26 +185,27 @@ impl Leader {
         is_known
     }
 
-    /// A follower fetches from the log's start: if its copy was damaged, this is the next one.
+    /// Records that a follower is fetching from the log start. If its replica was corrupt, the rebuild has begun.
     pub fn begins(&mut self, node: NodeId) {
         if let Some(follower) = self.followers.get_mut(&node) {
             follower.is_damaged = false;
         }
     }
 
-    /// A follower tells where its log starts.
+    /// Records a follower's log start offset.
     pub fn starts(&mut self, node: NodeId, log_start: Offset) {
         if let Some(follower) = self.followers.get_mut(&node) {
             follower.log_start = log_start;
         }
     }
 
-    /// Whether all followers that count have deleted everything below `to`.
+    /// Whether all followers selected by `counts` have deleted everything below `to`.
     pub fn is_deleted_below(&self, to: Offset, counts: impl Fn(NodeId) -> bool) -> bool {
         self.followers.iter().all(|(node, follower)| to <= follower.log_start || !counts(*node))
     }
 
-    /// A follower has fetched from `end`, so it has everything below; the leader's log ends at `log_end`.
+    /// Records a fetch at offset `end`, which shows that the follower has all earlier records. `log_end` is the
+    /// leader's log end offset.
     pub fn fetched(
         &mut self,
         now: Mono,
@@ -212,11 +216,11 @@ impl Leader {
     ) {
         let Some(follower) = self.followers.get_mut(&node) else { return };
         if follower.broker_epoch != BrokerEpoch::NONE && follower.broker_epoch < broker_epoch {
-            // The broker was started since, and has opened its copy: where that is damaged still, it does not fetch.
+            // The broker has restarted and reopened its replica. It would not fetch if the replica were still corrupt.
             follower.is_damaged = false;
         }
         if broker_epoch < follower.broker_epoch || follower.is_damaged {
-            // Ignore the fetch: the broker has restarted since, or must replace its damaged copy.
+            // Ignore a fetch from before the broker's restart, or from a replica that must be rebuilt.
             return;
         }
         if log_end <= end {
@@ -230,18 +234,19 @@ impl Leader {
         follower.last_fetch = (now, log_end);
     }
 
-    /// Where what is committed ends, if the leader has kept its log up to `kept`; `None` if nothing commits.
-    pub fn committed(&self, kept: Offset) -> Option<Offset> {
-        self.has_enough().then(|| self.ends_of(self.maximal_in_sync()).fold(kept, Offset::min))
+    /// Returns the offset below which records are committed, given that the leader has stored its log up to
+    /// `local_end`. Returns `None` if too few replicas are in sync.
+    pub fn committed(&self, local_end: Offset) -> Option<Offset> {
+        self.has_enough().then(|| self.ends_of(self.maximal_in_sync()).fold(local_end, Offset::min))
     }
 
-    /// Where the logs of the followers among some replicas end.
+    /// Returns the log end offsets of the followers among `replicas`.
     fn ends_of(&self, replicas: impl Iterator<Item = NodeId>) -> impl Iterator<Item = Offset> {
         let followers = replicas.filter(|node| *node != self.me);
         followers.map(|node| self.followers.get(&node).map_or(Offset(0), |follower| follower.end))
     }
 
-    /// Whether a follower could join now, as far as the log is concerned.
+    /// Whether a follower has replicated enough of the log to join the in-sync set.
     fn may_join(&self, node: NodeId, follower: &Follower, high_watermark: Offset) -> bool {
         let has_fetched = follower.broker_epoch != BrokerEpoch::NONE && !follower.is_damaged;
         let is_needed = !self.in_sync.contains(&node.0);
@@ -250,7 +255,7 @@ impl Leader {
         is_needed && has_fetched && high_watermark <= follower.end && has_earlier
     }
 
-    fn is_late(follower: &Follower, log_end: Offset, now: Mono, lag_max: Duration) -> bool {
+    fn is_lagging(follower: &Follower, log_end: Offset, now: Mono, lag_max: Duration) -> bool {
         follower.end < log_end && lag_max < now.since(follower.caught_up_at)
     }
 
@@ -274,12 +279,13 @@ impl Leader {
         }
         let stays = |node: &i32| {
             let follower = self.followers.get(&NodeId(*node));
-            *node == self.me.0 || follower.is_some_and(|f| !Self::is_late(f, log_end, now, lag_max))
+            *node == self.me.0 || follower.is_some_and(|f| !Self::is_lagging(f, log_end, now, lag_max))
         };
         let mut wanted: Vec<i32> = self.in_sync.iter().copied().filter(stays).collect();
         for (node, follower) in &self.followers {
-            // While the high watermark stands still, a follower that has stopped has everything committed too.
-            let would_stay = !Self::is_late(follower, log_end, now, lag_max);
+            // Check the lag too, because a stopped follower has all committed records while the high watermark is
+            // stalled.
+            let would_stay = !Self::is_lagging(follower, log_end, now, lag_max);
             let may_join = would_stay && self.may_join(*node, follower, high_watermark);
             if may_join && is_eligible(*node, follower.broker_epoch) {
                 wanted.push(node.0);
@@ -292,22 +298,22 @@ impl Leader {
         self.proposal()
     }
 
-    /// Takes over what this node proposed before its log was opened again: the controller may still agree to it.
+    /// Restores a proposal that this node made before its log was reopened, because the controller may still accept it.
     pub fn resume(&mut self, earlier: Proposal) {
         if (earlier.leader_epoch, earlier.partition_epoch) == (self.epoch, self.partition_epoch) {
             self.proposed = Some(earlier.in_sync);
         }
     }
 
-    /// The controller has refused, or will never answer: what was proposed counts no more. Only for an answer that
-    /// says that it was not agreed: silence may be consent.
+    /// Drops the pending proposal. Call this only when it is certain that the controller has not accepted it. A request
+    /// that got no response may still have been applied.
     pub fn refused(&mut self, partition_epoch: PartitionEpoch) {
         if self.partition_epoch == partition_epoch {
             self.proposed = None;
         }
     }
 
-    /// The partition's epoch that it goes by.
+    /// The latest partition epoch that the leader knows of.
     pub fn partition_epoch(&self) -> PartitionEpoch {
         self.partition_epoch
     }
@@ -448,14 +454,14 @@ mod tests {
         assert!(!joins(&mut leader), "it begins");
         leader.fetched(at(2), NodeId(2), BrokerEpoch(7), Offset(9), Offset(9));
         assert!(joins(&mut leader));
-        // A disk that could not read for a moment: the copy is whole when the broker is started again.
+        // After a transient read error, the replica is intact when the broker restarts.
         let mut leader = Leader::new(NodeId(1), &image(&[1, 2], 0), 1, Offset(0), at(0));
         leader.fetched(at(1), NodeId(2), BrokerEpoch(7), Offset(9), Offset(9));
         leader.update(&PartitionImage { damaged: vec![2], ..image(&[1], 1) }, 1);
         assert!(!joins(&mut leader));
         leader.fetched(at(2), NodeId(2), BrokerEpoch(8), Offset(9), Offset(9));
         assert!(joins(&mut leader));
-        // A leader of a later epoch hears from the next copy alone.
+        // The leader of a later epoch gets fetches only from the rebuilt replica.
         let damaged = PartitionImage { damaged: vec![2], ..image(&[1], 1) };
         let mut next = Leader::new(NodeId(1), &damaged, 1, Offset(0), at(0));
         next.fetched(at(1), NodeId(2), BrokerEpoch(7), Offset(9), Offset(9));

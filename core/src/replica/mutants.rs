@@ -1,4 +1,4 @@
-//! Wrong rules for what is committed, which tests plant.
+//! Bugs that tests inject into the partition leader's commit rule.
 
 use super::Leader;
 use crate::{
@@ -7,14 +7,14 @@ use crate::{
 };
 
 impl Leader {
-    /// [`Leader::committed`], unless a bug is planted in its place.
-    pub fn committed_or_planted(&self, kept: Offset) -> Option<Offset> {
-        let (committed, ends) = (self.committed(kept), || self.ends_of(self.maximal_in_sync()));
-        planted!("replica/commits-with-too-few": committed = Some(ends().fold(kept, Offset::min)));
+    /// Returns [`Leader::committed`], unless a test has injected a bug.
+    pub fn committed_or_planted(&self, local_end: Offset) -> Option<Offset> {
+        let (committed, ends) = (self.committed(local_end), || self.ends_of(self.maximal_in_sync()));
+        planted!("replica/commits-with-too-few": committed = Some(ends().fold(local_end, Offset::min)));
         planted!("replica/one-copy-is-enough": committed =
-            committed.map(|_| ends().max().map_or(kept, |end| end.min(kept))));
+            committed.map(|_| ends().max().map_or(local_end, |end| end.min(local_end))));
         planted!("replica/proposed-do-not-count": committed =
-            committed.map(|_| self.ends_of(self.in_sync.iter().copied().map(NodeId)).fold(kept, Offset::min)));
+            committed.map(|_| self.ends_of(self.in_sync.iter().copied().map(NodeId)).fold(local_end, Offset::min)));
         committed
     }
 }

@@ -1,16 +1,16 @@
-//! Compaction: of the records with one key, the last one stays (`cleanup.policy=compact`).
+//! Log compaction, which retains only the latest record of each key (`cleanup.policy=compact`).
 //!
-//! A run has two passes over sealed segments that are committed and durable: the first notes where each key was written last,
-//! the second writes the segments again without what was replaced. Small segments become one. Offsets stay, and where all
-//! records of a batch are gone, an empty one stands for their offsets: whoever reads the log can still tell damage from
-//! compaction.
+//! A run makes two passes over the sealed segments that are committed and durable. The first finds the latest offset of
+//! each key. The second rewrites the segments without superseded records and merges small segments. Offsets do not
+//! change. When a batch loses all its records, an empty filler batch covers its offsets, so readers can still treat any
+//! gap as corruption.
 //!
-//! [`Compaction`] reads and writes without the log's lock, which goes on meanwhile. What it returns is synced, and takes the
-//! place of the old segments by [`Log::replace`]; once that is synced too, the old files are removed. A crash in between leaves
-//! old segments beside a new one that covers them, which the next start sees.
+//! [`Compaction`] reads and writes without the log's lock, so the log stays in use. The caller syncs each new segment,
+//! swaps it in with [`Log::replace`], syncs the directory and then removes the old files. A crash in between leaves old
+//! segments next to the new one that covers them, which recovery detects.
 //!
-//! The base timestamp of an empty batch is 0 if a marker may have been among its offsets, else -1. Its largest timestamp is -1 if the
-//! first of its records had none, else 0.
+//! A filler's base timestamp is 0 if its range may have contained a transaction marker, and -1 otherwise. Its maximum
+//! timestamp is -1 if the first removed record had no timestamp, and 0 otherwise.
 
 mod latest;
 mod pass;
@@ -18,7 +18,7 @@ mod pass;
 use std::{collections::BTreeSet, io};
 
 pub use self::pass::{Compaction, Step};
-use self::{latest::Latest, pass::Source};
+use self::{latest::OffsetMap, pass::Source};
 use super::{
     Log,
     index::Index,
@@ -30,47 +30,48 @@ use crate::{
     types::{Offset, Timestamp},
 };
 
-/// The ending that a file has until it takes the place of another one.
+/// The suffix of a compacted file until it replaces the original.
 pub(super) const CLEANED: &str = ".cleaned";
 
 /// The settings of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct CompactionRules {
-    /// The time for tombstones that are seen for the first time.
+    /// The time from which `delete.retention.ms` counts for tombstones that this run is the first to see.
     pub now: Timestamp,
-    /// The time that it is at least: what may go then goes.
+    /// A lower bound on the current time, which decides what is old enough to compact or remove.
     pub expiry: Expiry,
-    /// `log.cleaner.dedupe.buffer.size`: the memory for keys. Without room for all of them, a run goes less far.
+    /// The memory for the offset map (`log.cleaner.dedupe.buffer.size`). If the keys do not all fit, the run compacts a
+    /// shorter prefix of the log.
     pub memory_bytes: usize,
-    /// A random number.
+    /// A random seed for hashing keys.
     pub seed: u64,
 }
 
-/// How much of a log could be compacted.
+/// The dirty part of a log: the compactable bytes that no run has processed yet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Dirt {
-    /// The part of the bytes that was written since the last run.
+    /// The dirty bytes as a fraction of all compactable bytes.
     pub ratio: f64,
-    /// Those bytes.
+    /// The number of dirty bytes.
     pub bytes: u64,
     /// Whether a run is due.
     pub is_due: bool,
 }
 
-/// A segment that is to take the place of those between two offsets.
+/// A compacted segment that is ready to replace the segments in its offset range.
 pub struct Replacement<D: Disk> {
-    /// The new segment, with files that have other names yet.
+    /// The new segment. Its files still have the `.cleaned` suffix.
     segment: Segment<D>,
     /// When the newest of the old segments was written, for records without a timestamp.
     written_at: Option<Timestamp>,
-    /// The segment's files: they are synced before [`Log::replace`].
+    /// The segment's files, which the caller must sync before [`Log::replace`].
     pub files: Vec<D::File>,
     generation: u64,
 }
 
 impl<D: Disk> Log<D> {
-    /// How many segments could be compacted: sealed ones up to `limit` that are old enough by the time that retention
-    /// believes.
+    /// Counts the leading sealed segments that end at or below `limit` and are older than `min.compaction.lag.ms` by
+    /// the retention clock.
     fn compactable(&self, limit: Offset, expiry: &Expiry) -> usize {
         if !self.config.compact {
             return 0;
@@ -83,23 +84,25 @@ impl<D: Disk> Log<D> {
         sealed.iter().take_while(|s| s.end <= limit && is_old(s)).count()
     }
 
-    /// Up to where the log was compacted.
+    /// The offset up to which the log is compacted.
     pub fn compacted_to(&self) -> Offset {
         self.compacted_to
     }
 
-    /// Takes in up to where the log was compacted.
+    /// Records that the log is compacted up to `to`.
     pub fn compacted(&mut self, to: Offset) {
         self.compacted_to = to.min(self.log_end);
     }
 
-    /// Returns how much was written since the log was last compacted; `None` if nothing can be. Up to `limit` all is committed,
-    /// its transactions have ended, and the directory's checkpoint has it below the recovery point.
+    /// Measures the dirty part of the log. Returns `None` if there is nothing to compact.
+    ///
+    /// Everything below `limit` must be committed, outside any open transaction, and below the recovery point in the
+    /// directory's checkpoint.
     pub fn dirt(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
         self.dirt_after_checkpoint(limit.min(self.recovery_point), now, expiry)
     }
 
-    /// Returns what [`Log::dirt`] will, once a checkpoint covers the log.
+    /// Like [`Log::dirt`], but assumes that a checkpoint already covers the whole log.
     pub fn dirt_after_checkpoint(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
         let found = &self.segments[..self.compactable(limit, expiry)];
         found.last().filter(|last| self.compacted_to < last.end)?;
@@ -111,7 +114,7 @@ impl<D: Disk> Log<D> {
         Some(Dirt { ratio, bytes, is_due: is_late || self.config.min_cleanable_ratio < ratio })
     }
 
-    /// Begins to compact the log, up to the same limit.
+    /// Starts a compaction run. `limit` has the same meaning as in [`Log::dirt`].
     pub fn compact(&self, limit: Offset, rules: &CompactionRules) -> Compaction<D> {
         let cleaned = self.compacted_to;
         let found = &self.segments[..self.compactable(limit.min(self.recovery_point), &rules.expiry)];
@@ -128,7 +131,7 @@ impl<D: Disk> Log<D> {
             self.dir.clone(),
             self.config.clone(),
             found.iter().map(source).collect(),
-            Latest::new(rules.seed, records, rules.memory_bytes),
+            OffsetMap::new(rules.seed, records, rules.memory_bytes),
             rules,
             pass::Known {
                 cleaned,
@@ -140,11 +143,13 @@ impl<D: Disk> Log<D> {
         )
     }
 
-    /// Puts a compacted segment in the place of the old ones. Returns those, to be retired once the log's directory is
-    /// synced; or `None` if the log stays as it is: meanwhile it was cut, lost some of the segments, or got another policy.
+    /// Swaps in a compacted segment. Returns the old segments, which the caller retires after syncing the directory.
+    ///
+    /// Returns `None` and leaves the log unchanged if, during the run, the log was truncated, lost some of those
+    /// segments or changed its cleanup policy, or if the new indexes cannot be opened.
     ///
     /// # Errors
-    /// The disk refuses: the log cannot be used further.
+    /// A disk operation fails. The log is then unusable.
     pub fn replace(&mut self, new: Replacement<D>) -> io::Result<Option<Replaced>> {
         let Replacement { segment: cleaned, written_at, generation, .. } = new;
         let (base, end) = (cleaned.base, cleaned.end);
@@ -156,18 +161,18 @@ impl<D: Disk> Log<D> {
             discard(&self.disk, &self.dir, base);
             return Ok(None);
         }
-        let path = |base, ending| segment::path(&self.dir, base, ending);
-        let cleaned_path = |ending| format!("{}{CLEANED}", path(base, ending));
+        let path = |base, extension| segment::path(&self.dir, base, extension);
+        let cleaned_path = |extension| format!("{}{CLEANED}", path(base, extension));
         let offsets = Index::sealed(&self.disk, cleaned_path("index"));
         let times = Index::sealed(&self.disk, cleaned_path("timeindex"));
         let (Ok(offsets), Ok(times)) = (offsets, times) else {
-            // There may be no descriptor left now: the log stays as it is until the next run.
+            // The process may be out of file descriptors. Leave the log unchanged until the next run.
             discard(&self.disk, &self.dir, base);
             return Ok(None);
         };
         let (offsets, times) = (offsets.renamed(path(base, "index")), times.renamed(path(base, "timeindex")));
-        for ending in ["index", "timeindex", "log"] {
-            let path = path(base, ending);
+        for extension in ["index", "timeindex", "log"] {
+            let path = path(base, extension);
             self.disk.rename(&format!("{path}{CLEANED}"), &path)?;
         }
         let created = self.segments[first].created;
@@ -176,16 +181,16 @@ impl<D: Disk> Log<D> {
         (segment.max_timestamp, segment.first_timestamp) = (cleaned.max_timestamp, cleaned.first_timestamp);
         segment.has_untimed = cleaned.has_untimed;
         let old: Vec<Offset> = self.segments.splice(first..last, [segment]).map(|s| s.base).collect();
-        // No record of an aborted transaction is left that ended here.
-        self.aborted.begins_at(end);
+        // Compaction has removed all records of the aborted transactions that ended below `end`.
+        self.aborted.drop_below(end);
         Ok(Some(Replaced { base, others: old[1..].to_vec(), generation }))
     }
 
-    /// Renames what replaced segments have left to end in `.deleted`, and returns the renamed paths, to be removed later: by
-    /// then a segment may begin again at one of their offsets, and have the name.
+    /// Adds the `.deleted` suffix to the files of replaced segments and returns the new paths, for later removal. They
+    /// are renamed first because by then a new segment may have the same base offset, and so the same name.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub fn retire(&self, replaced: &Replaced) -> io::Result<Vec<String>> {
         let mut renamed = Vec::new();
         if replaced.generation == self.generation {
@@ -194,8 +199,8 @@ impl<D: Disk> Log<D> {
         }
         let is_there = |base: &Offset| self.segments.binary_search_by_key(base, |s| s.base).is_ok();
         for base in replaced.others.iter().filter(|base| !is_there(base)) {
-            for ending in segment::ENDINGS {
-                let path = segment::path(&self.dir, *base, ending);
+            for extension in segment::EXTENSIONS {
+                let path = segment::path(&self.dir, *base, extension);
                 renamed.extend(segment::rename_deleted(&self.disk, &path)?);
             }
         }
@@ -203,18 +208,18 @@ impl<D: Disk> Log<D> {
     }
 }
 
-/// Segments that a compacted one has taken the place of.
+/// The segments that a compacted segment has replaced.
 pub struct Replaced {
     base: Offset,
-    /// The bases of those behind the first.
+    /// The base offsets of all but the first segment.
     others: Vec<Offset>,
     generation: u64,
 }
 
-/// Removes what was written for a segment that is not replaced. What stays is removed at the next start.
+/// Removes the `.cleaned` files of an abandoned segment. Errors are ignored, because startup removes leftovers.
 pub(super) fn discard<D: Disk>(disk: &D, dir: &str, base: Offset) {
-    for ending in ["index", "timeindex", "log"] {
-        let _ = disk.remove(&format!("{}{CLEANED}", segment::path(dir, base, ending)));
+    for extension in ["index", "timeindex", "log"] {
+        let _ = disk.remove(&format!("{}{CLEANED}", segment::path(dir, base, extension)));
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
 
 use bytes::Bytes;
 
-use super::{CLEANED, CompactionRules, Replacement, discard, latest::Latest};
+use super::{CLEANED, CompactionRules, Replacement, discard, latest::OffsetMap};
 use crate::{
     env::{Disk, File, OpenMode},
     log::{
@@ -29,19 +29,20 @@ use crate::{
     types::{Offset, ProducerId, Timestamp},
 };
 
-/// Bytes read at a time, but for a batch that is longer. A sync that meets a step may wait until its end.
+/// The maximum size of a read, unless a single batch is larger. It is small because a concurrent sync may have to wait
+/// for the step to finish.
 const READ_BYTES: u64 = 128 * 1024;
 
-/// Fewer bytes are read if they hold more records than this: a step gives way to producers only at its end.
+/// The target number of records per read. It bounds the work of a step, which yields to producers only at its end.
 const READ_RECORDS: u64 = 512;
 
-/// The least bytes of a write, but for a segment's last one.
+/// The minimum size of a write, except for a segment's last write.
 const WRITE_BYTES: u64 = 32 * 1024;
 
-/// The room that a compaction leaves to records.
-const ROOM_LEFT_BYTES: u64 = 16 * 1024 * 1024;
+/// The free disk space that compaction leaves for new records.
+const FREE_SPACE_MIN_BYTES: u64 = 16 * 1024 * 1024;
 
-/// The least bytes of a record: its length, attributes, deltas, and the lengths of key, value and headers.
+/// The minimum size of a record: its length, attributes, two deltas, key and value lengths, and header count.
 const RECORD_BYTES_MIN: usize = 7;
 
 /// A segment as it was when the compaction began.
@@ -49,16 +50,16 @@ pub(super) struct Source {
     pub(super) base: Offset,
     pub(super) end: Offset,
     pub(super) size: u64,
-    /// When it was written, if it has records without a timestamp.
+    /// The segment's last write time, if it has records without a timestamp.
     pub(super) written_at: Option<Timestamp>,
 }
 
-/// The log's knowledge of its records when the compaction begins.
+/// The state of the log at the start of the run.
 pub(super) struct Known {
-    /// Up to here it was compacted before.
+    /// The offset up to which earlier runs have compacted the log.
     pub(super) cleaned: Offset,
     pub(super) aborted: Vec<Aborted>,
-    /// Where the last batch of each producer ends.
+    /// The last offset of each producer's latest batch.
     pub(super) last_of_producers: BTreeSet<Offset>,
     pub(super) epochs: LeaderEpochs,
     pub(super) generation: u64,
@@ -66,19 +67,19 @@ pub(super) struct Known {
 
 /// The outcome of a step.
 pub enum Step<D: Disk> {
-    /// So many bytes were read.
+    /// The step read this many bytes.
     Read(u64),
-    /// A segment is ready to take the place of old ones.
+    /// A compacted segment is ready to be swapped in.
     Replace(Box<Replacement<D>>),
-    /// The end: the log is compacted up to this offset.
+    /// The run is finished, and the log is compacted up to this offset.
     Done(Offset),
 }
 
-/// The fate of a batch.
-enum Fate {
-    Stays,
-    Becomes(Bytes),
-    Goes,
+/// What compaction does with a batch.
+enum Action {
+    Keep,
+    Rewrite(Bytes),
+    Remove,
 }
 
 /// A segment that is being written.
@@ -98,14 +99,14 @@ impl<D: Disk> Output<D> {
     fn add(&mut self, batch: Bytes, interval_bytes: u64) {
         planted!("compaction/leaves-gaps", self.gap = None;);
         self.close_gap(interval_bytes);
-        let view = BatchView::new(&batch).expect("it is whole");
+        let view = BatchView::new(&batch).expect("the batch is complete");
         let placed = Placed::of(&view, self.segment.size, batch.len());
         self.segment.note(&placed, interval_bytes);
         self.pending_bytes += placed.size;
         self.pending.push(batch);
     }
 
-    fn pass_over(&mut self, batch: &BatchView<'_>, interval_bytes: u64) {
+    fn skip_batch(&mut self, batch: &BatchView<'_>, interval_bytes: u64) {
         let next = Gap::of(batch);
         let is_same_epoch = self.gap.as_ref().is_some_and(|gap| gap.epoch == next.epoch);
         planted!("compaction/fills-across-epochs": is_same_epoch = true);
@@ -127,7 +128,7 @@ impl<D: Disk> Output<D> {
     }
 
     async fn write(&mut self, disk: &D) -> io::Result<()> {
-        if !disk.has_room(self.pending_bytes + ROOM_LEFT_BYTES) {
+        if !disk.has_room(self.pending_bytes + FREE_SPACE_MIN_BYTES) {
             return Err(io::Error::new(
                 io::ErrorKind::StorageFull,
                 "the disk has no room for the new segment",
@@ -139,43 +140,45 @@ impl<D: Disk> Output<D> {
     }
 }
 
-/// A compaction in progress. It is given up by dropping it: what it has replaced stays so.
+/// A compaction run in progress. Dropping it cancels the run but does not undo completed replacements.
 pub struct Compaction<D: Disk> {
     disk: D,
     dir: String,
     config: Arc<LogConfig>,
     sources: Vec<Source>,
-    /// From here on keys are noted.
+    /// The start of the range that the offset map covers.
     from: Offset,
-    /// Up to here they were.
+    /// The end of the range that the offset map covers so far.
     until: Offset,
-    latest: Latest,
-    /// When tombstones may go that are seen for the first time.
+    latest: OffsetMap,
+    /// The delete horizon for tombstones and markers that do not have one yet.
     horizon_ms: i64,
     expiry: Expiry,
     generation: u64,
     last_of_producers: BTreeSet<Offset>,
     /// The aborted transactions of each producer, by their first and last offsets.
     aborted: BTreeMap<ProducerId, Vec<(Offset, Offset)>>,
-    /// Producers with transactional batches that stay, and whose markers are needed.
+    /// Producers whose current transaction has retained batches, so that its marker must be retained too.
     open: BTreeSet<ProducerId>,
-    /// The next segment to read, in whichever pass.
+    /// The index in `sources` of the segment that the current pass reads.
     at: usize,
-    is_noted: bool,
-    /// Checks what no checksum covers, too: a wrong offset would decide which record of a key stays.
+    is_map_built: bool,
+    /// The reader also validates the fields outside the checksum, because a corrupt offset could make compaction retain
+    /// the wrong record of a key.
     reader: Option<Scrub<D>>,
-    /// The bytes of the next read.
+    /// The size of the next read.
     read_bytes: u64,
     epochs: LeaderEpochs,
     output: Option<Output<D>>,
-    /// Records that went for want of a key.
+    /// The number of records removed because they have no key.
     keyless: u64,
-    /// A batch stays whose keys cannot be read: any later tombstone may be needed to delete one of them.
-    has_unread: bool,
+    /// A batch with unreadable keys was retained. All later tombstones must stay, because any of them may delete one of
+    /// those keys.
+    has_unreadable: bool,
 }
 
 impl<D: Disk> Compaction<D> {
-    /// How many records it has removed because they have no key.
+    /// The number of records that this run has removed because they have no key.
     pub fn keyless(&self) -> u64 {
         self.keyless
     }
@@ -185,7 +188,7 @@ impl<D: Disk> Compaction<D> {
         dir: String,
         config: Arc<LogConfig>,
         sources: Vec<Source>,
-        latest: Latest,
+        latest: OffsetMap,
         rules: &CompactionRules,
         known: Known,
     ) -> Compaction<D> {
@@ -210,13 +213,13 @@ impl<D: Disk> Compaction<D> {
             aborted,
             open: BTreeSet::new(),
             at,
-            is_noted: false,
+            is_map_built: false,
             reader: None,
             read_bytes: READ_BYTES,
             epochs: known.epochs,
             output: None,
             keyless: 0,
-            has_unread: false,
+            has_unreadable: false,
         }
     }
 
@@ -225,29 +228,29 @@ impl<D: Disk> Compaction<D> {
         self.generation
     }
 
-    /// Goes on for a while.
+    /// Performs the next bounded unit of work.
     ///
     /// # Errors
-    /// The disk refuses; or, as [`io::ErrorKind::InvalidData`], a segment is damaged.
+    /// A disk operation fails, or a segment is corrupt ([`io::ErrorKind::InvalidData`]).
     pub async fn step(&mut self) -> io::Result<Step<D>> {
-        if !self.is_noted {
+        if !self.is_map_built {
             return self.note().map(Step::Read);
         }
-        self.write_again().await
+        self.rewrite().await
     }
 
-    /// Writes the new segment back to the medium, as far as it is made ([`File::write_back`]). Says whether there was
+    /// Writes the new segment's dirty pages back to the device ([`File::write_back`]). Returns whether there was
     /// anything to write.
     ///
     /// # Errors
-    /// The disk refuses: the compaction must be given up.
+    /// The write-back fails. The caller must abandon the run.
     pub fn write_back(&mut self) -> io::Result<bool> {
         let Some(output) = self.output.as_mut().filter(|output| output.is_dirty) else { return Ok(false) };
         output.is_dirty = false;
         output.file.write_back().map(|()| true)
     }
 
-    /// Returns the next batches of the segment that is read; none at its end, and behind the last one.
+    /// Returns the next batches of the current segment. The result is empty at its end and after the last segment.
     fn read(&mut self) -> io::Result<Vec<u8>> {
         if let (None, Some(Source { base, end, size, .. })) = (&self.reader, self.sources.get(self.at)) {
             let epochs = self.epochs.clone();
@@ -255,7 +258,7 @@ impl<D: Disk> Compaction<D> {
                 Some(Scrub::open(&self.disk, &self.dir, *base..*end, *size, epochs, self.generation)?);
         }
         let Some(reader) = &mut self.reader else { return Ok(Vec::new()) };
-        let bytes = reader.sound_batches(self.read_bytes)?;
+        let bytes = reader.read_valid_batches(self.read_bytes)?;
         let count: u64 = batches(&bytes).map(|(_, batch)| batch.record_count().max(1) as u64).sum();
         if let Some(each) = (bytes.len() as u64).checked_div(count) {
             self.read_bytes = READ_BYTES.min(READ_RECORDS * each.max(RECORD_BYTES_MIN as u64));
@@ -268,7 +271,7 @@ impl<D: Disk> Compaction<D> {
         self.at += 1;
     }
 
-    /// The first pass: notes the keys of some batches.
+    /// Runs one step of the first pass, which adds keys to the offset map.
     fn note(&mut self) -> io::Result<u64> {
         let bytes = self.read()?;
         if bytes.is_empty() {
@@ -286,7 +289,7 @@ impl<D: Disk> Compaction<D> {
             let plain = if is_void { Default::default() } else { plain(&batch).unwrap_or_default() };
             // A header may claim more records than there are bytes for.
             let count = (batch.record_count().max(0) as usize).min(plain.len() / RECORD_BYTES_MIN);
-            if !self.latest.finds_room(count) {
+            if !self.latest.make_capacity(count) {
                 self.begin_writing();
                 break;
             }
@@ -301,15 +304,16 @@ impl<D: Disk> Compaction<D> {
     }
 
     fn begin_writing(&mut self) {
-        (self.is_noted, self.reader, self.at) = (true, None, 0);
+        (self.is_map_built, self.reader, self.at) = (true, None, 0);
         let needed = self.sources.partition_point(|s| s.base < self.until);
         self.sources.truncate(needed);
     }
 
-    /// Whether the next segment finds room behind what was written, whatever stays of it.
-    fn has_room_for_next(&self, output: &Output<D>) -> bool {
+    /// Whether the next source segment can be merged into `output`, even if all its records are retained.
+    fn can_merge_next(&self, output: &Output<D>) -> bool {
         let first = &self.sources[self.sources.partition_point(|s| s.base < output.segment.base)];
-        // A start sees only by a segment's first batch that it has records without a timestamp.
+        // Recovery relies on a segment's first batch to detect records without a timestamp, so they must not be merged
+        // into a segment that begins with timestamps.
         let ages_alike = |next: &&Source| next.written_at.is_none() || first.written_at.is_some();
         self.sources.get(self.at).filter(ages_alike).is_some_and(|next| {
             output.segment.size + next.size <= self.config.segment_bytes.min(self.disk.file_max_bytes())
@@ -317,8 +321,8 @@ impl<D: Disk> Compaction<D> {
         })
     }
 
-    /// The second pass: writes some batches again.
-    async fn write_again(&mut self) -> io::Result<Step<D>> {
+    /// Runs one step of the second pass, which rewrites the batches.
+    async fn rewrite(&mut self) -> io::Result<Step<D>> {
         if self.output.is_none() {
             if self.sources.len() <= self.at {
                 return Ok(Step::Done(self.until));
@@ -326,26 +330,26 @@ impl<D: Disk> Compaction<D> {
             self.output = Some(self.create(self.sources[self.at].base)?);
         }
         let bytes = self.read()?;
-        let mut output = self.output.take().expect("it was made");
+        let mut output = self.output.take().expect("the output segment exists");
         let interval_bytes = self.config.index_interval_bytes;
         for (at, view) in batches(&bytes) {
-            let batch = &bytes[at..at + view.size().expect("it is whole")];
-            match self.judge(batch, &view) {
-                Fate::Stays => output.add(Bytes::copy_from_slice(batch), interval_bytes),
-                Fate::Becomes(new) => {
+            let batch = &bytes[at..at + view.size().expect("the batch is complete")];
+            match self.filter_batch(batch, &view) {
+                Action::Keep => output.add(Bytes::copy_from_slice(batch), interval_bytes),
+                Action::Rewrite(new) => {
                     output.is_changed |= *new != *batch;
                     output.add(new, interval_bytes);
                 }
-                Fate::Goes => {
+                Action::Remove => {
                     output.is_changed |= !is_filler(&view);
-                    output.pass_over(&view, interval_bytes);
+                    output.skip_batch(&view, interval_bytes);
                 }
             }
         }
         if bytes.is_empty() {
             self.end_of_segment();
         }
-        let is_ready = bytes.is_empty() && !self.has_room_for_next(&output);
+        let is_ready = bytes.is_empty() && !self.can_merge_next(&output);
         let output = self.output.insert(output);
         if is_ready {
             return self.finish().await;
@@ -357,7 +361,7 @@ impl<D: Disk> Compaction<D> {
     }
 
     fn create(&self, base: Offset) -> io::Result<Output<D>> {
-        let path = |ending| format!("{}{CLEANED}", segment::path(&self.dir, base, ending));
+        let path = |extension| format!("{}{CLEANED}", segment::path(&self.dir, base, extension));
         let (offsets, times) = (Index::new(path("index")), Index::new(path("timeindex")));
         let file = self.disk.open(&path("log"), OpenMode::Truncate)?;
         let segment = Segment::existing(&self.dir, base, 0, Timestamp(0), offsets, times);
@@ -366,7 +370,7 @@ impl<D: Disk> Compaction<D> {
     }
 
     async fn finish(&mut self) -> io::Result<Step<D>> {
-        let output = self.output.as_mut().expect("it was written");
+        let output = self.output.as_mut().expect("the output segment exists");
         output.close_gap(self.config.index_interval_bytes);
         let base = output.segment.base;
         let old = self.sources.iter().filter(|s| base <= s.base && s.end <= output.segment.end);
@@ -383,7 +387,7 @@ impl<D: Disk> Compaction<D> {
         output.segment.time_entry_due();
         let indexes =
             [output.segment.offsets.persist(&self.disk)?, output.segment.times.persist(&self.disk)?];
-        let output = self.output.take().expect("it was written");
+        let output = self.output.take().expect("the output segment exists");
         let files = indexes.into_iter().flatten().chain([output.file]).collect();
         planted!("compaction/syncs-nothing": files = Vec::new());
         let (segment, generation) = (output.segment, self.generation);
@@ -394,61 +398,63 @@ impl<D: Disk> Compaction<D> {
         let ranges = batch.producer_id().filter(|_| batch.is_transactional());
         let ranges = ranges.and_then(|producer| self.aborted.get(&producer));
         let at = batch.base_offset();
-        // A producer has one transaction after the other.
+        // A producer's transactions do not overlap, so the ranges are sorted.
         ranges.is_some_and(|ranges| {
             let next = ranges.partition_point(|(_, last)| *last <= at);
             ranges.get(next).is_some_and(|(first, _)| *first <= at)
         })
     }
 
-    fn judge(&mut self, batch: &[u8], view: &BatchView<'_>) -> Fate {
+    fn filter_batch(&mut self, batch: &[u8], view: &BatchView<'_>) -> Action {
         if view.is_control() {
-            return self.judge_marker(batch, view);
+            return self.filter_marker(batch, view);
         }
-        let fate = if self.is_aborted(view) { None } else { self.judge_records(batch, view) };
-        // The last batch of a producer tells its next sequence number to whoever copies the log.
+        let action = if self.is_aborted(view) { None } else { self.filter_records(batch, view) };
+        // Keep the header of a producer's latest batch, because followers derive its next sequence number from it.
         let is_last = 0 <= view.base_sequence() && self.last_of_producers.contains(&view.last_offset());
-        let fate = fate.unwrap_or_else(|| if is_last { Fate::Becomes(emptied(batch)) } else { Fate::Goes });
-        if view.is_transactional() && !matches!(fate, Fate::Goes) {
+        let action =
+            action.unwrap_or_else(|| if is_last { Action::Rewrite(emptied(batch)) } else { Action::Remove });
+        if view.is_transactional() && !matches!(action, Action::Remove) {
             self.open.extend(view.producer_id());
         }
-        fate
+        action
     }
 
-    /// A marker goes some time after the last record of its transaction.
-    fn judge_marker(&mut self, batch: &[u8], view: &BatchView<'_>) -> Fate {
+    /// Decides what to do with a marker. It is retained for `delete.retention.ms` after the last batch of its
+    /// transaction has been removed.
+    fn filter_marker(&mut self, batch: &[u8], view: &BatchView<'_>) -> Action {
         let is_needed = view.producer_id().is_none_or(|producer| self.open.remove(&producer));
-        planted!("compaction/forgets-markers", return Fate::Goes;);
+        planted!("compaction/forgets-markers", return Action::Remove;);
         if is_needed {
-            return Fate::Stays;
+            return Action::Keep;
         }
         match delete_horizon(view) {
-            Some(horizon) if self.is_over(horizon) => Fate::Goes,
-            Some(_) => Fate::Stays,
+            Some(horizon) if self.is_over(horizon) => Action::Remove,
+            Some(_) => Action::Keep,
             None => {
                 let marked = retain(batch, view.payload(), Some(self.horizon_ms), |_| true);
-                marked.map_or(Fate::Stays, Fate::Becomes)
+                marked.map_or(Action::Keep, Action::Rewrite)
             }
         }
     }
 
-    /// Whether a tombstone or a marker may go that was to stay until `horizon_ms`.
+    /// Whether the delete horizon of a tombstone or marker has passed.
     fn is_over(&self, horizon_ms: i64) -> bool {
         let lasts_ms = self.config.delete_retention_ms;
         self.expiry.is_over(Timestamp(horizon_ms.saturating_sub(lasts_ms)), lasts_ms)
     }
 
-    /// `None` if no record stays.
-    fn judge_records(&mut self, batch: &[u8], view: &BatchView<'_>) -> Option<Fate> {
+    /// Decides what to do with a data batch. Returns `None` if none of its records is retained.
+    fn filter_records(&mut self, batch: &[u8], view: &BatchView<'_>) -> Option<Action> {
         if self.until <= view.base_offset() {
-            return Some(Fate::Stays);
+            return Some(Action::Keep);
         }
         let Ok(plain) = plain(view) else {
-            self.has_unread |= 0 < view.record_count();
-            return Some(Fate::Stays);
+            self.has_unreadable |= 0 < view.record_count();
+            return Some(Action::Keep);
         };
         let horizon = delete_horizon(view);
-        let is_over = !self.has_unread && horizon.is_some_and(|horizon| self.is_over(horizon));
+        let is_over = !self.has_unreadable && horizon.is_some_and(|horizon| self.is_over(horizon));
         let (mut stays, mut has_tombstones) = (Vec::new(), false);
         for record in records(&plain) {
             let offset = view.base_offset() + record.offset_delta;
@@ -462,19 +468,19 @@ impl<D: Disk> Compaction<D> {
             has_tombstones |= is_last && is_tombstone;
         }
         if stays.len() != view.record_count().max(0) as usize {
-            self.has_unread = true;
-            return Some(Fate::Stays);
+            self.has_unreadable = true;
+            return Some(Action::Keep);
         }
         if !stays.contains(&true) {
             return None;
         }
         let horizon = Some(self.horizon_ms).filter(|_| has_tombstones && horizon.is_none());
         if horizon.is_none() && !stays.contains(&false) {
-            return Some(Fate::Stays);
+            return Some(Action::Keep);
         }
         let mut stays = stays.into_iter();
         let less = retain(batch, &plain, horizon, |_| stays.next() == Some(true));
-        Some(less.map_or(Fate::Stays, Fate::Becomes))
+        Some(less.map_or(Action::Keep, Action::Rewrite))
     }
 }
 

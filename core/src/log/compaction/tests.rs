@@ -1,4 +1,4 @@
-//! Compaction against a map of keys, whatever happens in between.
+//! Tests compaction against a key-value map, across transactions, restarts and power losses.
 
 mod failures;
 
@@ -33,14 +33,15 @@ const COMPACTED: LogConfig = LogConfig { compact: true, delete: false, segment_b
 enum Act {
     /// Keys with values; a value of 0 deletes the key.
     Write(Vec<(u8, u8)>, bool),
-    /// Within the open transaction.
+    /// Writes within the open transaction.
     WriteWithin(Vec<(u8, u8)>),
     End(bool),
     Epoch,
-    /// With memory for so many entries, and so much later; whether power is lost after so many steps.
+    /// Compacts. The fields are the offset map's capacity, the milliseconds that pass first, and the number of steps
+    /// before a power loss, if any.
     Compact(usize, i64, Option<usize>),
     Restart,
-    /// An operator removes the files with this ending while the broker is stopped.
+    /// An operator removes the files with this extension while the broker is stopped.
     Remove(&'static str),
 }
 
@@ -57,7 +58,7 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// A log, with what is to be found in it.
+/// A log and its expected contents.
 struct Bench {
     disk: MemDisk,
     log: Log<MemDisk>,
@@ -171,7 +172,7 @@ impl Bench {
         self.sync(set);
     }
 
-    /// Compacts what can be; power is lost after some steps.
+    /// Runs a compaction, and simulates a power loss after `power_lasts` steps.
     fn compact(&mut self, keys: usize, power_lasts: Option<usize>) {
         let last_stable = self.log.last_stable(self.log.log_end());
         if self.log.dirt(last_stable, Timestamp(self.now), &Expiry::by(Timestamp(self.now))).is_none() {
@@ -185,13 +186,13 @@ impl Bench {
             if steps.next().is_none() {
                 break self.lose_power();
             }
-            let step = ready(&mut std::pin::pin!(run.step())).expect("the disk waits for nothing").unwrap();
+            let step = ready(&mut std::pin::pin!(run.step())).expect("MemDisk never blocks").unwrap();
             match step {
                 Step::Read(_) => {}
                 Step::Done(to) => break self.log.compacted(to),
                 Step::Replace(new) => {
                     assert!(ready(&mut self.disk.sync(&new.files, &[])).unwrap().is_ok());
-                    let old = self.log.replace(*new).unwrap().expect("nothing was cut");
+                    let old = self.log.replace(*new).unwrap().expect("the log was not truncated");
                     if steps.next().is_none() {
                         break self.lose_power();
                     }
@@ -257,7 +258,7 @@ impl Bench {
 
     fn act(&mut self, act: Act) {
         match act {
-            // One after the other: a consumer that reads what is committed sees a transaction at its marker.
+            // Do not mix plain writes into a transaction, because the model applies a transaction at its marker.
             Act::Write(pairs, packed) if self.open.is_empty() => {
                 self.write(&pairs, if packed { Codec::Lz4 } else { Codec::None }, false);
                 self.count(&pairs);
@@ -277,9 +278,9 @@ impl Bench {
                 self.checkpoint();
                 self.compact(keys, power_lasts);
             }
-            Act::Remove(ending) => {
+            Act::Remove(extension) => {
                 self.checkpoint();
-                for name in self.disk.list(DIR).unwrap().iter().filter(|name| name.ends_with(ending)) {
+                for name in self.disk.list(DIR).unwrap().iter().filter(|name| name.ends_with(extension)) {
                     self.disk.remove(&format!("{DIR}/{name}")).unwrap();
                 }
                 self.reopen();
@@ -335,7 +336,7 @@ fn a_log_becomes_as_small_as_its_keys() {
     assert_eq!(names.iter().filter(|name| name.ends_with(".log")).count(), bench.log.segments.len());
 }
 
-/// kafkajs asked for ever for the same offset where a response had only an empty batch.
+/// Regression test: kafkajs fetched the same offset forever when a response held only an empty batch.
 #[test]
 fn a_consumer_is_led_past_empty_batches() {
     let mut bench = overwritten();
@@ -364,7 +365,7 @@ fn a_consumer_gets_no_two_empty_batches_in_a_row() {
     assert_eq!(batches(&bytes).map(|(_, batch)| batch.record_count()).collect::<Vec<_>>(), [1, 0, 1]);
 }
 
-/// The cleaner lists what is due, and may come to a log long after its policy was taken back.
+/// The cleaner lists the due logs first, and may reach one long after its cleanup policy has changed.
 #[test]
 fn a_log_whose_policy_was_taken_back_keeps_its_records() {
     for is_under_way in [false, true] {
@@ -375,7 +376,7 @@ fn a_log_whose_policy_was_taken_back_keeps_its_records() {
         bench.log.config = Arc::new(LogConfig { compact: false, delete: true, ..COMPACTED });
         let mut run = begun.unwrap_or_else(|| bench.log.compact(end, &rules));
         let is_refused = loop {
-            match ready(&mut std::pin::pin!(run.step())).expect("the disk waits for nothing").unwrap() {
+            match ready(&mut std::pin::pin!(run.step())).expect("MemDisk never blocks").unwrap() {
                 Step::Read(_) => {}
                 Step::Replace(new) => break bench.log.replace(*new).unwrap().is_none(),
                 Step::Done(_) => break false,
@@ -395,7 +396,7 @@ fn records_without_a_timestamp_wait_for_the_least_lag() {
         bench.stage(&builder);
     }
     bench.checkpoint();
-    // A clock that is a month ahead makes nothing old.
+    // A clock that is a month ahead must not age the records.
     let (end, shown) = (bench.log.log_end(), Timestamp(bench.now + 30 * 86_400_000));
     let is_due =
         |after_ms| bench.log.dirt(end, shown, &Expiry::by(Timestamp(bench.now + after_ms))).is_some();
@@ -430,14 +431,14 @@ fn a_run_is_due_by_the_ratio_and_the_lags() {
     }
 }
 
-/// Where a first batch has gone, what stands for its offsets has no time either.
+/// A filler that replaces a first batch without timestamps has no timestamp either.
 #[test]
 fn records_without_a_timestamp_are_as_young_after_a_restart() {
     let mut bench = Bench::new();
     bench.now = 1_780_000_000_000;
     for n in 0..60u8 {
         let mut builder = BatchBuilder::new(Codec::None);
-        // The first key comes again; the others stay.
+        // Only the first key is overwritten.
         builder.push(-1, Some(&[if n == 30 { 0 } else { n }]), Some(&[1; 9]), &[]);
         bench.stage(&builder);
     }
@@ -455,7 +456,7 @@ fn records_without_a_timestamp_are_as_young_after_a_restart() {
     assert_eq!(bench.log.time_at(Offset(0)).unwrap(), Some(-1), "the first that is left");
 }
 
-/// Compaction merged them between old records, where a start did not see them.
+/// Regression test: compaction merged records without timestamps in between old ones, where recovery missed them.
 #[test]
 fn records_without_a_timestamp_outlive_old_ones_around_them() {
     let mut bench = Bench::new();
@@ -569,7 +570,7 @@ fn is_stopped_by_damage(at: u64) {
 }
 
 #[test]
-fn a_log_that_begins_anew_keeps_segments_with_the_names_of_replaced_ones() {
+fn a_reset_log_keeps_segments_with_the_names_of_replaced_ones() {
     let mut bench = overwritten();
     let now = Timestamp(bench.now);
     let mut run = bench.log.compact(
@@ -583,10 +584,10 @@ fn a_log_that_begins_anew_keeps_segments_with_the_names_of_replaced_ones() {
             Step::Done(_) => panic!("nothing was replaced"),
         }
     };
-    let replaced = bench.log.replace(*new).unwrap().expect("nothing was cut");
+    let replaced = bench.log.replace(*new).unwrap().expect("the log was not truncated");
     let set = bench.log.restart_at(Offset(0), now).unwrap();
     bench.sync(set);
-    // The same records again: segments begin where the replaced ones did.
+    // Write the same records again, so that new segments get the base offsets of the replaced ones.
     for n in 0..1_200u32 {
         bench.write(&[((n % 12) as u8, (n % 100) as u8 + 1)], Codec::None, false);
     }
@@ -598,7 +599,7 @@ fn a_log_that_begins_anew_keeps_segments_with_the_names_of_replaced_ones() {
     }
 }
 
-/// A broker that believed it would ask for a hundred gigabytes.
+/// A broker that trusted the record count would allocate a hundred gigabytes.
 #[test]
 fn a_header_that_claims_too_many_records_costs_nothing() {
     let mut bench = overwritten();
@@ -618,10 +619,10 @@ fn a_header_that_claims_too_many_records_costs_nothing() {
     assert!(bench.log.size_bytes() < 5_000);
 }
 
-/// The place of an abort in its file was counted from entries that the log had no more: a file of 2^64 bytes was asked for, and the
-/// broker took the disk for a failing one.
+/// Regression test: the file position of an abort entry was computed from stale entries. The broker tried to grow the
+/// file to 2^64 bytes and treated the error as a disk failure.
 #[test]
-fn a_log_that_begins_anew_has_its_aborts_no_more() {
+fn a_reset_log_drops_its_aborted_transactions() {
     let mut bench = Bench::new();
     let now = Timestamp(bench.now);
     bench.act(Act::WriteWithin(vec![(1, 5)]));
@@ -632,11 +633,11 @@ fn a_log_that_begins_anew_has_its_aborts_no_more() {
     bench.act(Act::WriteWithin(vec![(2, 5)]));
     bench.act(Act::End(false));
     bench.checkpoint();
-    assert!(bench.log.aborted.concerns(Offset(102)));
+    assert!(bench.log.aborted.has_abort_from(Offset(102)));
 }
 
-/// A follower that was cut off, and not restarted, kept a transaction open whose end its leader had compacted meanwhile: who reads
-/// what is committed got nothing behind it any more.
+/// Regression test: a follower that was disconnected, but not restarted, kept a transaction open after the leader had
+/// compacted its marker away. `read_committed` consumers could not read past that transaction.
 #[test]
 fn a_follower_that_was_away_asks_for_markers_again() {
     let (mut leader, mut follower) = (Bench::new(), Bench::new());
@@ -656,7 +657,7 @@ fn a_follower_that_was_away_asks_for_markers_again() {
         leader.checkpoint();
         leader.compact(100, None);
         if round == 0 {
-            // While the marker is there, a follower keeps its copy.
+            // While the leader still has the marker, the follower has no reason to truncate.
             let all = leader.log.read(Offset(0), 100_000, true, leader.log.log_end()).unwrap().unwrap();
             let all = all.region().read().unwrap();
             assert!(batches(&all).any(|(_, batch)| is_filler(&batch)));

@@ -1,4 +1,4 @@
-//! Copies of a log that was written while it was copied: what they may lack, and what they may not.
+//! Tests which data may be missing from a backup that was copied while the log was being written.
 
 use std::task::{Context, Poll, Waker};
 
@@ -15,12 +15,13 @@ const DIR: &str = "t-0";
 const NOW: Timestamp = Timestamp(0);
 const BATCHES: i64 = 20;
 
-/// A log of several segments, each batch with one record, and where its last segment begins. A checkpoint covers all of it.
+/// Builds a fully checkpointed log of one-record batches in several segments. Returns its disk and the last segment's
+/// base offset.
 fn original() -> (MemDisk, Offset) {
     original_of(|_| LeaderEpoch(0))
 }
 
-/// The same, with the leader epoch of each offset.
+/// Like `original`, with `epoch` giving the leader epoch of each offset.
 fn original_of(epoch: impl Fn(i64) -> LeaderEpoch) -> (MemDisk, Offset) {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, CONFIG.into(), Offset(0), NOW).unwrap();
@@ -61,7 +62,7 @@ fn log_file(disk: &MemDisk, base: Offset) -> impl File {
     disk.open(&path(DIR, base, "log"), OpenMode::Existing).unwrap()
 }
 
-/// Opens it by a checkpoint that covers the whole original.
+/// Opens the log with a recovery point at the end of the original.
 fn open(disk: &MemDisk, is_copy: bool) -> Result<(Log<MemDisk>, Report), OpenError> {
     let known =
         Known { recovery_point: Offset(BATCHES), log_start: Offset(0), clean: false, cache_in_doubt: false };
@@ -125,8 +126,8 @@ fn other_damage_to_a_copy_is_damage() {
 fn the_epochs_of_a_copy_are_those_of_its_batches() {
     let (original, _) = original();
     let disk = copied(&original);
-    // The segments were copied first. Then the original was cut at 15 and went on in epoch 3, and this file
-    // was copied.
+    // The segments were copied first. The epoch file was copied after the original had been truncated to offset 15 and
+    // had continued in epoch 3.
     let epochs = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();
     drop(disk.submit(&epochs, 0, &mut vec!["0\n2\n0 0\n3 15\n".into()]));
     let end = |log: &Log<MemDisk>| log.epochs().end_of(LeaderEpoch(0), log.log_end());
@@ -152,7 +153,8 @@ fn only_an_original_believes_where_its_file_lets_an_epoch_begin() {
     }
 }
 
-/// A second pass of `cp -a` left a segment of an earlier topic. The log's end went back, and later records were never read.
+/// Regression test: a second `cp -a` left a segment of an earlier topic in place. The log end offset moved back, and
+/// later records could never be read.
 #[test]
 fn a_segment_of_another_log_is_damage() {
     let (disk, _) = original();
@@ -170,8 +172,10 @@ fn a_segment_of_another_log_is_damage() {
     let before = bases(&disk);
     let known =
         Known { recovery_point: Offset(BATCHES), log_start: Offset(0), clean: true, cache_in_doubt: false };
-    let why =
-        Log::open(disk.clone(), DIR, CONFIG.into(), known, NOW).err().expect("it is refused").to_string();
+    let why = Log::open(disk.clone(), DIR, CONFIG.into(), known, NOW)
+        .err()
+        .expect("the log is rejected")
+        .to_string();
     assert!(why.contains("files of two logs"), "{why}");
     assert_eq!(bases(&disk), before);
 }

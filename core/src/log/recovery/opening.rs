@@ -1,4 +1,4 @@
-//! The segments of a log that is opened: which are believed, which are read again, and where the log ends.
+//! Loads a log's segments during recovery: decides which to trust and which to scan, and finds the log end.
 
 use std::io;
 
@@ -15,7 +15,7 @@ use crate::{
     types::{LeaderEpoch, Offset, Timestamp},
 };
 
-/// One opening in progress.
+/// The state of recovery while it loads the segments of one log.
 pub(super) struct Opening<'a, D: Disk> {
     pub(super) disk: &'a D,
     pub(super) dir: &'a str,
@@ -23,15 +23,16 @@ pub(super) struct Opening<'a, D: Disk> {
     pub(super) is_copy: bool,
     pub(super) config: &'a LogConfig,
     pub(super) report: Report,
-    /// The last batch's leader epoch: epochs never go back.
+    /// The leader epoch of the last scanned batch. Epochs must never decrease.
     pub(super) epoch: LeaderEpoch,
-    /// The leader epoch of the last batch that was looked at, also in a segment that is believed.
+    /// The leader epoch of the last batch seen, including batches in trusted segments.
     pub(super) last_epoch: Option<LeaderEpoch>,
-    /// Indexes that were made anew. After a power loss one of a segment's two would be the old one, unless they are synced.
+    /// The paths of rebuilt indexes. They must be synced, or a power loss could leave a segment with one old and one
+    /// new index.
     pub(super) written: Vec<String>,
 }
 
-/// Whether a segment that is believed has its index. It may be lost between two steps of a compaction.
+/// Whether a trusted segment has its offset index. A crash between two steps of compaction can lose it.
 enum Indexed {
     Yes,
     No,
@@ -55,9 +56,9 @@ impl<D: Disk> Opening<'_, D> {
                     false => OpenError::Beheaded { dir, log_start, first },
                 });
             }
-            // No part of the log was durable, not even the first segment's name: the log ends where it
-            // starts. The only sign of that is a line that the checkpoint lacks. An operator may have removed
-            // the line, so the segments are kept under other names.
+            // Nothing in the log was durable, not even the first segment's directory entry, so the log is empty. The
+            // only evidence is a missing checkpoint line, which an operator may have removed, so rename the segments
+            // instead of deleting them.
             for base in bases {
                 let path = segment::path(self.dir, *base, "log");
                 step("moving a segment aside", self.disk.rename(&path, &format!("{path}.stray")))?;
@@ -67,12 +68,12 @@ impl<D: Disk> Opening<'_, D> {
             return Ok(Vec::new());
         }
         let mut segments: Vec<Segment<D>> = Vec::new();
-        // Where a compacted segment ends that has taken the place of several.
+        // The end offset of the latest segment that compaction merged from several.
         let mut covered_to = None;
         for (at, base) in bases.iter().enumerate() {
             let follows = segments.last().is_none_or(|last| last.end <= *base);
             if !follows && covered_to.is_some_and(|end| *base < end) {
-                // A compaction had not come to remove what it has written again.
+                // Compaction replaced this segment but was interrupted before removing it.
                 self.set_aside(*base)?;
                 continue;
             }
@@ -82,14 +83,14 @@ impl<D: Disk> Opening<'_, D> {
             }
             // A sealed segment ends where the next one begins.
             let mut next = bases.get(at + 1);
-            let believed = self.known.clean || next.is_some_and(|next| *next <= self.known.recovery_point);
-            let (mut segment, size) = self.open_segment(*base, believed, next.is_some(), now)?;
-            let judged = if believed {
-                self.believe(&mut segment, size, &bases[at + 1..]).map(Some)
+            let trusted = self.known.clean || next.is_some_and(|next| *next <= self.known.recovery_point);
+            let (mut segment, size) = self.open_segment(*base, trusted, next.is_some(), now)?;
+            let loaded = if trusted {
+                self.load_trusted(&mut segment, size, &bases[at + 1..]).map(Some)
             } else {
                 Ok(None)
             };
-            let whole = match judged {
+            let whole = match loaded {
                 Ok(Some(Indexed::Yes)) => true,
                 Ok(Some(Indexed::No)) => {
                     let until = segment.end;
@@ -99,7 +100,7 @@ impl<D: Disk> Opening<'_, D> {
                     end == size
                 }
                 Err(e) if e.trouble() == Trouble::Damaged && 0 < segment.offsets.count() => {
-                    // The index may be what is damaged: the segment itself tells.
+                    // The corruption may be in the index, so scan the segment without it.
                     segment = Segment::unindexed(self.dir, *base, size, now);
                     let end = self.scan(&mut segment, size, next.copied())?;
                     self.write_indexes(&mut segment)?;
@@ -113,23 +114,24 @@ impl<D: Disk> Opening<'_, D> {
                     "the next segment begins within it: files of two logs were copied into one directory";
                 return Err(self.damaged(*base, size, why));
             }
-            let is_merged = believed && next.is_some_and(|next| *next < segment.end);
+            let is_merged = trusted && next.is_some_and(|next| *next < segment.end);
             if is_merged {
                 covered_to = Some(segment.end);
                 next = bases[at + 1..].iter().find(|base| segment.end <= **base);
             }
             let torn_between = next.is_some_and(|next| segment.end != *next);
-            if self.is_copy && !believed && torn_between {
+            if self.is_copy && !trusted && torn_between {
                 return Err(self.damaged(*base, size, "the segment ends before the next one begins"));
             }
-            if !believed && !self.is_copy && self.known.recovery_point < segment.end {
-                // These records came after the last checkpoint: whatever the file's time says, they are new.
+            if !trusted && !self.is_copy && self.known.recovery_point < segment.end {
+                // These records were written after the last checkpoint, so treat them as new regardless of the file's
+                // mtime.
                 segment.written_at = Some(now);
             }
-            // A log may have more segments than the process may have files.
+            // A log may have more segments than the process has file descriptors.
             segment.close();
             segments.push(segment);
-            if !believed && (!whole || torn_between) {
+            if !trusted && (!whole || torn_between) {
                 self.remove_from(&bases[at + 1..])?;
                 break;
             }
@@ -140,30 +142,30 @@ impl<D: Disk> Opening<'_, D> {
     fn open_segment(
         &self,
         base: Offset,
-        believed: bool,
+        trusted: bool,
         sealed: bool,
         now: Timestamp,
     ) -> Result<(Segment<D>, u64), OpenError> {
-        let path = |ending| segment::path(self.dir, base, ending);
+        let path = |extension| segment::path(self.dir, base, extension);
         let file = step("opening a segment", self.disk.open(&path("log"), OpenMode::Existing))?;
-        if self.known.cache_in_doubt && !believed {
-            // A length may be in the cache alone, too.
+        if self.known.cache_in_doubt && !trusted {
+            // The file's length may also exist only in the page cache.
             file.forget_clean();
         }
         let size = step("opening a segment", file.len())?;
-        let (offsets, times) = if believed && sealed {
+        let (offsets, times) = if trusted && sealed {
             (Index::sealed(self.disk, path("index")), Index::sealed(self.disk, path("timeindex")))
         } else {
             // The index of a copy may be newer than its segment.
             let is_known = |relative| !self.is_copy && base + i64::from(relative) < self.known.recovery_point;
-            let below = |relative: u32| believed || is_known(relative);
+            let below = |relative: u32| trusted || is_known(relative);
             let offsets = Index::load(self.disk, path("index"), |e: &OffsetEntry| {
                 below(e.relative) && u64::from(e.position) < size
             });
             (offsets, Index::load(self.disk, path("timeindex"), |e: &TimeEntry| below(e.relative)))
         };
         let (offsets, times) = (step("reading an index", offsets)?, step("reading an index", times)?);
-        // Without the time index, the last batches alone would say how old the segment is.
+        // Rebuild a missing time index. Otherwise only the last batches would determine the segment's age.
         let is_missing = || {
             self.disk
                 .open(times.path(), OpenMode::Existing)
@@ -175,20 +177,21 @@ impl<D: Disk> Opening<'_, D> {
         Ok((Segment::existing(self.dir, base, size, now, offsets, times), size))
     }
 
-    /// Takes a segment as it is; looks only behind its last index entry, where it must go on to the end of the file.
-    fn believe(
+    /// Loads a segment without a full scan. Checks only the headers after the last index entry, which must reach
+    /// exactly to the end of the file.
+    fn load_trusted(
         &mut self,
         segment: &mut Segment<D>,
         size: u64,
         later: &[Offset],
     ) -> Result<Indexed, OpenError> {
         let next = later.first().copied();
-        self.seed(segment)?;
+        self.load_timestamps(segment)?;
         let entry = step("reading an index", segment.offsets.last(self.disk))?;
         let from = entry.map_or(0, |e| u64::from(e.position));
         let (mut end, mut max, mut reached) = (segment.end, segment.max_timestamp, from);
-        // The index of a segment that was compacted since says otherwise.
-        let (mut is_its, mut last_at) = (true, from);
+        // An index from before the segment was compacted does not match the batch that it points at.
+        let (mut index_matches, mut last_at) = (true, from);
         let (mut has_untimed, mut counted, mut is_in_place) = (false, segment.base, true);
         let walked = segment.walk(self.disk, from, |view, batch| {
             let is_indexed = entry.is_some() && batch.position == from;
@@ -198,7 +201,7 @@ impl<D: Disk> Opening<'_, D> {
                     + 1;
             has_untimed |= batch.is_untimed();
             if let Some(entry) = entry.filter(|_| batch.position == from) {
-                is_its = batch.last_offset == segment.base + i64::from(entry.relative);
+                index_matches = batch.last_offset == segment.base + i64::from(entry.relative);
             }
             (end, last_at) = (batch.last_offset + 1, batch.position);
             reached = batch.position + batch.size;
@@ -210,11 +213,12 @@ impl<D: Disk> Opening<'_, D> {
         });
         segment.has_untimed |= has_untimed;
         step("reading the last batches of a segment", walked)?;
-        if !is_its {
+        if !index_matches {
             return Err(self.damaged(segment.base, from, "its index is of another segment"));
         }
         if !is_in_place {
-            // The last batch tells where the segment ends. With a raised offset, later segments would pass for compacted ones.
+            // The last batch determines the segment's end. If corruption raised its offset, later segments would be
+            // mistaken for leftovers of compaction.
             return Err(self.damaged(segment.base, last_at, "its offset does not follow its predecessor's"));
         }
         if reached != size {
@@ -224,7 +228,7 @@ impl<D: Disk> Opening<'_, D> {
         if is_short || next.is_none() && end < self.known.recovery_point {
             return Err(self.damaged(segment.base, reached, "the segment ends too early"));
         }
-        // A compacted segment may go on to where a later one begins: those between are covered by it.
+        // A merged segment ends at the base offset of a later segment, and covers the segments in between.
         let is_merged = later.contains(&end);
         segment.end = if is_merged || self.overlaps(end, later) { end } else { next.unwrap_or(end) };
         segment.max_timestamp = max;
@@ -232,7 +236,8 @@ impl<D: Disk> Opening<'_, D> {
         Ok(if lacks_entries { Indexed::No } else { Indexed::Yes })
     }
 
-    /// Whether a segment ends amid a later one. No clean stop leaves that: a compacted segment covers whole segments.
+    /// Whether a segment ends inside a later one after a clean shutdown. The broker cannot have caused that, because a
+    /// merged segment covers whole segments.
     fn overlaps(&self, end: Offset, later: &[Offset]) -> bool {
         let is_passed = |next: &Offset| self.known.log_start < *next && *next < end;
         self.known.clean && later.first().is_some_and(is_passed) && !later.contains(&end)
@@ -245,7 +250,7 @@ impl<D: Disk> Opening<'_, D> {
     }
 
     /// Sets a segment's timestamps from its last time entry and its first batch with records.
-    fn seed(&self, segment: &mut Segment<D>) -> Result<(), OpenError> {
+    fn load_timestamps(&self, segment: &mut Segment<D>) -> Result<(), OpenError> {
         let last = step("reading an index", segment.times.last(self.disk))?;
         segment.max_timestamp = last.map(|e| (e.timestamp, segment.base + i64::from(e.relative)));
         let (mut first, mut has_untimed) = (None, false);
@@ -262,21 +267,22 @@ impl<D: Disk> Opening<'_, D> {
         Ok(())
     }
 
-    /// Reads the batches behind the last index entry that is believed; cuts the file before the first that
-    /// is wrong. Returns where the good batches end.
+    /// Validates the batches from the last trusted index entry on, and truncates the file at the first invalid one.
+    /// Returns the position at which the valid batches end.
     fn scan(&mut self, segment: &mut Segment<D>, size: u64, next: Option<Offset>) -> Result<u64, OpenError> {
         let is_last = next.is_none();
-        // How far this segment must reach.
+        // The offset that this segment must reach.
         let recovery_point = self.known.recovery_point.min(next.unwrap_or(Offset(i64::MAX)));
-        // All that a copy may lack is the end of its last segment: there the file ends, within a batch or behind one.
+        // A backup may be missing only the tail of its last segment. The file then simply ends, within a batch or after
+        // one.
         let is_damage = |end: Offset, file_ends: bool| match self.is_copy {
             true if is_last => end < recovery_point && !file_ends,
             true => true,
-            // A removed segment whose name came back may be shorter than it was. Where the file goes on, records that are
-            // needed may follow.
+            // A deleted segment that reappeared after a power loss may be shorter than it was. But if the file
+            // continues after the invalid batch, it may hold records that are still needed.
             false => end < recovery_point && !(file_ends && self.known.needs_nothing_below_start()),
         };
-        self.seed(segment)?;
+        self.load_timestamps(segment)?;
         let entry = step("reading an index", segment.offsets.last(self.disk))?;
         let from = entry.map_or(0, |e| u64::from(e.position));
         if entry.is_none() {
@@ -295,16 +301,16 @@ impl<D: Disk> Opening<'_, D> {
         segment.end = segment.base + entry.map_or(0, |e| i64::from(e.relative));
         loop {
             let verdict = step("reading a segment", reader.next(expected, self.epoch))?;
-            let is_entrys = matches!(&verdict, Next::Batch(batch) if batch.last_offset == segment.end);
-            if expected.is_none() && !is_entrys {
-                // The index may be what is damaged: the segment itself tells.
+            let matches_entry = matches!(&verdict, Next::Batch(batch) if batch.last_offset == segment.end);
+            if expected.is_none() && !matches_entry {
+                // The corruption may be in the index, so scan the segment without it.
                 *segment = Segment::unindexed(self.dir, segment.base, size, segment.created);
                 return self.scan(segment, size, next);
             }
             match verdict {
                 Next::End => break,
                 Next::Batch(batch) => {
-                    // The first batch read is the one that the last entry points at: it has its entry.
+                    // The first batch read is the one that the last index entry points at, so do not index it again.
                     if expected.is_some() || entry.is_none() {
                         segment.note(&batch, self.config.index_interval_bytes);
                     } else {
@@ -313,10 +319,10 @@ impl<D: Disk> Opening<'_, D> {
                     (self.epoch, self.last_epoch) = (batch.leader_epoch, Some(batch.leader_epoch));
                     expected = Some(batch.last_offset + 1);
                 }
-                Next::Wrong { why, file_ends } if is_damage(segment.end, file_ends) => {
+                Next::Invalid { why, file_ends } if is_damage(segment.end, file_ends) => {
                     return Err(self.damaged(segment.base, reader.at, why));
                 }
-                Next::Wrong { .. } => {
+                Next::Invalid { .. } => {
                     self.report.cut_bytes += size - reader.at;
                     reached(Situation::TornTail);
                     step("cutting a torn segment", file.set_len(reader.at))?;
@@ -340,7 +346,7 @@ impl<D: Disk> Opening<'_, D> {
         OpenError::Damaged { file: segment::path(self.dir, base, "log"), position, why }
     }
 
-    /// Renames a segment that a compacted one covers: the next start removes it.
+    /// Marks a segment that a compacted one covers as `.deleted`, so that the next startup removes it.
     fn set_aside(&mut self, base: Offset) -> Result<(), OpenError> {
         let path = segment::path(self.dir, base, "log");
         step("moving a segment aside", self.disk.rename(&path, &format!("{path}.deleted")))?;
@@ -349,8 +355,8 @@ impl<D: Disk> Opening<'_, D> {
 
     pub(super) fn remove_from(&mut self, bases: &[Offset]) -> Result<(), OpenError> {
         for base in bases {
-            for ending in segment::ENDINGS {
-                match self.disk.remove(&segment::path(self.dir, *base, ending)) {
+            for extension in segment::EXTENSIONS {
+                match self.disk.remove(&segment::path(self.dir, *base, extension)) {
                     Err(e) if e.kind() != io::ErrorKind::NotFound => {
                         return Err(OpenError::Disk {
                             doing: "removing a segment behind the cut",
@@ -368,23 +374,23 @@ impl<D: Disk> Opening<'_, D> {
 enum Next {
     Batch(Placed),
     End,
-    /// There is no whole batch; `file_ends` if that is because the file ends within one.
-    Wrong {
+    /// The batch is invalid. `file_ends` is true if the reason is that the file ends within it.
+    Invalid {
         why: &'static str,
         file_ends: bool,
     },
 }
 
-/// Reports the defect of a batch whose bytes are all there.
-fn wrong(why: &'static str) -> io::Result<Next> {
-    Ok(Next::Wrong { why, file_ends: false })
+/// Reports an invalid batch that the end of the file does not explain.
+fn invalid(why: &'static str) -> io::Result<Next> {
+    Ok(Next::Invalid { why, file_ends: false })
 }
 
-/// Reads whole batches one after the other and judges them.
+/// Reads and validates whole batches in order.
 struct BatchReader<'a, F> {
     file: &'a F,
     size: u64,
-    /// The largest batch that the topic takes.
+    /// The largest batch that the topic accepts.
     batch_max_bytes: usize,
     at: u64,
     buf: Vec<u8>,
@@ -394,7 +400,7 @@ struct BatchReader<'a, F> {
 const READ_BYTES: usize = 1 << 20;
 
 impl<F: File> BatchReader<'_, F> {
-    /// Makes `len` bytes from `at` on available; says whether the file has them.
+    /// Buffers `len` bytes starting at `at`. Returns whether the file has that many.
     fn fill(&mut self, len: usize) -> io::Result<bool> {
         let have = self.buf_at + self.buf.len() as u64;
         if self.at + len as u64 <= have {
@@ -415,27 +421,29 @@ impl<F: File> BatchReader<'_, F> {
             return Ok(Next::End);
         }
         if !self.fill(HEADER_BYTES)? {
-            return Ok(Next::Wrong { why: "a header is cut off", file_ends: true });
+            return Ok(Next::Invalid { why: "a header is cut off", file_ends: true });
         }
-        let view = BatchView::new(&self.buf[(self.at - self.buf_at) as usize..]).expect("it was filled");
+        let view =
+            BatchView::new(&self.buf[(self.at - self.buf_at) as usize..]).expect("the header is buffered");
         let Some(size) = view.size().filter(|_| view.magic() == 2) else {
-            return wrong("no batch begins here");
+            return invalid("no batch begins here");
         };
         if self.size - self.at < size as u64 || !self.fill(size)? {
-            // A damaged length seems to reach behind the file's end too, but hardly as one that a batch may have.
-            return Ok(Next::Wrong { why: "a batch is cut off", file_ends: size <= self.batch_max_bytes });
+            // A corrupt length can also point past the end of the file, but is unlikely to be within the batch size
+            // limit.
+            return Ok(Next::Invalid { why: "a batch is cut off", file_ends: size <= self.batch_max_bytes });
         }
         let start = (self.at - self.buf_at) as usize;
-        let view = BatchView::new(&self.buf[start..start + size]).expect("it was filled");
+        let view = BatchView::new(&self.buf[start..start + size]).expect("the header is buffered");
         if !view.is_intact() {
-            return wrong("a checksum is wrong");
+            return invalid("a checksum is wrong");
         }
         let follows = expected.is_none_or(|expected| expected == view.base_offset());
         if !follows || view.last_offset_delta() < 0 {
-            return wrong("its offset does not follow its predecessor's");
+            return invalid("its offset does not follow its predecessor's");
         }
         if view.leader_epoch() < epoch {
-            return wrong("leader epochs go back");
+            return invalid("leader epochs go back");
         }
         let placed = Placed::of(&view, self.at, size);
         self.at += size as u64;

@@ -1,21 +1,21 @@
-//! A log whose files are damaged, missing or mixed with others: what opens, and what is reported.
+//! Tests recovery of logs whose files are corrupt, missing or mixed with those of another log.
 
 use super::*;
 
-/// A log of four batches of 100 bytes of value, two synced, and its disk.
-fn four_batches(recovery_point: bool) -> (MemDisk, Twin) {
+/// Writes four batches with 100-byte values. With `recovery_point`, a checkpoint covers the first two.
+fn four_batches(recovery_point: bool) -> (MemDisk, Model) {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
-    let mut twin = Twin::default();
+    let mut model = Model::default();
     for n in 0..4 {
-        append(&mut log, &mut twin, 1, 100, n);
+        append(&mut log, &mut model, 1, 100, n);
         if n == 1 && recovery_point {
             let set = log.checkpoint_set().unwrap();
             sync(&mut log, &disk, set);
-            twin.recovery_point = 2;
+            model.recovery_point = 2;
         }
     }
-    (disk, twin)
+    (disk, model)
 }
 
 fn damage(disk: &MemDisk, at: u64) {
@@ -27,8 +27,8 @@ fn damage(disk: &MemDisk, at: u64) {
 
 #[test]
 fn damage_above_the_recovery_point_cuts_and_below_it_is_reported() {
-    let (disk, twin) = four_batches(true);
-    let batch_bytes = twin.batches[0].1.len() as u64;
+    let (disk, model) = four_batches(true);
+    let batch_bytes = model.batches[0].1.len() as u64;
     let open = |disk: &MemDisk| {
         let known =
             Known { recovery_point: Offset(2), log_start: Offset(0), clean: false, cache_in_doubt: true };
@@ -38,7 +38,7 @@ fn damage_above_the_recovery_point_cuts_and_below_it_is_reported() {
     let (log, report) = open(&disk).unwrap();
     assert_eq!((log.log_end(), report.cut_bytes), (Offset(3), batch_bytes));
     damage(&disk, batch_bytes + 80);
-    let error = open(&disk).err().expect("it is damaged").to_string();
+    let error = open(&disk).err().expect("the log is corrupt").to_string();
     assert_eq!(
         error,
         format!(
@@ -53,8 +53,8 @@ fn a_first_segment_whose_name_is_gone_is_damage_only_where_it_was_durable() {
     for (recovery_point, is_durable) in [(0, false), (1, true)] {
         let disk = MemDisk::default();
         let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
-        let mut twin = Twin::default();
-        (0..20).for_each(|n| append(&mut log, &mut twin, 1, 100, n));
+        let mut model = Model::default();
+        (0..20).for_each(|n| append(&mut log, &mut model, 1, 100, n));
         assert!(1 < log.segments.len());
         disk.remove(&segment::path(DIR, Offset(0), "log")).unwrap();
         let files = disk.list(DIR).unwrap();
@@ -79,11 +79,11 @@ fn a_first_segment_whose_name_is_gone_is_damage_only_where_it_was_durable() {
 
 #[test]
 fn damage_before_the_logs_start_takes_nothing_that_follows() {
-    let (disk, twin) = four_batches(true);
+    let (disk, model) = four_batches(true);
     let known = Known { recovery_point: Offset(2), log_start: Offset(3), clean: false, cache_in_doubt: true };
     let open = || Log::open(disk.clone(), DIR, Arc::new(CONFIG), known, NOW).map(|(log, _)| log.log_end());
     assert_eq!(open().unwrap(), Offset(4));
-    damage(&disk, twin.batches[0].1.len() as u64 + 80);
+    damage(&disk, model.batches[0].1.len() as u64 + 80);
     let error = open().unwrap_err().to_string();
     assert!(error.ends_with("where it was durable: a checksum is wrong"), "{error}");
 }
@@ -93,8 +93,8 @@ fn a_removed_segment_that_came_back_is_removed_again() {
     for (recovery_point, is_damage) in [(30, false), (31, true)] {
         let disk = MemDisk::default();
         let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
-        let mut twin = Twin::default();
-        (0..20).for_each(|n| append(&mut log, &mut twin, 1, 100, n));
+        let mut model = Model::default();
+        (0..20).for_each(|n| append(&mut log, &mut model, 1, 100, n));
         let known = Known {
             recovery_point: Offset(recovery_point),
             log_start: Offset(30),
@@ -111,7 +111,7 @@ fn a_removed_segment_that_came_back_is_removed_again() {
     }
 }
 
-/// A client had deleted all records, and the file was emptied since: there were records behind them.
+/// A client deleted all records, and the file was later emptied. It may have held newer records too.
 #[test]
 fn an_empty_file_before_the_start_is_damage_where_it_was_durable() {
     for (recovery_point, is_damage) in [(29, false), (30, true)] {
@@ -134,21 +134,21 @@ fn an_empty_file_before_the_start_is_damage_where_it_was_durable() {
 fn epochs_that_the_page_cache_alone_has_are_written_again() {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
-    let mut twin = Twin::default();
-    append(&mut log, &mut twin, 1, 100, 0);
+    let mut model = Model::default();
+    append(&mut log, &mut model, 1, 100, 0);
     let set = log.checkpoint_set().unwrap();
     sync(&mut log, &disk, set);
-    twin.recovery_point = 1;
-    twin.epoch = 1;
+    model.recovery_point = 1;
+    model.epoch = 1;
     log.begin_epoch(LeaderEpoch(1));
-    append(&mut log, &mut twin, 1, 100, 1);
+    append(&mut log, &mut model, 1, 100, 1);
     // The file is written, and the process ends before it is synced.
     drop(log.checkpoint_set().unwrap());
-    let mut log = reopen(&disk, &mut twin, false);
+    let mut log = reopen(&disk, &mut model, false);
     let set = log.checkpoint_set().unwrap();
     sync(&mut log, &disk, set);
-    twin.recovery_point = 2;
-    let log = reopen(&disk.after_power_loss(), &mut twin, false);
+    model.recovery_point = 2;
+    let log = reopen(&disk.after_power_loss(), &mut model, false);
     assert_eq!((log.log_end(), log.epochs().latest()), (Offset(2), Some(LeaderEpoch(1))));
 }
 
@@ -157,9 +157,9 @@ fn what_a_clean_stop_left_goes_on_to_the_end_of_its_file() {
     for (cut_bytes, said) in
         [(1, "the file does not end with a whole batch"), (0, "the segment ends too early")]
     {
-        let (disk, twin) = four_batches(false);
+        let (disk, model) = four_batches(false);
         let (size, batch_bytes) =
-            (twin.batches.iter().map(|b| b.1.len() as u64).sum::<u64>(), twin.batches[3].1.len() as u64);
+            (model.batches.iter().map(|b| b.1.len() as u64).sum::<u64>(), model.batches[3].1.len() as u64);
         let open = || {
             let known =
                 Known { recovery_point: Offset(4), log_start: Offset(0), clean: true, cache_in_doubt: false };
@@ -176,12 +176,12 @@ fn what_a_clean_stop_left_goes_on_to_the_end_of_its_file() {
     }
 }
 
-/// Four batches in a log that was closed cleanly, and how it is opened again.
+/// Writes four batches and closes the log cleanly. Returns the disk and a function that reopens the log.
 fn closed_cleanly(config: LogConfig) -> (MemDisk, impl Fn(&MemDisk) -> Result<Log<MemDisk>, OpenError>) {
-    let (disk, mut twin) = (MemDisk::default(), Twin::default());
+    let (disk, mut model) = (MemDisk::default(), Model::default());
     let config = Arc::new(config);
     let mut log = Log::create(disk.clone(), DIR, config.clone(), Offset(0), NOW).unwrap();
-    (0..4).for_each(|n| append(&mut log, &mut twin, 1, 100, 500 + n));
+    (0..4).for_each(|n| append(&mut log, &mut model, 1, 100, 500 + n));
     log.finish();
     let set = log.checkpoint_set().unwrap();
     sync(&mut log, &disk, set);
@@ -202,7 +202,7 @@ fn a_copy_beside_a_segment_takes_nothing_from_the_log() {
     assert!(copies.iter().all(|name| found.iter().any(|there| there == name)), "{found:?}");
 }
 
-/// As after `rsync` without `--delete`, over the directory of a topic that was made again.
+/// This happens after `rsync` without `--delete` over the directory of a recreated topic.
 #[test]
 fn segments_behind_a_clean_end_are_moved_aside() {
     let (disk, open) = closed_cleanly(CONFIG);
@@ -214,41 +214,43 @@ fn segments_behind_a_clean_end_are_moved_aside() {
 }
 
 #[test]
-fn a_damaged_index_is_made_anew_from_its_segment() {
+fn a_corrupt_index_is_rebuilt() {
     let (disk, open) = closed_cleanly(CONFIG);
     let path = segment::path(DIR, Offset(0), "index");
     let read = || crate::env::disk::read_file(&disk, &path).unwrap().unwrap();
     let whole = read();
     let mut damaged = whole.clone();
-    *damaged.last_mut().expect("it has an entry") ^= 1;
+    *damaged.last_mut().expect("the index has an entry") ^= 1;
     let file = disk.open(&path, OpenMode::Existing).unwrap();
     drop(disk.submit(&file, 0, &mut vec![damaged.into()]));
     assert_eq!(open(&disk).unwrap().log_end(), Offset(4));
     assert_eq!(read(), whole);
 }
 
-/// A raised offset in an entry ended every start after a crash with a broken assertion.
+/// Regression test: an index entry with too high an offset failed an assertion at every startup after a crash.
 #[test]
 fn no_wrong_bit_in_an_index_keeps_a_log_from_opening_after_a_crash() {
     let config = Arc::new(LogConfig { segment_bytes: 100_000, ..CONFIG });
     let known = Known { recovery_point: Offset(12), ..Known::default() };
-    for (ending, bit) in ["index", "timeindex"].into_iter().flat_map(|e| (0..320).map(move |bit| (e, bit))) {
-        let (disk, mut twin) = (MemDisk::default(), Twin::default());
+    for (extension, bit) in ["index", "timeindex"].into_iter().flat_map(|e| (0..320).map(move |bit| (e, bit)))
+    {
+        let (disk, mut model) = (MemDisk::default(), Model::default());
         let mut log = Log::create(disk.clone(), DIR, config.clone(), Offset(0), NOW).unwrap();
-        (0..12).for_each(|n| append(&mut log, &mut twin, 1, 100, n));
+        (0..12).for_each(|n| append(&mut log, &mut model, 1, 100, n));
         let set = log.checkpoint_set().unwrap();
         sync(&mut log, &disk, set);
-        (12..15).for_each(|n| append(&mut log, &mut twin, 1, 100, n));
-        let path = segment::path(DIR, Offset(0), ending);
+        (12..15).for_each(|n| append(&mut log, &mut model, 1, 100, n));
+        let path = segment::path(DIR, Offset(0), extension);
         let mut bytes = crate::env::disk::read_file(&disk, &path).unwrap().unwrap();
         bytes[bit / 8] ^= 1 << (bit % 8);
         drop(disk.submit(&disk.open(&path, OpenMode::Existing).unwrap(), 0, &mut vec![bytes.into()]));
         let (log, report) = Log::open(disk.clone(), DIR, config.clone(), known, NOW).unwrap();
-        assert_eq!((log.log_end(), report.cut_bytes), (Offset(15), 0), "bit {bit} of the {ending}");
+        assert_eq!((log.log_end(), report.cut_bytes), (Offset(15), 0), "bit {bit} of the {extension}");
     }
 }
 
-/// A broker refused to start because its log seemed ahead of the metadata, and a controller's seemed the newest.
+/// Regression test: a corrupt epoch made a broker's log seem ahead of the metadata, so that it refused to start, and
+/// made a controller's log seem the most up to date.
 #[test]
 fn an_epoch_that_no_batch_has_is_not_believed() {
     let (disk, open) = closed_cleanly(CONFIG);
@@ -258,17 +260,17 @@ fn an_epoch_that_no_batch_has_is_not_believed() {
     assert_eq!(open(&disk).unwrap().epochs().latest(), right);
 }
 
-/// Readers skipped records, searches by time came late, and a start removed sound segments.
+/// Regression test: consumers skipped records, timestamp lookups overshot, and recovery removed intact segments.
 #[test]
 fn no_wrong_bit_of_an_offset_or_an_index_gives_a_wrong_answer() {
     let known = Known { recovery_point: Offset(48), clean: true, ..Known::default() };
     let config = Arc::new(LogConfig { segment_bytes: 1_500, ..CONFIG });
-    for (ending, bit) in
+    for (extension, bit) in
         ["log", "index", "timeindex"].into_iter().flat_map(|e| (0..400).map(move |bit| (e, bit)))
     {
-        let (disk, mut twin) = (MemDisk::default(), Twin::default());
+        let (disk, mut model) = (MemDisk::default(), Model::default());
         let mut log = Log::create(disk.clone(), DIR, config.clone(), Offset(0), NOW).unwrap();
-        (0..24).for_each(|n| append(&mut log, &mut twin, 2, 50, 1_000 + 10 * n));
+        (0..24).for_each(|n| append(&mut log, &mut model, 2, 50, 1_000 + 10 * n));
         log.finish();
         let set = log.checkpoint_set().unwrap();
         sync(&mut log, &disk, set);
@@ -286,24 +288,24 @@ fn no_wrong_bit_of_an_offset_or_an_index_gives_a_wrong_answer() {
         };
         let places: Vec<u64> = (0..48).map(|from| place(&log, from).unwrap()).collect();
         let (right, names) = (times(&log), disk.list(DIR).unwrap());
-        let path = segment::path(DIR, Offset(0), ending);
+        let path = segment::path(DIR, Offset(0), extension);
         let mut bytes = crate::env::disk::read_file(&disk, &path).unwrap().unwrap();
-        let batch = crate::record::batch::batches(&bytes).nth(bit / 8).filter(|_| ending == "log");
-        // Of a batch, the last byte of its offset.
-        let at = if ending == "log" { batch.map(|(at, _)| at + 7) } else { Some(bit / 8) };
+        let batch = crate::record::batch::batches(&bytes).nth(bit / 8).filter(|_| extension == "log");
+        // In a batch, corrupt the last byte of the base offset.
+        let at = if extension == "log" { batch.map(|(at, _)| at + 7) } else { Some(bit / 8) };
         let Some(byte) = at.and_then(|at| bytes.get_mut(at)) else { continue };
         *byte ^= 1 << (bit % 8);
         drop(disk.submit(&disk.open(&path, OpenMode::Existing).unwrap(), 0, &mut vec![bytes.into()]));
         let opened = Log::open(disk.clone(), DIR, config.clone(), known, NOW);
-        assert_eq!(disk.list(DIR).unwrap(), names, "bit {bit} of the {ending}");
+        assert_eq!(disk.list(DIR).unwrap(), names, "bit {bit} of the {extension}");
         let Ok((log, _)) = opened else { continue };
         for (from, right) in (0..).zip(places) {
             assert!(
                 place(&log, from).ok().is_none_or(|at| at == right),
-                "bit {bit} of the {ending}: offset {from}"
+                "bit {bit} of the {extension}: offset {from}"
             );
         }
-        if ending == "index" {
+        if extension == "index" {
             assert!(
                 times(&log).iter().zip(&right).all(|(found, right)| found.is_none() || found == right),
                 "bit {bit}"
@@ -313,7 +315,7 @@ fn no_wrong_bit_of_an_offset_or_an_index_gives_a_wrong_answer() {
 }
 
 #[test]
-fn a_missing_time_index_is_made_anew_from_its_segment() {
+fn a_missing_time_index_is_rebuilt() {
     let (disk, open) = closed_cleanly(CONFIG);
     let path = segment::path(DIR, Offset(0), "timeindex");
     let read = || crate::env::disk::read_file(&disk, &path).unwrap();
@@ -323,7 +325,7 @@ fn a_missing_time_index_is_made_anew_from_its_segment() {
     assert_eq!(read(), whole);
 }
 
-/// A segment of records without timestamps has an empty time index too, so that none is rebuilt at each start.
+/// An empty time index is not rebuilt at startup, because it is normal for records without timestamps.
 #[test]
 fn an_emptied_time_index_makes_no_record_old() {
     let (disk, open) = closed_cleanly(LogConfig { retention_ms: Some(1_000), ..CONFIG });

@@ -9,7 +9,7 @@ impl Bench {
         self.log.compact(self.log.log_end(), &rules)
     }
 
-    /// Seals all that was written, and compacts it after the time of tombstones.
+    /// Advances the clock past `delete.retention.ms`, seals the existing records and compacts them.
     fn compact_later(&mut self, keys: usize) {
         self.now += 2 * COMPACTED.delete_retention_ms;
         (0..20).for_each(|_| self.write(&[(11, 1)], Codec::None, false));
@@ -17,7 +17,7 @@ impl Bench {
         self.compact(keys, None);
     }
 
-    /// The values of a key that the log has.
+    /// Returns all values of `key` that remain in the log.
     fn values(&self, key: &[u8]) -> Vec<Option<Vec<u8>>> {
         let mut values = Vec::new();
         for segment in self.log.segments.iter().filter(|segment| 0 < segment.size) {
@@ -60,10 +60,10 @@ fn any_of_the_three_renames_may_survive_a_power_loss() {
     for kept in 0..8 {
         let mut bench = overwritten();
         let new = first_replacement(&mut bench.begin()).unwrap();
-        for (_, ending) in
+        for (_, extension) in
             ["index", "timeindex", "log"].iter().enumerate().filter(|(at, _)| kept >> at & 1 == 1)
         {
-            let path = segment::path(DIR, Offset(0), ending);
+            let path = segment::path(DIR, Offset(0), extension);
             bench.disk.rename(&format!("{path}{CLEANED}"), &path).unwrap();
         }
         assert!(ready(&mut bench.disk.sync(&new.files, &[DIR])).unwrap().is_ok());
