@@ -80,9 +80,9 @@ pub enum DecodeError {
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            DecodeError::Truncated => write!(f, "the bytes end inside a field"),
-            DecodeError::Length(length) => write!(f, "a length of {length} does not fit"),
-            DecodeError::TooMany(count) => write!(f, "{count} elements are more than the limit"),
+            DecodeError::Truncated => write!(f, "the input ends in the middle of a field"),
+            DecodeError::Length(length) => write!(f, "invalid length {length}"),
+            DecodeError::TooMany(count) => write!(f, "{count} elements exceed the limit"),
             DecodeError::Varint => write!(f, "a variable-length integer has too many bytes"),
             DecodeError::Utf8 => write!(f, "a string is not UTF-8"),
         }

@@ -40,7 +40,7 @@ where
         match step().await {
             Err(e) if matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted) => {
                 if !std::mem::replace(&mut is_said, true) {
-                    tracing::error!("{doing} failed: {e}; the start goes on once there is room");
+                    tracing::error!("{doing} failed: {e}; startup continues when disk space is freed");
                 }
             }
             result => return result.map_err(|e| StartError::disk(doing, e)),
@@ -78,17 +78,25 @@ impl fmt::Display for StartError {
             StartError::Failed { doing, source }
                 if source.kind() == io::ErrorKind::PermissionDenied && source.raw_os_error().is_some() =>
             {
-                write!(f, "{doing} failed: {source}: give all files in log.dirs to this user with chown -R")
+                write!(
+                    f,
+                    "{doing} failed: {source}: make this user the owner of all files in log.dirs \
+                     with chown -R"
+                )
             }
             StartError::Failed { doing, source }
                 if source.kind() == io::ErrorKind::AddrInUse && doing.contains(HTTP_LISTENER) =>
             {
-                write!(f, "{doing} failed: {source}: give another port, or none with --set {HTTP_LISTENER}=")
+                write!(
+                    f,
+                    "{doing} failed: {source}: use another port, or disable the listener with --set \
+                     {HTTP_LISTENER}="
+                )
             }
             StartError::Failed { doing, source } if source.kind() == io::ErrorKind::AddrInUse => write!(
                 f,
-                "{doing} failed: {source}: stop what uses the port, or give another one, as with \
-                 --set listeners=PLAINTEXT://127.0.0.1:9192"
+                "{doing} failed: {source}: stop the process using the port, or use another one, for \
+                 example with --set listeners=PLAINTEXT://127.0.0.1:9192"
             ),
             StartError::Failed { doing, source } => write!(f, "{doing} failed: {source}"),
         }

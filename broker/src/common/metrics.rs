@@ -67,7 +67,7 @@ impl Refusal {
                 ": clients need the protocol of Kafka 2.1 or later; remove a fixed API version"
             }
             Refusal::UnknownApi => {
-                ": the client wants SASL or another missing feature, or asks a port of the wrong kind"
+                ": the client needs SASL or another unsupported feature, or connected to the wrong listener"
             }
             _ => "",
         }
@@ -129,12 +129,12 @@ impl Requests {
         let durations = Family::new_with_constructor(
             (|| Histogram::new(exponential_buckets(0.0005, 4.0, 8))) as fn() -> _,
         );
-        let help = "Time from the arrival of a request to its answer";
+        let help = "Time from receiving a request to its response";
         registry.register_with_unit("request_duration", help, Unit::Seconds, durations.clone());
         let phases = Family::new_with_constructor(latencies as fn() -> _);
         registry.register_with_unit(
             "request_phase",
-            "Time of sampled requests in each phase",
+            "Time that sampled requests spend in each phase",
             Unit::Seconds,
             phases.clone(),
         );
@@ -256,17 +256,17 @@ impl Metrics {
     pub(crate) fn new(disk: &DiskTimes) -> Metrics {
         let mut registry = Registry::with_prefix("ottla");
         let refused = Family::<RefusalLabels, Counter>::default();
-        registry.register("refused", "What peers sent and the broker refused", refused.clone());
+        registry.register("refused", "Input from peers that the broker rejected", refused.clone());
         let requests = Requests::new(&mut registry);
         registry.register_with_unit(
             "disk_write",
-            "Time of sampled writes to the page cache",
+            "Duration of sampled writes to the page cache",
             Unit::Seconds,
             disk.write.clone(),
         );
         registry.register_with_unit(
             "disk_sync",
-            "Time of a sync of all logs that wait",
+            "Time to sync all logs with pending writes",
             Unit::Seconds,
             disk.sync.clone(),
         );
@@ -276,9 +276,9 @@ impl Metrics {
             gauge
         };
         let connections = gauge("connections", "Open connections");
-        let partitions = gauge("partitions", "Partitions that this broker holds");
+        let partitions = gauge("partitions", "Partition replicas on this broker");
         let partitions_offline = gauge("partitions_offline", "Partitions whose log is offline");
-        let compactions_due = gauge("compactions_due", "Logs that wait for their compaction, or are in it");
+        let compactions_due = gauge("compactions_due", "Logs waiting for or undergoing compaction");
         let compactions_failing = gauge("compactions_failing", "Logs whose last compaction has failed");
         Metrics {
             registry,

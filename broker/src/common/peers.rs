@@ -252,6 +252,6 @@ mod tests {
             }
             peers.close();
         });
-        assert!(!server.join().expect("it serves"), "there was another connection");
+        assert!(!server.join().expect("it serves"), "the connection was replaced");
     }
 }

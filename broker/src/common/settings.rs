@@ -219,7 +219,7 @@ impl Settings {
     pub(crate) fn changed(&self, changes: [BTreeMap<String, String>; 2]) -> Settings {
         let (config, mistakes) = self.given.changed(&changes);
         for mistake in mistakes {
-            tracing::warn!("a setting that was given at run time does not count: {mistake}");
+            tracing::warn!("ignoring a dynamic setting: {mistake}");
         }
         Settings::of(self.given.clone(), Arc::new(config), changes)
     }

@@ -72,8 +72,8 @@ fn check_protocol(config: &BrokerConfig, setting: &str, item: &str, name: &str) 
     let protocol = match given {
         Some((_, protocol)) if !is_same(protocol, "PLAINTEXT") => {
             return refused(format!(
-                "{setting}: '{item}' names a listener to which listener.security.protocol.map gives the protocol {protocol}: only \
-                 PLAINTEXT works yet"
+                "{setting}: '{item}' names a listener that listener.security.protocol.map maps to \
+                 {protocol}: only PLAINTEXT is supported"
             ));
         }
         Some((_, protocol)) => protocol,
@@ -82,7 +82,8 @@ fn check_protocol(config: &BrokerConfig, setting: &str, item: &str, name: &str) 
         None if config.given("listener.security.protocol.map").is_none() => "PLAINTEXT",
         None => {
             return refused(format!(
-                "listener.security.protocol.map: it does not name {name}, which {setting} has: add {name}:PLAINTEXT"
+                "listener.security.protocol.map: no entry for {name}, which {setting} uses: add \
+                 {name}:PLAINTEXT"
             ));
         }
     };
@@ -90,7 +91,7 @@ fn check_protocol(config: &BrokerConfig, setting: &str, item: &str, name: &str) 
         return Ok(());
     }
     refused(format!(
-        "{setting}: '{item}' names a listener of security protocol {protocol}: only PLAINTEXT works yet"
+        "{setting}: '{item}' names a listener with security protocol {protocol}: only PLAINTEXT is supported"
     ))
 }
 
@@ -165,9 +166,9 @@ fn parse_bootstrap(config: &BrokerConfig) -> Result<Vec<String>, StartError> {
 /// `broker.id` is the old name of `node.id`.
 fn check_ids(config: &BrokerConfig) -> Result<(), StartError> {
     match (config.given("node.id"), config.given("broker.id")) {
-        (None, Some(id)) if id.starts_with('-') => refused(
-            "broker.id: there is no ZooKeeper to choose one: give each node a number of its own in node.id",
-        ),
+        (None, Some(id)) if id.starts_with('-') => {
+            refused("broker.id: there is no ZooKeeper to choose one: set a unique node.id on each node")
+        }
         (Some(node), Some(broker)) if node != broker => {
             refused(format!("node.id: it is {node}, and broker.id is {broker}: remove broker.id"))
         }
@@ -210,7 +211,7 @@ fn check_quorum_ports(listeners: &[ListenerSpec], setting: &str, named: &[String
         listeners.iter().partition(|l| l.listener_type == ListenerType::Controllers);
     match (others.into_iter().find(is_named), controllers.first()) {
         (Some(wrong), Some(right)) if 1 < named.len() && !is_named(right) => refused(format!(
-            "{setting}: {} is this node's listener {}: give the ports of the listener {}, here {}",
+            "{setting}: {} is this node's listener {}: use the ports of listener {}, here {}",
             address(&wrong.host, wrong.port),
             wrong.name,
             right.name,
@@ -252,7 +253,8 @@ fn own_controller(
         Some((listener, host, port)) => Ok(vec![VoterEndpoint { listener, host, port }]),
         None if !named.is_empty() => Ok(named),
         None if is_bound_to_all(&spec.host) => refused(format!(
-            "advertised.listeners: give the address at which other nodes reach {}, as the listener is bound to all",
+            "advertised.listeners: specify the address at which other nodes reach {}, as the listener is \
+             bound to all interfaces",
             spec.name
         )),
         None => {
@@ -271,7 +273,7 @@ fn check_votes(topology: &Topology) -> Result<(), StartError> {
             if is_controller { "is not in" } else { "is in" },
             if is_controller { "has" } else { "lacks" },
             if is_controller {
-                ", or give controller.quorum.bootstrap.servers instead, and add it later"
+                ", or use controller.quorum.bootstrap.servers instead, and add it later"
             } else {
                 ""
             },
@@ -279,8 +281,8 @@ fn check_votes(topology: &Topology) -> Result<(), StartError> {
     }
     if topology.is_standalone && !is_controller {
         return refused(
-            "controller.quorum.bootstrap.servers: a node that is no controller needs some, or controller.quorum.voters: \
-             give them",
+            "controller.quorum.bootstrap.servers: a broker-only node needs this setting or \
+             controller.quorum.voters",
         );
     }
     Ok(())
@@ -294,11 +296,13 @@ fn check_controller_listener(config: &BrokerConfig, topology: &Topology) -> Resu
     let names = config.list("controller.listener.names").join(",");
     refused(if topology.is_controller {
         format!(
-            "listeners: a controller needs one that controller.listener.names ({names}) names, as CONTROLLER://host:9093"
+            "listeners: a controller needs a listener named in controller.listener.names ({names}), such \
+             as CONTROLLER://host:9093"
         )
     } else {
         format!(
-            "listeners: a node that is no controller has none that controller.listener.names ({names}) names"
+            "listeners: a broker-only node must not have a listener named in controller.listener.names \
+             ({names})"
         )
     })
 }
@@ -335,12 +339,12 @@ impl Topology {
         let has_id = mistakes.take(check_ids(config)).is_some();
         mistakes.take(check_ports(parsed.as_deref().unwrap_or_default()));
         if !is_broker && !is_controller {
-            mistakes.take(refused::<()>("process.roles: give broker, controller, or both"))?;
+            mistakes.take(refused::<()>("process.roles: use broker, controller, or both"))?;
         }
         let (voters, parsed, bootstrap) = (voters?, parsed?, bootstrap?);
         if parsed.is_empty() {
             mistakes.take(refused::<()>(
-                "listeners: give at least one listener, as PLAINTEXT://127.0.0.1:9092",
+                "listeners: specify at least one listener, such as PLAINTEXT://127.0.0.1:9092",
             ))?;
         }
 
@@ -418,14 +422,16 @@ impl Topology {
             let (host, port) = match advertised.iter().find(|(name, ..)| is_same(name, &spec.name)) {
                 Some((_, host, _)) if is_bound_to_all(host) => {
                     return refused(format!(
-                        "advertised.listeners: no client can connect to '{host}': give an address that all clients reach"
+                        "advertised.listeners: no client can connect to '{host}': use an address that all \
+                         clients reach"
                     ));
                 }
                 Some((_, host, port)) => (host.clone(), *port),
                 None if is_bound_to_all(&spec.host) => {
                     return refused(format!(
-                        "advertised.listeners: give the address that clients shall use, as the listener {} is bound to all. \
-                         The host's name serves instead only if it resolves",
+                        "advertised.listeners: specify the address that clients should use, as the \
+                         listener {} is bound to all interfaces. The host name is used as a default only \
+                         if it resolves",
                         spec.name
                     ));
                 }
@@ -443,7 +449,7 @@ impl Topology {
         for (name, ..) in &advertised {
             if !self.listeners.iter().any(|listener| is_same(&listener.name, name)) {
                 mistakes.take(refused::<()>(format!(
-                    "advertised.listeners: listeners has none of the name {name}"
+                    "advertised.listeners: listeners has no listener named {name}"
                 )));
             }
         }

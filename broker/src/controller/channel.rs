@@ -141,7 +141,7 @@ impl<E: Env> Channel<E> {
         request: &Q,
         purpose: ConnectionPurpose,
     ) -> Result<A, ClientError> {
-        let not_known = || ClientError::Broker(ErrorCode::NotController, "nobody leads the quorum".into());
+        let not_known = || ClientError::Broker(ErrorCode::NotController, "the quorum has no leader".into());
         let address = self.quorum.leader_address().ok_or_else(not_known)?;
         self.peers.ask(&address, purpose, key, request, WITHIN).await
     }

@@ -37,8 +37,8 @@ impl<E: Env> Channel<E> {
             let is_silent = reach.controller_heard_at.load(Ordering::Relaxed) == heard_at.0;
             if is_deposed && is_silent && !reach.is_deposed.swap(true, Ordering::Relaxed) {
                 tracing::warn!(
-                    "the controller has not answered for {} s, and other brokers say that this one is fenced: clients are \
-                     sent to the new leaders until the controller is reached again",
+                    "the controller has not responded for {} s, and other brokers report that this one is \
+                     fenced: clients are sent to the new leaders until the controller is reached again",
                     session.as_secs()
                 );
             }

@@ -98,7 +98,7 @@ impl<E: Env> Controller<E> {
         decided.await?.map_err(|Refusal { code, message }| {
             // A broker that is to ask again does, many times a second.
             if code != ErrorCode::RequestTimedOut {
-                tracing::warn!("a broker is refused: {message}");
+                tracing::warn!("broker registration rejected: {message}");
             }
             code
         })

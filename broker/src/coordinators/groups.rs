@@ -212,7 +212,7 @@ impl<E: Env> Groups<E> {
                 self.common.env.yield_now().await;
             }
             if let Err(why) = driver.ask(Request::TopicDeleted(topic.clone(), Some(id))).await {
-                tracing::debug!("offsets of {topic}, which was deleted, stay until they expire: {why}");
+                tracing::debug!("offsets of deleted topic {topic} remain until they expire: {why}");
             }
         }
     }
@@ -224,7 +224,7 @@ async fn forget_deleted<E: Env>(replicas: Arc<ReplicaManager<E>>, driver: Arc<Gr
     let topics = driver.look(GroupCoordinator::committed_topics).unwrap_or_default();
     for topic in topics.into_iter().filter(|topic| replicas.partition_count(topic) == 0) {
         if let Err(why) = driver.ask(Request::TopicDeleted(topic.clone(), None)).await {
-            tracing::debug!("offsets of {topic}, which was deleted, stay until they expire: {why}");
+            tracing::debug!("offsets of deleted topic {topic} remain until they expire: {why}");
         }
     }
 }

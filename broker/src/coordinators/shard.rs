@@ -130,8 +130,8 @@ fn is_of_transaction(code: ErrorCode) -> bool {
 impl fmt::Display for Unanswered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Unanswered::Loading => "the coordinator still reads its log",
-            Unanswered::Moved => "another broker has the coordinator",
+            Unanswered::Loading => "the coordinator is still loading",
+            Unanswered::Moved => "another broker is the coordinator",
             Unanswered::TooFewInSync => {
                 "too few replicas of the coordinator's log are in sync, or its disk is full"
             }
@@ -353,7 +353,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             }
             Err(code) => {
                 tracing::error!(
-                    "{}-{}: what was decided cannot be appended: {code}; the coordinator ends",
+                    "{}-{}: cannot append the coordinator's records: {code}; unloading the coordinator",
                     self.partition.topic,
                     self.partition.index
                 );
@@ -512,7 +512,7 @@ fn replay_batch<S: Shard>(shard: &mut S, batch: &[u8]) -> Result<(), String>
 where
     S::Record: LogRecord,
 {
-    let view = BatchView::new(batch).ok_or("a batch is cut off")?;
+    let view = BatchView::new(batch).ok_or("a batch is truncated")?;
     if view.is_control() {
         if let Some((producer, marker)) = view.producer_id().zip(Marker::of(&view)) {
             shard.transaction_ended(producer, marker.is_committed);
@@ -521,7 +521,7 @@ where
     }
     let within = view.producer_id().filter(|_| view.is_transactional());
     if view.codec() != Some(Codec::None) {
-        return Err("a batch is compressed, which no broker of this kind does here".into());
+        return Err("a batch is compressed, which Ottla's coordinators never do".into());
     }
     for record in records(view.payload()) {
         if let Some(record) = S::Record::decode(record.key, record.value)? {

@@ -29,8 +29,8 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         let count = wanted.min(expected.max(copies));
         if count < wanted && !is_alone {
             let why = format!(
-                "{name} gets {count} copies, as many as there are brokers: once there are more, give it {wanted} with `ottla \
-                 reassign move`, or what it remembers of every {} is gone with a broker",
+                "{name} gets {count} replicas, one per broker: after adding brokers, raise that to \
+                 {wanted} with `ottla reassign move`, or losing a broker can lose the state of every {}",
                 topic.serves
             );
             self.common.metrics.warn_once(&why, self.common.env.now());
@@ -75,7 +75,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
                 let why = match refusal.code {
                     ErrorCode::InvalidReplicationFactor => {
                         let why = format!(
-                            "no {} can be used before {name} can be created: {} See {}",
+                            "no {} can be used until {name} can be created: {} See {}",
                             topic.serves, refusal.message, topic.copies_setting
                         );
                         *self.unmade.lock().expect(NO_PANIC) = Some(why.clone());

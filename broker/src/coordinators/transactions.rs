@@ -175,7 +175,7 @@ impl<E: Env> Transactions<E> {
         if !self.common.channel.quorum.image().is_finalized()
             && let Err(why) = self.common.channel.finalize().await
         {
-            let why = format!("Transactions begin once all nodes are upgraded. {why}");
+            let why = format!("Transactions are available once all nodes are upgraded. {why}");
             self.common.metrics.warn_once(&why, self.common.env.now());
             return Err(why);
         }

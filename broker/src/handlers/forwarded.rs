@@ -53,8 +53,8 @@ use crate::{
 const FORWARD_MAX: Duration = Duration::from_secs(10);
 /// The same for a question about the quorum: that no controller leads is an answer to it.
 const DESCRIBE_MAX: Duration = Duration::from_secs(4);
-const DELETED_OR_NOT: &str = "The controller has not answered in time: the topics may be deleted. List them before you \
-                              try again.";
+const DELETED_OR_NOT: &str = "The controller did not respond in time: the topics may have been deleted. \
+     List them before you try again.";
 const FORWARD_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The parts of a broker that pass a request on.
@@ -121,14 +121,14 @@ impl<E: Env> Forwarder<'_, E> {
         }
         let client = &request.header.client_id;
         tracing::warn!(
-            "{:?} of the client {:?} is refused: no controller was reached for {patience:?}",
+            "{:?} from client {:?} failed: no controller was reachable for {patience:?}",
             request.key,
             client.as_deref().unwrap_or_default()
         );
         let silence = self.quorum.silence().unwrap_or_default().max(patience);
         let why = format!(
-            "Broker {} has reached no controller for {} s: ask another broker, or look whether a majority of the \
-             controllers is up.",
+            "Broker {} could not reach a controller for {} s: try another broker, or check that a majority \
+             of the controllers is up.",
             self.node,
             silence.as_secs()
         );

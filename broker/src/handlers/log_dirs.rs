@@ -86,7 +86,7 @@ impl<E: Env> LogDirApis<'_, E> {
                 result.usable_bytes = if is_full { 0 } else { bytes(volume.free_bytes) };
             }
             Err(e) => {
-                tracing::warn!("the file system of the log directory cannot be asked for its room: {e}");
+                tracing::warn!("cannot read the free space of the log directory: {e}");
                 result.error_code = ErrorCode::KafkaStorageError.code();
             }
         }

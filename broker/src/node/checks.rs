@@ -28,7 +28,7 @@ pub(crate) fn check(
     let dir = match &dirs[..] {
         [dir] => Ok(dir.clone()),
         _ => Err(StartError::Refused(format!(
-            "log.dirs: {} directories are given; this release keeps its logs in one",
+            "log.dirs: {} directories are given; this release supports only one",
             dirs.len()
         ))),
     };
@@ -50,7 +50,8 @@ fn check_groups(config: &BrokerConfig) -> Result<(), StartError> {
     let policy = config.get("group.consumer.migration.policy").unwrap_or_default();
     if Migration::of(policy).is_none() {
         return Err(StartError::Refused(format!(
-            "group.consumer.migration.policy: '{policy}' is none: give bidirectional, upgrade, downgrade or disabled"
+            "group.consumer.migration.policy: '{policy}' is invalid: use bidirectional, upgrade, downgrade \
+             or disabled"
         )));
     }
     let [min, max, session] = ["min.session", "max.session", "session"]
@@ -72,7 +73,8 @@ fn check_session(config: &BrokerConfig) -> Result<(), StartError> {
         return Ok(());
     }
     Err(StartError::Refused(format!(
-        "broker.session.timeout.ms: {session} is not above broker.heartbeat.interval.ms, {interval}: brokers would lose their \
-         partitions between two heartbeats. Give several times as much"
+        "broker.session.timeout.ms: {session} is not above broker.heartbeat.interval.ms, {interval}: \
+         brokers would lose their partitions between two heartbeats. Set the timeout to several times the \
+         interval"
     )))
 }

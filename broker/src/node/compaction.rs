@@ -107,7 +107,8 @@ impl<E: Env> Cleaner<E> {
             return;
         }
         if !self.quorum.image().is_finalized() {
-            let why = "no log is compacted before the upgrade has ended: run `ottla cluster finalize` (docs/operations/upgrade.md)";
+            let why = "compaction is disabled until the upgrade is finalized: run `ottla cluster finalize` \
+                 (docs/operations/upgrade.md)";
             return self.metrics.warn_once(why, self.env.now());
         }
         due.sort_by(|(a, _), (b, _)| b.total_cmp(a));
@@ -193,7 +194,7 @@ impl<E: Env> Cleaner<E> {
         let (topic, index) = (&partition.topic, partition.index);
         tracing::info!(target: "ottla::compaction", "{topic}-{index}: compacting {before} bytes");
         let gives_up = || {
-            tracing::info!(target: "ottla::compaction", "{topic}-{index}: the compaction ends early: the log or its policy has changed");
+            tracing::info!(target: "ottla::compaction", "{topic}-{index}: compaction stopped early: the log or its policy has changed");
             Ok(())
         };
         let mut pieces = Pieces { due: self.env.now(), fastest: PIECE_MAX };

@@ -57,7 +57,7 @@ impl<E: Env> Broker<E> {
         identity.in_doubt = in_doubt;
         // A broker that is registered already only adds what it doubts.
         if let Err(e) = self.register(identity).await {
-            tracing::error!("the controller cannot be told of damaged copies: {e}");
+            tracing::error!("cannot report damaged replicas to the controller: {e}");
         }
     }
 }

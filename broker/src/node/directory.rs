@@ -84,12 +84,12 @@ pub(crate) fn given_cluster(config: &BrokerConfig) -> Option<ClusterId> {
 pub(crate) fn check_path(dir: &str) -> Result<(), StartError> {
     if dir.contains("${") || dir.contains("{{") {
         return Err(StartError::Refused(format!(
-            "log.dirs: {dir} has a variable that nobody has replaced: write the whole path"
+            "log.dirs: {dir} contains an unexpanded variable: use the full path"
         )));
     }
     if let Some((path, _)) = dir.split_once(" #") {
         return Err(StartError::Refused(format!(
-            "log.dirs: the comment behind {path} is a part of the path: write it on a line of its own"
+            "log.dirs: the comment after {path} becomes part of the path: put it on its own line"
         )));
     }
     if dir
@@ -97,13 +97,14 @@ pub(crate) fn check_path(dir: &str) -> Result<(), StartError> {
         .is_some_and(|(drive, _)| drive.len() == 1 && drive.starts_with(char::is_alphabetic))
     {
         return Err(StartError::Refused(format!(
-            "log.dirs: {dir} is a path of Windows: give one of this machine, such as /var/lib/ottla"
+            "log.dirs: {dir} is a Windows path: use a local path, such as /var/lib/ottla"
         )));
     }
     match ["~", "\"", "'"].into_iter().find(|sign| dir.starts_with(sign)) {
         None => Ok(()),
         Some(sign) => Err(StartError::Refused(format!(
-            "log.dirs: {dir} begins with {sign}, which only a shell understands: write the whole path, without quotes"
+            "log.dirs: {dir} begins with {sign}, which only a shell understands: use the full path, \
+             without quotes"
         ))),
     }
 }
@@ -130,25 +131,27 @@ pub(crate) fn find_directory<D: Disk>(
             let is_ottlas = names.contains(&directory(METADATA_TOPIC, PartitionIndex(0)));
             return Err(StartError::Refused(if is_ottlas && topology.is_standalone {
                 format!(
-                    "log.dirs: {dir} has lost its {META_FILE}. Write that file with the lines 'version=1' and 'node.id={node}', \
-                     and run `ottla restore --dir {dir}`"
+                    "log.dirs: {dir} is missing its {META_FILE}. Write that file with the lines \
+                     'version=1' and 'node.id={node}', and run `ottla restore --dir {dir}`"
                 )
             } else if is_ottlas {
                 format!(
-                    "log.dirs: {dir} has lost its {META_FILE}. Take the file from a backup, or begin with an empty directory: see \
-                     'Replace a disk' in docs/operations/cluster.md. Keep this one: it may have the only copy of a partition"
+                    "log.dirs: {dir} is missing its {META_FILE}. Restore the file from a backup, or start \
+                     with an empty directory: see 'Replace a disk' in docs/operations/cluster.md. Keep \
+                     this one: it may have the only replica of a partition"
                 )
             } else {
                 format!(
-                    "log.dirs: {dir} is neither empty nor Ottla's (it has no {META_FILE}): give another directory"
+                    "log.dirs: {dir} is neither empty nor Ottla's (it has no {META_FILE}): use another \
+                     directory"
                 )
             }));
         }
         check_path(dir)?;
         if !config.boolean(FORMAT_SETTING) {
             return Err(StartError::Refused(format!(
-                "log.dirs: {dir} is {}, and {FORMAT_SETTING}=false forbids to format it: mount the disk that has this \
-                 node's data, or give {FORMAT_SETTING}=true to begin with no data",
+                "log.dirs: {dir} is {}, and {FORMAT_SETTING}=false forbids formatting it: mount the disk \
+                 that has this node's data, or use {FORMAT_SETTING}=true to start with no data",
                 if names.is_empty() { "missing or empty" } else { "empty" }
             )));
         }
@@ -156,7 +159,8 @@ pub(crate) fn find_directory<D: Disk>(
     };
     let damaged = || {
         StartError::Refused(format!(
-            "{dir}/{META_FILE} is damaged: restore it. Without a backup, remove it: the next start tells how to go on"
+            "{dir}/{META_FILE} is damaged: restore it. Without a backup, remove it: the next start \
+             explains how to proceed"
         ))
     };
     let text = String::from_utf8(found).map_err(|_| damaged())?;
@@ -197,7 +201,7 @@ pub(crate) fn find_directory<D: Disk>(
     }
     if is_other {
         return Err(StartError::Refused(format!(
-            "node.id: {dir} belongs to node {}, not {node}: give node.id={0} or another directory in log.dirs",
+            "node.id: {dir} belongs to node {}, not {node}: use node.id={0} or another directory in log.dirs",
             value("node.id")?
         )));
     }
@@ -206,7 +210,8 @@ pub(crate) fn find_directory<D: Disk>(
         && own != given
     {
         return Err(StartError::Refused(format!(
-            "cluster.id: {dir} belongs to cluster {own}, not {given}: give cluster.id={own}, none, or another directory"
+            "cluster.id: {dir} belongs to cluster {own}, not {given}: use cluster.id={own}, none, or \
+             another directory"
         )));
     }
     let id = value("directory.id")?.parse().map_err(|()| damaged())?;
@@ -219,11 +224,11 @@ pub(crate) fn find_directory<D: Disk>(
     {
         let way_out = match topology.is_standalone {
             true => format!(
-                "restore that from a backup, and make the others agree with it with `ottla restore --dir {dir}`; or give an empty \
-                 directory"
+                "restore that from a backup, and make the others agree with it with `ottla restore --dir \
+                 {dir}`; or use an empty directory"
             ),
             // `ottla restore` would make a cluster of its own of it.
-            false => "give an empty directory, and keep this one: it may have the only copy of a partition"
+            false => "use an empty directory, and keep this one: it may have the only replica of a partition"
                 .to_owned(),
         };
         return Err(StartError::Refused(format!(
@@ -269,16 +274,17 @@ pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str)
         && OF_SEVERAL.iter().any(is_several)
     {
         return Err(StartError::Refused(format!(
-            "{empty}: the list is empty, so this node would begin a cluster of its own: name the controllers, or remove the setting"
+            "{empty}: the list is empty, so this node would form its own cluster: list the controllers, or \
+             remove the setting"
         )));
     }
     if !topology.is_standalone || hosts.is_empty() || is_alone {
         return Ok(());
     }
     Err(StartError::Refused(format!(
-        "{ZOOKEEPER}: there is no ZooKeeper, and without it this node would begin a cluster of its own in {dir}. Let the nodes \
-         of one cluster find each other by controller.quorum.bootstrap.servers and a CONTROLLER listener ('Start a cluster' \
-         in docs/operations/cluster.md); for a node alone, remove {ZOOKEEPER}"
+        "{ZOOKEEPER}: there is no ZooKeeper, and without it this node would form its own cluster in {dir}. \
+         Connect the nodes of a cluster with controller.quorum.bootstrap.servers and a CONTROLLER listener \
+         ('Start a cluster' in docs/operations/cluster.md); for a single node, remove {ZOOKEEPER}"
     )))
 }
 
@@ -317,7 +323,7 @@ fn sign_of_kafka<D: Disk>(
         Some(meta_properties(cluster.as_ref(), founder_of(values), NodeId(node), id))
     };
     let is_ottlas = has_voted || printed().as_deref() == Some(text);
-    Ok((!is_ottlas).then_some("its meta.properties is Kafka's, and it has no metadata of Ottla's"))
+    Ok((!is_ottlas).then_some("its meta.properties is Kafka's, and it has no Ottla metadata"))
 }
 
 /// Makes an empty directory this node's. A node of a cluster writes the cluster's id down when it has joined.
@@ -358,7 +364,8 @@ pub(crate) async fn adopt_restored<E: Env>(
         missing_in_restored(disk).map_err(|e| StartError::disk("reading the restored directory", e))?;
     if let Some(name) = missing {
         return Err(StartError::Refused(format!(
-            "log.dirs: the restored directory lacks {name}: wait until it is copied whole, or copy it again"
+            "log.dirs: the restored directory lacks {name}: wait until the copy is complete, or copy it \
+             again"
         )));
     }
     original::mark_durably(disk).await?;

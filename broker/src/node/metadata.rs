@@ -156,8 +156,8 @@ impl<E: Env> Broker<E> {
             let node = if own.contains_key(name) { format!("--node {} ", self.node) } else { String::new() };
             match settings.config.given(name).filter(|_| is_first) {
                 Some(given) => tracing::warn!(
-                    "{name} is {value}, as it was set while a broker ran, and not {given}, as this broker was started with: \
-                     `ottla cluster alter {node}--delete-config {name}` takes that back"
+                    "{name} is {value}, a dynamic setting that overrides the startup value {given}: remove \
+                     it with `ottla cluster alter {node}--delete-config {name}`"
                 ),
                 None => tracing::info!("{name} is {value} from now on{effect}"),
             }
@@ -192,10 +192,9 @@ impl<E: Env> Broker<E> {
                 *count += 1;
             }
         }
-        for ((count, first), what) in [
-            (led, "this broker leads partitions that it did not lead"),
-            (in_sync, "other replicas are in sync"),
-        ] {
+        for ((count, first), what) in
+            [(led, "this broker became the leader of partitions"), (in_sync, "the in-sync replicas changed")]
+        {
             if 0 < count {
                 tracing::info!(count, "{what}: {first}");
             }

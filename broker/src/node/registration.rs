@@ -90,21 +90,24 @@ impl<E: Env> Broker<E> {
                 // A node that has never been in a cluster has no id to differ by.
                 Err(ErrorCode::InconsistentClusterId) if self.quorum.cluster_id().is_none() => {
                     return Err(StartError::Refused(
-                        "controller.quorum.voters or .bootstrap.servers: the controllers there refuse this node, as those of \
-                         Apache Kafka do: name Ottla's own ('Move from Apache Kafka' in docs/operations/migration.md)"
+                        "controller.quorum.voters or .bootstrap.servers: the controllers there reject this \
+                         node, as Apache Kafka's would: list Ottla controllers ('Move from Apache Kafka' \
+                         in docs/operations/migration.md)"
                             .into(),
                     ));
                 }
                 Err(ErrorCode::InconsistentClusterId) => {
                     return Err(StartError::Refused(format!(
-                        "controller.quorum.voters: the cluster there is not {}, to which log.dirs belongs: give the \
-                         voters of that cluster, or an empty directory if nobody needs this one's records. If the nodes there \
-                         started without their disks, stop all of them first",
+                        "controller.quorum.voters: the cluster there is not {}, to which log.dirs belongs: \
+                         specify the voters of that cluster, or an empty directory if this one's records \
+                         are not needed. If the nodes there started without their disks, stop all of them \
+                         first",
                         self.quorum.served_cluster_id()
                     )));
                 }
                 Err(ErrorCode::UnsupportedVersion) => {
-                    let why = "this release does not read the cluster's ottla.version: start one that does (docs/operations/upgrade.md)";
+                    let why = "this release does not support the cluster's ottla.version: start one that \
+                         does (docs/operations/upgrade.md)";
                     return Err(StartError::Refused(why.into()));
                 }
                 Err(ErrorCode::DuplicateBrokerRegistration) => return Err(self.duplicate(identity.directory)),
@@ -112,12 +115,12 @@ impl<E: Env> Broker<E> {
                     // A new controller takes a moment.
                     let is_long = began + SAID_AFTER <= self.env.now();
                     if is_long && std::mem::replace(&mut said, code) != code {
-                        tracing::info!("waiting for the controller to let this broker in: {code}");
+                        tracing::info!("waiting to register with the controller: {code}");
                     }
                 }
             }
             if self.stopping.is_cancelled() {
-                return Err(StartError::Refused("it was told to stop before it could register".into()));
+                return Err(StartError::Refused("shutdown was requested before it could register".into()));
             }
             self.env.sleep(BACKOFF).await;
             self.forget_mended(&mut registration);
@@ -155,13 +158,14 @@ impl<E: Env> Broker<E> {
         let place = self.channel.address_of(node).map_or(String::new(), |address| format!(" at {address}"));
         StartError::Refused(if other.is_some_and(|b| b.directories.contains(&directory)) {
             format!(
-                "log.dirs: node {node} of this cluster runs{place} with a copy of this log directory: stop it first, or make \
-                 this copy the beginning of another cluster with `ottla restore` (docs/operations/backup.md)"
+                "log.dirs: node {node} of this cluster is running{place} with a copy of this log \
+                 directory: stop it first, or turn this copy into a new cluster with `ottla restore` \
+                 (docs/operations/backup.md)"
             )
         } else {
             format!(
-                "node.id: another broker with id {node} is running{place} with another log directory: stop it, or give \
-                 this one an id of its own"
+                "node.id: another broker with id {node} is running{place} with another log directory: stop \
+                 it, or give this one a unique id"
             )
         })
     }
@@ -230,8 +234,7 @@ impl<E: Env> Broker<E> {
                 others.any(|node| !offline.stays_forbidden() || may_lead(node))
             });
             let is_due = !offline.may_open || has_others;
-            let advice =
-                if offline.may_open { "" } else { ". Once the disk is sound, start this broker again" };
+            let advice = if offline.may_open { "" } else { ". Repair the disk, then restart this broker" };
             is_due.then(|| format!("{}-{}: {}{advice}", partition.topic, partition.index, offline.why))
         })
     }
@@ -244,7 +247,8 @@ impl<E: Env> Broker<E> {
             let paused = self.env.now().since(began);
             if STOOD_STILL <= paused {
                 tracing::warn!(
-                    "this process stood still for {} s: it was stopped by a signal, or its machine was paused",
+                    "this process was stalled for {} s: it was stopped by a signal, or its machine was \
+                     paused",
                     paused.as_secs()
                 );
                 continue;
@@ -256,10 +260,10 @@ impl<E: Env> Broker<E> {
             is_stuck &= self.is_one_of_many();
             match (self.channel.reach.note_stuck(is_stuck), is_stuck) {
                 (true, true) => tracing::error!(
-                    "the disk of log.dirs has not answered a sync for 10 s or more, or has no room for the metadata: other \
-                     brokers lead until it does"
+                    "the disk of log.dirs has not completed a sync for 10 s or more, or has no space for \
+                     the metadata: other brokers lead until it recovers"
                 ),
-                (true, false) => tracing::warn!("the disk of log.dirs takes writes again"),
+                (true, false) => tracing::warn!("the disk of log.dirs accepts writes again"),
                 (false, _) => {}
             }
         }
@@ -275,7 +279,8 @@ impl<E: Env> Broker<E> {
             match self.heartbeat(wants_fence, false).await {
                 Ok(response) if wants_fence || !response.is_fenced => return Ok(()),
                 Err(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
-                    let why = "the controller has let go of it, or lets another in with its node.id: start it again";
+                    let why = "the controller unregistered it, or registered another broker with its \
+                         node.id: restart it";
                     let doing = format!("registering broker {}", self.node);
                     return Err(StartError::Failed { doing, source: std::io::Error::other(why) });
                 }
@@ -292,7 +297,8 @@ impl<E: Env> Broker<E> {
         let (counts, own) = (self.quorum.image().default_min_in_sync(), settings.quorum.min_in_sync);
         if let Some(own) = own.filter(|own| i64::from(*own) != counts as i64) {
             tracing::warn!(
-                "{SETTING}: {counts} counts, not the {own} of this broker: controllers need the setting, or each topic its own"
+                "{SETTING}: the effective value is {counts}, not this broker's {own}: set it on the \
+                 controllers or on each topic"
             );
         }
     }
@@ -331,24 +337,26 @@ impl<E: Env> Broker<E> {
             // A restored directory gets its id at its first start.
             let Ok(id) = directory[..].try_into().map(Uuid) else {
                 tracing::info!(
-                    "{} partitions wait for broker {node} with its restored directory",
+                    "{} partitions are waiting for broker {node} with its restored directory",
                     partitions.len()
                 );
                 continue;
             };
             tracing::warn!(
-                "{} partitions have no leader, {} among them: broker {node} runs without the log directory that has their \
-                 acknowledged records. Start broker {node} with that directory: its meta.properties says directory.id={id}, \
-                 and so does that of each older copy. If the directory is lost, `ottla elect --unclean` lets another copy lead, \
-                 and its records are lost",
+                "{} partitions have no leader, {} among them: broker {node} runs without the log directory \
+                 that has their acknowledged records. Start broker {node} with that directory: its \
+                 meta.properties says directory.id={id}, and so does that of each older copy. If the \
+                 directory is lost, `ottla elect --unclean` elects another replica, and those records are \
+                 lost",
                 partitions.len(),
                 partitions[0]
             );
         }
         if let Some(first) = lost.first() {
             tracing::warn!(
-                "{} partitions have no leader, {first} among them: no copy is known to have everything that was \
-                 acknowledged. If this log directory has the latest copy, `ottla elect --unclean` lets it lead",
+                "{} partitions have no leader, {first} among them: no replica is known to have all \
+                 acknowledged records. If this log directory has the latest replica, elect it with `ottla \
+                 elect --unclean`",
                 lost.len()
             );
         }
@@ -366,8 +374,8 @@ impl<E: Env> Broker<E> {
         }
         let place = self.channel.address_of(self.node);
         self.quorum.gives_way(&format!(
-            "node.id: another process has taken the place of node {} in the cluster while this one could not be reached: it \
-             runs at {}. Stop one of them for good, and start the other again",
+            "node.id: another process has replaced node {} in the cluster while this one could not be \
+             reached: it runs at {}. Stop one of them permanently and restart the other",
             self.node,
             place.unwrap_or_default()
         ));
@@ -396,8 +404,12 @@ impl<E: Env> Broker<E> {
             let (was_full, wants_fence) = (room.is_full(), self.wants_fence());
             if wants_fence != std::mem::replace(&mut was_fenced, wants_fence) {
                 match self.failing() {
-                    Some(why) => tracing::error!("other brokers lead, as the disk of log.dirs fails: {why}"),
-                    None if !wants_fence => tracing::warn!("this broker can lead again: its disk works"),
+                    Some(why) => {
+                        tracing::error!("giving up leadership because the disk of log.dirs is failing: {why}")
+                    }
+                    None if !wants_fence => {
+                        tracing::warn!("this broker can lead again: its disk has recovered")
+                    }
                     None => {}
                 }
             }
@@ -406,7 +418,7 @@ impl<E: Env> Broker<E> {
             let pause = match beat {
                 Ok(_) => interval,
                 Err(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
-                    let why = "the controller no longer knows this broker: restart it";
+                    let why = "this broker is no longer registered with the controller: restart it";
                     self.metrics.warn_once(why, self.env.now());
                     interval
                 }
@@ -442,7 +454,7 @@ impl<E: Env> Broker<E> {
             }
         };
         if until(self.env.sleep(within), left).await.is_none() {
-            tracing::warn!("the controller did not let this broker go in time: it stops all the same");
+            tracing::warn!("controlled shutdown timed out: stopping anyway");
         }
     }
 }

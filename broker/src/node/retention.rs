@@ -74,7 +74,7 @@ impl KeptClock {
     /// Opens it before anything is written by this node: records are stamped by the file system, whose clock may be behind.
     pub(crate) async fn open<E: Env>(env: &E, disk: &E::Disk) -> KeptClock {
         let unreadable = |e| {
-            tracing::warn!("reading {CLOCK_FILE} failed: {e}; retention believes the clock");
+            tracing::warn!("reading {CLOCK_FILE} failed: {e}; retention trusts the clock");
             None
         };
         let found = read_clock(disk, env.now()).unwrap_or_else(|e| {
@@ -186,21 +186,20 @@ fn log_belief(belief: Belief, wall: Timestamp, steady: Timestamp) {
             tracing::info!(target: "ottla::retention", "retention uses this broker's clock again: {wall}")
         }
         Belief::NotSet => {
-            tracing::warn!(
-                "this broker's clock shows {wall}: retention removes nothing by time until it is set"
-            )
+            tracing::warn!("this broker's clock shows {wall}: time-based retention is paused until it is set")
         }
         Belief::Jumped => tracing::warn!(
-            "this broker's clock shows {wall}, and {steady} was expected: what was stored before is kept for \
-             retention.ms of running time. If the broker was not off for so long, set its clock right"
+            "this broker's clock shows {wall}, but {steady} was expected: existing records are retained \
+             for retention.ms of running time. If the broker was not down that long, correct its clock"
         ),
         Belief::BehindPeers { by_ms } => tracing::warn!(
-            "this broker's clock shows {wall}, and the other brokers' show {}: this broker uses theirs. Set the clock right",
+            "this broker's clock shows {wall}, and the other brokers' show {}: this broker uses theirs. \
+             Correct the clock",
             Timestamp(wall.0.saturating_add(by_ms))
         ),
         Belief::AheadOfPeers { by_ms } => tracing::warn!(
-            "this broker's clock shows {wall}, and the other brokers' show {}: retention removes nothing by time here. \
-             Set the clock right",
+            "this broker's clock shows {wall}, and the other brokers' show {}: time-based retention is \
+             paused here. Correct the clock",
             Timestamp(wall.0.saturating_sub(by_ms))
         ),
     }

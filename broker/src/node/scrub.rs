@@ -32,7 +32,7 @@ pub(super) async fn run<E: Env>(
             bytes += scrub(&env, &partition).await;
         }
         quorum.scrub_snapshots();
-        tracing::debug!(bytes, "logs read through");
+        tracing::debug!(bytes, "log scrub finished");
         env.sleep_until(began + interval).await;
     }
 }

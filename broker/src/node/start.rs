@@ -114,10 +114,11 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     let lock = || {
         disk.lock(LOCK_FILE).map_err(|e| match e.kind() {
             io::ErrorKind::WouldBlock => StartError::Refused(format!(
-                "log.dirs: {dir} is in use by another process: stop it, or give another directory"
+                "log.dirs: {dir} is in use by another process: stop it, or use another directory"
             )),
             io::ErrorKind::PermissionDenied => StartError::Refused(format!(
-                "log.dirs: this user cannot write to {dir}: create it, and give it to this user with chown"
+                "log.dirs: this user cannot write to {dir}: create it and make this user its owner with \
+                 chown"
             )),
             _ => StartError::disk(&format!("locking {dir}"), e),
         })
@@ -141,7 +142,7 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
         Some(directory) => (directory, None),
         None => {
             let what = if topology.is_standalone { "a new cluster" } else { "a new node" };
-            tracing::warn!("log.dirs: {dir} has no data: it is formatted for {what}");
+            tracing::warn!("log.dirs: {dir} has no data: formatting it for {what}");
             (format_directory(env, &disk, &topology, given_cluster(&config)).await?, Some(what))
         }
     };
@@ -193,7 +194,7 @@ async fn remove_marker<D: Disk>(
     let removed = remove(CLEAN_FILE);
     if checkpoints.clean {
         let removed = removed.and_then(|()| remove(UNSYNCED_FILE));
-        removed.map_err(|e| StartError::disk("removing the marker of a clean stop", e))?;
+        removed.map_err(|e| StartError::disk("removing the clean shutdown marker", e))?;
         sync.await.map_err(|e| StartError::disk("syncing the log directory", e))?;
     }
     Ok(())
@@ -476,8 +477,8 @@ impl<E: Env> Broker<E> {
         if !topology.is_controller && self.quorum.members().voters.has(self.quorum.replica()) {
             // The others count on its vote, and would find no majority without a controller that is lost.
             return Err(StartError::Refused(format!(
-                "process.roles: node {node} votes about the metadata: give it the role controller, or first let its vote go \
-                 with `ottla quorum remove {node}`",
+                "process.roles: node {node} is a quorum voter: give it the controller role, or first \
+                 remove it with `ottla quorum remove {node}`",
                 node = self.node
             )));
         }
@@ -486,7 +487,7 @@ impl<E: Env> Broker<E> {
         identity.in_doubt = self.replicas.in_doubt(checkpoints);
         if !identity.in_doubt.is_empty() {
             let count: usize = identity.in_doubt.values().map(|doubted| doubted.partitions.len()).sum();
-            tracing::warn!("{count} copies are in doubt");
+            tracing::warn!("{count} replicas are suspect and may be missing records");
             self.register(&identity).await?;
         }
         flusher.settled_doubts().await;
@@ -624,7 +625,7 @@ impl<E: Env> Broker<E> {
             let marker = clean_marker(&self.disk)?;
             replace_file(&self.disk, CLEAN_FILE, marker.into()).await
         };
-        let untold = |e: &io::Error| tracing::error!("leaving the marker of a clean stop failed: {e}");
+        let untold = |e: &io::Error| tracing::error!("writing the clean shutdown marker failed: {e}");
         is_whole && mark.await.inspect_err(untold).is_ok()
     }
 }

@@ -50,7 +50,7 @@ impl<E: Env> Broker<E> {
     /// Closes all connections once the log directory is lost.
     pub(crate) async fn watch_directory(self: Arc<Self>) {
         let Some(lost) = self.stopping.run_until_cancelled(self.lost_directory()).await else { return };
-        tracing::error!("log.dirs: {lost}; this broker serves no requests until it is started again");
+        tracing::error!("log.dirs: {lost}; this broker serves no requests until it is restarted");
         // Fail them first: requests that wait are answered with an error.
         self.replicas.checkpoint_all().iter().for_each(|partition| partition.fail(&lost.to_string()));
         self.end();
@@ -77,13 +77,13 @@ impl<E: Env> Running<E> {
         let Some(source) = lost.or_else(|| broker.disk.check().err()) else {
             let source = io::Error::other(match broker.quorum.ended.is_cancelled() {
                 true => broker.quorum.why_ended(),
-                false => "a sync has failed, so that no other proves anything: see the log".to_owned(),
+                false => "a sync has failed, so later syncs cannot be trusted: see the log".to_owned(),
             });
-            return StartError::Failed { doing: "keeping data on the disk".to_owned(), source };
+            return StartError::Failed { doing: "storing data on the disk".to_owned(), source };
         };
         while 1 < broker.quorum.image().brokers().count() {
             broker.env.sleep(EVERY).await;
         }
-        StartError::Failed { doing: "keeping data in log.dirs".to_owned(), source }
+        StartError::Failed { doing: "storing data in log.dirs".to_owned(), source }
     }
 }

@@ -203,9 +203,7 @@ impl<E: Env> Quorum<E> {
                 return self.loses_log("the quorum's state cannot be written");
             }
             if tries.is_power_of_two() {
-                tracing::error!(
-                    "this node cannot vote: writing the quorum's state failed: {e}; it is tried again"
-                );
+                tracing::error!("this node cannot vote: writing the quorum's state failed: {e}; retrying");
             }
             self.env.sleep(ROOM_PAUSE).await;
         }
@@ -213,7 +211,7 @@ impl<E: Env> Quorum<E> {
     }
 
     fn writes(&self, epoch: LeaderEpoch, control: Control) -> bool {
-        self.write_members(epoch, &control) || self.loses_log("the voters cannot be written down in the log")
+        self.write_members(epoch, &control) || self.loses_log("the voter set cannot be written to the log")
     }
 
     async fn ask(self: Arc<Self>, voter: ReplicaKey, ballot: Ballot) {
@@ -257,7 +255,7 @@ impl<E: Env> Quorum<E> {
         let change = Control::LeaderChange { leader: self.node, voters: voters.nodes().collect() };
         let batch = control_batch(&[change], Offset(0), epoch, now);
         let began = self.partition.append_own(batch, epoch, now, None);
-        let Ok(began) = began else { return self.loses_log("the epoch cannot be begun in the log") };
+        let Ok(began) = began else { return self.loses_log("the new epoch cannot be written to the log") };
         queue.push_back(Input::EpochBegan(began.base));
         let (from, mut image) = {
             let replayed = self.replayed.lock().expect(NO_PANIC);
@@ -273,7 +271,7 @@ impl<E: Env> Quorum<E> {
             })
         });
         if read.is_err() && self.partition.offline().is_none() {
-            tracing::warn!("the metadata log cannot be read now: another voter is to lead");
+            tracing::warn!("the metadata log cannot be read now: resigning so that another voter can lead");
             queue.push_back(Input::Resign);
             return true;
         }
@@ -439,12 +437,12 @@ impl<E: Env> Quorum<E> {
     pub(crate) fn why_waiting(&self) -> String {
         let contacts = self.contacts();
         let asked = if contacts.is_empty() {
-            "nobody, as no settings name others".into()
+            "no controllers, because none are configured".into()
         } else {
             let told = |contact: &String| match self.peers.why_failed(contact) {
                 Some(why) => why,
                 None if self.peers.serves_clients(contact) => {
-                    format!("{contact}, which is a port for clients: give that of the controllers' listener")
+                    format!("{contact}, which is a client port: use the controller listener's port")
                 }
                 None => contact.clone(),
             };
@@ -452,41 +450,45 @@ impl<E: Env> Quorum<E> {
         };
         let since = match self.silence() {
             None => "yet".to_owned(),
-            Some(silence) => format!("(the last was heard {} s ago)", silence.as_secs()),
+            Some(silence) => format!("(last contact {} s ago)", silence.as_secs()),
         };
         let stranger = self.stranger.lock().expect(NO_PANIC).clone();
         if let (Some(address), Some(cluster)) = (stranger, self.cluster_id()) {
             return format!(
-                "{address} belongs to another cluster than this node, whose log directory or setting cluster.id is of \
-                 cluster {cluster}: check log.dirs, or give the address of a node of that cluster. Only if the other cluster \
-                 began by mistake, after a restore or a boot without the disks (it may have the same id): stop all its nodes, \
-                 move their directories aside, and name this node in their controller.quorum.bootstrap.servers. If nobody needs this \
-                 directory's records, give an empty one"
+                "{address} belongs to a different cluster than this node, whose log directory or setting \
+                 cluster.id names cluster {cluster}: check log.dirs, or specify the address of a node of \
+                 that cluster. Only if the other cluster was formed by mistake, after a restore or a boot \
+                 without the disks (it may have the same id): stop all its nodes, move their directories \
+                 aside, and name this node in their controller.quorum.bootstrap.servers. If this \
+                 directory's records are not needed, use an empty one"
             );
         }
         let changed = self.changed_disks.lock().expect(NO_PANIC).clone();
         if !changed.is_empty() {
             let changed: Vec<String> = changed.into_values().collect();
             return format!(
-                "no controller leads the cluster {since}: {} answers, and is another node than the voter of that address, or runs \
-                 with another log directory than the one that has its vote. This node asks {asked}. Start all controllers, each \
-                 with its own directory. If too many of those are lost for a majority, see 'Most controllers are lost' in \
-                 docs/operations/repair.md",
+                "there is no active controller {since}: {} responds, but its node id or directory id \
+                 differs from the voter registered at that address. This node is contacting {asked}. Start \
+                 all controllers, each with its own directory. If too many of those are lost for a \
+                 majority, see 'Most controllers are lost' in docs/operations/repair.md",
                 changed.join(", ")
             );
         }
         let awaited = match self.members().voters.is_empty() {
             true => {
-                "all controllers that its settings name, as it knows no cluster yet (those that are gone are to be taken out of \
-                 controller.quorum.bootstrap.servers)"
+                "all configured controllers, because it has not joined a cluster yet (remove any that no \
+                 longer exist from controller.quorum.bootstrap.servers)"
             }
             false if !self.members().is_formed => {
-                "a majority of the controllers, and at the first start of a cluster for all. Each needs a node.id of its own, and the \
-                 same list of controllers, itself included"
+                "a majority of the controllers, or all of them at a cluster's first start. Each needs a \
+                 unique node.id and the same list of controllers, itself included"
             }
             false => "a majority of the controllers",
         };
-        format!("no controller leads the cluster {since}: this node waits for {awaited}. It asks {asked}")
+        format!(
+            "there is no active controller {since}: this node is waiting for {awaited}. It is \
+             contacting {asked}"
+        )
     }
 
     /// Why this node has no vote although the quorum counts on it: its disk is another one.
@@ -498,8 +500,8 @@ impl<E: Env> Quorum<E> {
         let lost = members.voters.get(node)?;
         let at = self.members.own.first().map(VoterEndpoint::address).unwrap_or_default();
         Some(format!(
-            "this node has no vote: its vote belongs to log directory {}, and it was started with another. Run `ottla quorum \
-             remove {node}`, then `ottla quorum add {node}@{at}`",
+            "this node is not a voter: the quorum knows it by log directory {}, but it was started with \
+             another. Run `ottla quorum remove {node}`, then `ottla quorum add {node}@{at}`",
             lost.directory
         ))
     }
@@ -511,8 +513,8 @@ impl<E: Env> Quorum<E> {
         let at = self.members.own.first().map(VoterEndpoint::address).unwrap_or_default();
         is_missing.then(|| {
             format!(
-                "this node has no vote, although controller.quorum.voters names it: the cluster was begun without it, \
-                 or has removed its vote. Run `ottla quorum add {node}@{at}`"
+                "this node is not a voter, although controller.quorum.voters names it: the cluster was \
+                 formed without it, or has removed it. Run `ottla quorum add {node}@{at}`"
             )
         })
     }

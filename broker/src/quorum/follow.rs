@@ -154,7 +154,7 @@ impl<E: Env> Quorum<E> {
             if !self.keeps_committed(leader, to).await {
                 return;
             }
-            tracing::info!(%to, "the metadata log is cut: its leader has another");
+            tracing::info!(%to, "truncating the metadata log: it diverges from the leader's");
             self.members.voters.lock().expect(NO_PANIC).cut(to);
             // If this node follows another leader by now, that leader's answers decide where to cut.
             if self.flusher.truncate(&self.partition, epoch, to, false).await.is_err() {
@@ -186,9 +186,10 @@ impl<E: Env> Quorum<E> {
         // The next process must refuse too.
         self.flusher.checkpoint_high_watermarks().await;
         self.gives_up(&format!(
-            "node {leader} leads a log without what is committed here: the logs differ from offset {to}, and {committed} is \
-             committed. Start node {leader} with its latest log directory or, if that is lost, restore the cluster from the \
-             other nodes' directories (docs/operations/backup.md)"
+            "node {leader} is the leader but lacks records committed here: the logs differ from offset \
+             {to}, and {committed} is committed. Start node {leader} with its latest log directory or, if \
+             that is lost, restore the cluster from the other nodes' directories \
+             (docs/operations/backup.md)"
         ))
     }
 

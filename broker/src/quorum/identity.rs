@@ -76,8 +76,9 @@ impl<E: Env> Quorum<E> {
                 let is_own = self.members.own.iter().any(|own| own.address() == place);
                 if !is_own && self.is_silent(&place).await {
                     return Err(StartError::Refused(format!(
-                        "log.dirs: the cluster reaches node {} at {place}, where a process takes connections and does not \
-                         answer: it may stand still with this log directory's original. Stop it first",
+                        "log.dirs: the cluster reaches node {} at {place}, where a process accepts \
+                         connections but does not respond: it may be a stalled node using the original of \
+                         this log directory. Stop it first",
                         self.node
                     )));
                 }
@@ -86,8 +87,9 @@ impl<E: Env> Quorum<E> {
             let is_same = answer.node_id == self.node.0 && answer.directory_id == self.directory;
             if is_same && answer.incarnation_id != self.incarnation {
                 return Err(StartError::Refused(format!(
-                    "log.dirs: node {} of this cluster runs at {place} with a copy of this log directory: stop it first, or \
-                     make this copy the beginning of another cluster with `ottla restore` (docs/operations/backup.md)",
+                    "log.dirs: node {} of this cluster is running at {place} with a copy of this log \
+                     directory: stop it first, or turn this copy into a new cluster with `ottla restore` \
+                     (docs/operations/backup.md)",
                     self.node
                 )));
             }
@@ -135,9 +137,9 @@ impl<E: Env> Quorum<E> {
                 }
                 if own.0 < answer.last_broker_epoch && !is_copy {
                     return Err(StartError::Refused(format!(
-                        "log.dirs: node {} has run with another log directory since this one was used: start it with that. If that \
-                         one is lost, give an empty directory ('Replace a disk' in docs/operations/cluster.md). If there never was one, \
-                         remove {CLEAN_FILE} here",
+                        "log.dirs: node {} has run with another log directory since this one was used: \
+                         start it with that. If that one is lost, use an empty directory ('Replace a disk' \
+                         in docs/operations/cluster.md). If there never was one, remove {CLEAN_FILE} here",
                         self.node
                     )));
                 }
@@ -145,8 +147,9 @@ impl<E: Env> Quorum<E> {
                     return Err(StartError::Failed {
                         doing: "voting with an old copy of log.dirs".to_owned(),
                         source: io::Error::other(format!(
-                            "node {} has run since this copy of its directory was made. Start it again: it then compares its \
-                             partitions with the other nodes', and has no vote until it is given one (docs/operations/backup.md)",
+                            "node {} has run since this copy of its directory was made. Restart it: it \
+                             then compares its partitions with the other nodes', and is not a voter until \
+                             it is added again (docs/operations/backup.md)",
                             self.node
                         )),
                     });
@@ -163,8 +166,9 @@ impl<E: Env> Quorum<E> {
             if is_copy && SAID_AFTER <= self.env.now().since(began) && !std::mem::replace(&mut is_said, true)
             {
                 tracing::warn!(
-                    "log.dirs was copied: node {} votes once {needed} other controllers have said that it has not run since. If they \
-                     are lost, and nobody has used the original since, remove .ottla-original there and start this node again",
+                    "log.dirs was copied: node {} votes once {needed} other controllers confirm that it \
+                     has not run since. If they are lost and the original has not been used since, remove \
+                     .ottla-original there and restart this node",
                     self.node
                 );
             }
@@ -213,10 +217,12 @@ impl<E: Env> Quorum<E> {
             let other = self.describe(&contact).await.map(|answer| answer.cluster_id.to_string());
             if let Some(other) = other.filter(|other| !other.is_empty() && *other != own.to_string()) {
                 return Err(StartError::Refused(format!(
-                    "log.dirs: the directory belongs to cluster {own}, whose only controller is node {}: it was started alone, or is \
-                     of an earlier cluster. The controller {contact}, which the settings name, belongs to cluster {other}. If that \
-                     one began with empty directories, after a restore say, stop its nodes, empty their directories, and name this \
-                     node in their controller.quorum.bootstrap.servers. If nobody needs this directory's records, give an empty one",
+                    "log.dirs: the directory belongs to cluster {own}, whose only controller is node {}: \
+                     it was started alone, or comes from an earlier cluster. The controller {contact}, \
+                     which the settings name, belongs to cluster {other}. If that one started with empty \
+                     directories, for example after a restore, stop its nodes, empty their directories, \
+                     and name this node in their controller.quorum.bootstrap.servers. If this directory's \
+                     records are not needed, use an empty one",
                     self.node
                 )));
             }
@@ -242,9 +248,9 @@ impl<E: Env> Quorum<E> {
             return Ok(());
         }
         Err(StartError::Refused(format!(
-            "controller.quorum.bootstrap.servers: log.dirs belongs to node {} of a cluster whose other controllers are {}: name \
-             them, and give a listener for controllers as before. To make a cluster of this node alone, use `ottla restore` \
-             (docs/operations/backup.md)",
+            "controller.quorum.bootstrap.servers: log.dirs belongs to node {} of a cluster whose other \
+             controllers are {}: list them, and configure a controller listener as before. To make a \
+             cluster of this node alone, use `ottla restore` (docs/operations/backup.md)",
             self.node,
             others.join(", ")
         )))
@@ -254,10 +260,10 @@ impl<E: Env> Quorum<E> {
     /// known here. So it has no vote until it is given one, as a node with an empty directory.
     pub(crate) fn give_back_vote(&mut self, directory: Uuid) {
         tracing::warn!(
-            "log.dirs is a copy of node {}'s log directory, which was made while that ran: this node compares its \
-             partitions with the other nodes' and has no vote in the quorum. `ottla quorum remove {0}` and `ottla quorum \
-             add {0}` give it one. If all nodes were copied, make them another cluster with `ottla restore` \
-             (docs/operations/backup.md)",
+            "log.dirs is a copy of node {}'s log directory, made while it was running: this node compares \
+             its partitions with the other nodes' and is not a voter. `ottla quorum remove {0}` and `ottla \
+             quorum add {0}` make it one. If all nodes were copied, turn them into a new cluster with \
+             `ottla restore` (docs/operations/backup.md)",
             self.node
         );
         self.directory = directory;
@@ -272,10 +278,11 @@ impl<E: Env> Quorum<E> {
             return Ok(());
         }
         Err(StartError::Refused(format!(
-            "{ELECTION_FILE} is missing: without it this node could vote twice in one election. Put it back. If it is lost, \
-             give the node an empty log directory, as 'Replace a disk' in docs/operations/cluster.md tells, and keep this one: it may have \
-             the only copy of a partition. If most controllers have \
-             lost theirs, see 'Most controllers are lost' in docs/operations/repair.md"
+            "{ELECTION_FILE} is missing: without it this node could vote twice in one election. Put it \
+             back. If it is lost, give the node an empty log directory, as 'Replace a disk' in \
+             docs/operations/cluster.md describes, and keep this one: it may have the only replica of a \
+             partition. If most controllers have lost theirs, see 'Most controllers are lost' in \
+             docs/operations/repair.md"
         )))
     }
 

@@ -142,7 +142,8 @@ impl<E: Env> Quorum<E> {
             return Ok(());
         }
         Err(format!(
-            "the metadata log is of cluster {id}, and this node of {own}, by cluster.id in its settings or in meta.properties"
+            "the metadata log belongs to cluster {id}, but this node belongs to {own} according to \
+             cluster.id in its settings or in meta.properties"
         ))
     }
 
@@ -164,7 +165,7 @@ impl<E: Env> Quorum<E> {
 
 /// The records of a batch of the metadata log; none in one that only begins an epoch.
 pub(crate) fn records_of(batch: &[u8]) -> Result<Vec<Record>, String> {
-    let view = BatchView::new(batch).ok_or("a metadata batch is cut off")?;
+    let view = BatchView::new(batch).ok_or("a metadata batch is truncated")?;
     if view.is_control() {
         return Ok(Vec::new());
     }

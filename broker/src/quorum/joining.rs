@@ -62,7 +62,7 @@ impl<E: Env> Quorum<E> {
                 },
                 None => quorum.ask_to_add(&address).await,
             };
-            tracing::debug!(%leader, "asked for a place among the voters: {told:?}");
+            tracing::debug!(%leader, "requested to join the voters: {told:?}");
             quorum.env.sleep(quorum.timing.election_timeout).await;
             quorum.is_asking.store(false, Ordering::SeqCst);
         });
@@ -79,7 +79,7 @@ impl<E: Env> Quorum<E> {
         let settled = self.stopping.run_until_cancelled(settled);
         if until(self.env.sleep(PLACE_MAX), settled).await.is_none() {
             tracing::warn!(
-                "this node has no vote yet, although controller.quorum.auto.join.enable asks for one"
+                "this node is not a voter yet, although controller.quorum.auto.join.enable is set"
             );
         }
     }
@@ -167,7 +167,7 @@ impl<E: Env> Quorum<E> {
             if members.is_formed {
                 let place = Voter { endpoints: self.members.own.clone(), ..own.clone() };
                 let told = self.change_voters(members.voters.with(self.node, place)).await;
-                tracing::debug!("the leader of the quorum is reached elsewhere: {told:?}");
+                tracing::debug!("updating the quorum leader's endpoints: {told:?}");
             }
             self.env.sleep(self.timing.election_timeout / 4).await;
         }
@@ -191,7 +191,7 @@ impl<E: Env> Quorum<E> {
             for server in &servers {
                 match self.who_is(server).await {
                     Some(who) => drop(found.insert(server.clone(), who)),
-                    None => tracing::debug!("{server} does not say who it is yet"),
+                    None => tracing::debug!("{server} has not reported its identity yet"),
                 }
             }
             let double = found.values().filter(is_other).find(|(node, _)| *node == self.node);
@@ -206,7 +206,7 @@ impl<E: Env> Quorum<E> {
         if let Some((_, at)) = found.values().filter(is_other).find(|(node, _)| *node == self.node) {
             // Otherwise this node takes the other one's vote for its own, and begins a cluster without it.
             self.gives_up(&format!(
-                "node.id: another node with id {} is running at {}: stop it, or give this one an id of its own",
+                "node.id: another node with id {} is running at {}: stop it, or give this one a unique id",
                 self.node,
                 at.address()
             ));
@@ -218,7 +218,8 @@ impl<E: Env> Quorum<E> {
         let set: VoterSet = found.values().map(voter).collect();
         if set.len() < servers.len() {
             tracing::error!(
-                "controller.quorum.bootstrap.servers: two of the servers are one node, or have one id"
+                "controller.quorum.bootstrap.servers: two of the servers are the same node or have the \
+                 same id"
             );
             return;
         }

@@ -228,7 +228,7 @@ impl<E: Env> Quorum<E> {
             history.note(appended.base, control);
         });
         let nodes: Vec<String> = voters.latest.voters.nodes().map(|node| node.to_string()).collect();
-        tracing::info!(%epoch, "the controllers that vote are {}", nodes.join(", "));
+        tracing::info!(%epoch, "the quorum voters are {}", nodes.join(", "));
         if is_change {
             self.answer_change(Ok(appended.end));
         }
@@ -287,15 +287,17 @@ pub(crate) fn refusal(why: NoChange) -> (ErrorCode, &'static str) {
         NoChange::NotLeader => (ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum."),
         NoChange::NotYet => (
             ErrorCode::RequestTimedOut,
-            "The quorum is about to change already, or has not committed anything under this leader: try again.",
+            "A voter change is already in progress, or the leader has not committed a record in its epoch \
+             yet: try again.",
         ),
         NoChange::TooFew => (
             ErrorCode::InvalidRequest,
             "The new set of voters would have no reachable majority. Remove the lost voters first, or start \
              the others.",
         ),
-        NoChange::TooMuch => {
-            (ErrorCode::InvalidRequest, "One voter can go or come at a time, and one must stay.")
-        }
+        NoChange::TooMuch => (
+            ErrorCode::InvalidRequest,
+            "Only one voter can be added or removed at a time, and at least one must remain.",
+        ),
     }
 }

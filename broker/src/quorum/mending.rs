@@ -65,7 +65,7 @@ impl<E: Env> Quorum<E> {
         self.partition.advance_start(end);
         self.env.trace(format_args!("mends the metadata log up to {end}"));
         tracing::warn!(
-            "the metadata up to offset {end} was written again from memory, in place of what could not be read"
+            "the metadata up to offset {end} was rewritten from memory to replace unreadable data"
         );
         true
     }

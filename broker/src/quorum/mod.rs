@@ -213,9 +213,10 @@ pub(crate) fn election_state<E: Env>(disk: &E::Disk) -> Result<Option<ElectionSt
     let read = |bytes: Vec<u8>| {
         QuorumState::from_file(&bytes).ok_or_else(|| {
             StartError::Refused(format!(
-                "{ELECTION_FILE} is damaged. On a node without a vote, or a cluster's only controller, remove it. Else let this \
-                 node begin with an empty directory ('Replace a disk' in docs/operations/cluster.md). Keep this one: it may have the only copy \
-                 of a partition"
+                "{ELECTION_FILE} is damaged. On a node that is not a voter, or a cluster's only \
+                 controller, remove it. Otherwise start this node with an empty directory ('Replace a \
+                 disk' in docs/operations/cluster.md). Keep this one: it may have the only replica of a \
+                 partition"
             ))
         })
     };
@@ -325,7 +326,8 @@ impl<E: Env> Quorum<E> {
         quorum.read_members(from, end).map_err(|why| match quorum.partition.offline() {
             Some(damage) => {
                 let epochs =
-                    "First move leader-epoch-checkpoint and the .index files beside it elsewhere: only they may be wrong";
+                    "First move leader-epoch-checkpoint and the .index files beside it elsewhere: the \
+                     damage may be limited to them";
                 opening::refusal(topology, &format_args!("{damage}. {epochs}"))
             }
             None => StartError::Refused(why),

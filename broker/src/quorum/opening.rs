@@ -74,15 +74,12 @@ pub(crate) async fn open_metadata<E: Env>(
     if log.log_end() < known.log_start && snapshots::ends_at(disk, known.log_start)? {
         // A crash came before the log began behind the snapshot that was taken: it does now.
         let restarted = log.restart_at(known.log_start, env.wall());
-        restarted.map_err(|e| StartError::disk("beginning the metadata log behind a snapshot", e))?;
+        restarted.map_err(|e| StartError::disk("starting the metadata log after a snapshot", e))?;
     }
     // Served metadata is on the disks of a majority. A vote without it could elect a controller that lacks it.
     let served = checkpoints.high_watermark(METADATA_TOPIC, PartitionIndex(0));
     if log.log_end() < served && !checkpoints.is_copy {
-        return Err(lost(&format!(
-            "it ends at offset {}, and this disk had it up to {served}",
-            log.log_end()
-        )));
+        return Err(lost(&format!("it ends at offset {}, but previously reached {served}", log.log_end())));
     }
     let set = log.sync_set().map_err(|e| StartError::disk("opening the metadata log", e))?;
     let dirs: Vec<&str> = set.dirs.iter().map(String::as_str).collect();
@@ -104,9 +101,10 @@ pub(super) fn refusal(topology: &Topology, why: &dyn Display) -> StartError {
         "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \
          (docs/operations/backup.md)"
     } else {
-        "If a majority of the controllers has the metadata (else see 'Most controllers are lost' in docs/operations/repair.md), \
-         let this node begin with an empty directory. Keep this one: it may have the \
-         only copy of a partition. Without other controllers, restore the cluster (docs/operations/backup.md)"
+        "If a majority of the controllers has the metadata (otherwise see 'Most controllers are lost' in \
+         docs/operations/repair.md), start this node with an empty directory. Keep this one: it may have \
+         the only replica of a partition. Without other controllers, restore the cluster \
+         (docs/operations/backup.md)"
     };
     StartError::Refused(format!("{why}. {way_out}"))
 }

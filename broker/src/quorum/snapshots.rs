@@ -107,8 +107,8 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
             return Err(e);
         }
         return Err(StartError::Refused(format!(
-            "{dir}: the log begins at {start}, and there is no snapshot of what was before: restore it from a backup, or \
-             start this node with an empty directory"
+            "{dir}: the log begins at {start}, and there is no snapshot of the earlier records: restore it \
+             from a backup, or start this node with an empty directory"
         )));
     }
     needless.into_iter().try_for_each(|id| disk.remove(&path(id)).map_err(reading))?;
@@ -123,7 +123,7 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
     for id in beyond {
         let (path, aside) = (path(id), format!("{}.stray", path(id)));
         disk.rename(&path, &aside).map_err(reading)?;
-        tracing::warn!("{path} is now {aside}: the metadata log ends before it, at {end}");
+        tracing::warn!("{path} was renamed to {aside}: the metadata log ends before it, at {end}");
     }
     Ok(Found { kept, newest, has_flaw: flaw.is_some() })
 }
@@ -275,7 +275,7 @@ impl<E: Env> Quorum<E> {
             return None;
         }
         self.env.trace(format_args!("metadata snapshot {}", snapshot::file_name(id)));
-        tracing::debug!(end = %id.offset, bytes = size, "the metadata log has a snapshot");
+        tracing::debug!(end = %id.offset, bytes = size, "wrote a metadata snapshot");
         self.snapshots.keep(Kept { id, bytes: size, last: replayed.last });
         let mut now = self.replayed.lock().expect(NO_PANIC);
         now.bytes = now.bytes.saturating_sub(replayed.bytes);
@@ -326,7 +326,7 @@ impl<E: Env> Quorum<E> {
                 self.install(epoch, leader, &bytes, Newest { id, image, members, last }, is_current).await
             }
             Err(why) => {
-                tracing::error!(%leader, "the leader's snapshot is of no use: {why}");
+                tracing::error!(%leader, "the leader's snapshot is unusable: {why}");
                 false
             }
         }
@@ -366,7 +366,7 @@ impl<E: Env> Quorum<E> {
             bytes.extend_from_slice(&part.unaligned_records);
             let is_over = part.unaligned_records.is_empty();
             if is_over || SNAPSHOT_MAX_BYTES < part.size || part.size < bytes.len() as i64 {
-                tracing::error!(%leader, "the leader's snapshot has {} bytes: it is not taken", part.size);
+                tracing::error!(%leader, "the leader's snapshot has {} bytes: rejecting it", part.size);
                 return None;
             }
             if part.size == bytes.len() as i64 {
@@ -406,7 +406,7 @@ impl<E: Env> Quorum<E> {
         self.snapshots.keep(Kept { id, bytes: size, last });
         self.replace_image(id.offset, image, last);
         self.env.trace(format_args!("installed metadata snapshot {}", snapshot::file_name(id)));
-        tracing::info!(end = %id.offset, "the metadata log restarts behind the leader's snapshot");
+        tracing::info!(end = %id.offset, "the metadata log restarts after the leader's snapshot");
         self.drop_snapshots();
         self.is_installed.store(true, Ordering::SeqCst);
         self.committed.notify_one();

@@ -272,10 +272,11 @@ impl<E: Env> Fetcher<E> {
         let address = all.channel.address_of(self.leader);
         let address = address.as_deref().unwrap_or("no address");
         let advice = if all.quorum.leader().1.is_some() {
-            "The controller counts it as active: look whether its advertised.listeners can be reached from here, and whether \
-             large packets arrive (net.ipv4.tcp_mtu_probing=1 helps where they vanish)"
+            "The controller considers it active: check whether its advertised.listeners can be reached \
+             from here, and whether large packets arrive (net.ipv4.tcp_mtu_probing=1 helps if they are \
+             dropped)"
         } else {
-            "No controller leads that could let another broker take its place"
+            "There is no active controller to elect another leader"
         };
         tracing::warn!(
             "nothing was replicated from broker {} ({address}) for {} s: {why}. {advice}",
@@ -330,7 +331,11 @@ impl<E: Env> Fetcher<E> {
             };
             let response: FetchResponse = response?;
             if let Some(lasted) = outage.ends(all.env.now()) {
-                tracing::info!("broker {} is replicated again after {} s", self.leader, lasted.as_secs());
+                tracing::info!(
+                    "replication from broker {} resumed after {} s",
+                    self.leader,
+                    lasted.as_secs()
+                );
             }
             if response.error_code != 0 {
                 // If the leader has evicted the fetch session, start a new one.
@@ -458,7 +463,7 @@ impl<E: Env> Fetcher<E> {
         let Some(pause) = failing.record_failure(code, now) else { return false };
         if code == ErrorCode::CorruptMessage || failing.times.is_power_of_two() {
             tracing::warn!(
-                "{}-{} cannot be replicated from broker {}: {code}; this was try {}, the next one is in {} s",
+                "{}-{} cannot be replicated from broker {}: {code}; attempt {} failed, retrying in {} s",
                 partition.topic,
                 partition.index,
                 self.leader,
@@ -577,13 +582,14 @@ impl<E: Env> Fetcher<E> {
         };
         let is_clean = all.quorum.image().partition(partition.topic_id, index).is_some_and(is_clean);
         if high_watermark <= to {
-            tracing::info!("{topic}-{index} is cut at {to}: its leader has another log");
+            tracing::info!("truncating {topic}-{index} to offset {to}: it diverges from the leader's log");
         } else if partition.refuses_truncation(to, leader, is_clean) {
             return Err(ErrorCode::OffsetNotAvailable);
         } else {
             tracing::error!(
-                "cutting {topic}-{index} at {to}, below its high watermark {high_watermark}: acknowledged records are lost. Its \
-                 leader, broker {leader}, was elected without having them: by an unclean election, or with older files"
+                "truncating {topic}-{index} to {to}, below its high watermark {high_watermark}: \
+                 acknowledged records are lost. Its leader, broker {leader}, was elected without having \
+                 them: by an unclean election, or with older files"
             );
         }
         all.env.trace(format_args!(
@@ -634,7 +640,8 @@ impl<E: Env> Fetcher<E> {
         if let Some(open) = partition.misses_markers(&records) {
             let (topic, index) = (&partition.topic, partition.index);
             tracing::info!(
-                "{topic}-{index} is cut at {open}: its leader may have removed the end of a transaction that is open here (delete.retention.ms)"
+                "truncating {topic}-{index} to offset {open}: its leader may have removed the end of a \
+                 transaction that is open here (delete.retention.ms)"
             );
             return all.flusher.truncate(partition, at.epoch, open, false).await.map(|()| None);
         }

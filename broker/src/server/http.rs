@@ -67,7 +67,7 @@ impl<E: Env> Broker<E> {
         match until(self.env.sleep(CONNECTION_MAX), connection).await {
             Some(Ok(())) => {}
             Some(Err(e)) => tracing::debug!("an HTTP connection ended: {e}"),
-            None => tracing::debug!("an HTTP connection took too long"),
+            None => tracing::debug!("an HTTP connection timed out"),
         }
     }
 
@@ -79,7 +79,7 @@ impl<E: Env> Broker<E> {
         } else if self.quorum.leader().1.is_none() {
             Some(self.quorum.why_waiting())
         } else if self.channel.epoch() == BrokerEpoch::NONE {
-            Some("waiting for the controller to let this broker in".into())
+            Some("waiting to register with the controller".into())
         } else {
             Some("opening the logs".into())
         }
@@ -92,9 +92,9 @@ impl<E: Env> Broker<E> {
         if self.quorum.leader().1.is_none() && self.quorum.silence().is_some_and(|s| ELECTION_MAX < s) {
             Some(self.quorum.why_waiting())
         } else if is_fenced == Some(true) {
-            Some("the controller counts this broker as gone: see its log".into())
+            Some("the controller has fenced this broker: see its log".into())
         } else if is_fenced.is_none() && self.channel.epoch() != BrokerEpoch::NONE {
-            Some("the controller no longer knows this broker: start it again".into())
+            Some("this broker is no longer registered with the controller: restart it".into())
         } else {
             (0 < offline).then(|| format!("partitions are offline ({offline}): see the log"))
         }

@@ -77,7 +77,9 @@ pub(crate) async fn listen_http<E: Env>(
     match env.network().listen(&format!("{everywhere}{at}")).await {
         Ok(listener) => Ok(Some((listener, host.trim_matches(['[', ']']).to_owned()))),
         Err(e) if e.kind() == io::ErrorKind::AddrInUse && config.given(SETTING).is_none() => {
-            tracing::warn!("{SETTING}: {at} is in use; there are no metrics: give another address, or none");
+            tracing::warn!(
+                "{SETTING}: {at} is in use; metrics are disabled: use another address, or leave it empty"
+            );
             Ok(None)
         }
         Err(e) => Err(StartError::disk(&format!("listening on {at} (setting {SETTING})"), e)),

@@ -46,11 +46,12 @@ impl<E: Env> Room<E> {
         if is_full != was_full && is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
             if is_full {
                 tracing::error!(
-                    "the disk of log.dirs is full, or a limit is reached (see df, df -i, quota and ulimit -f): records are \
-                     refused until there is room; reading, deleting and retention go on"
+                    "the disk of log.dirs is full, or a limit is reached (see df, df -i, quota and ulimit \
+                     -f): writes are rejected until space is freed; reading, deleting and retention \
+                     continue"
                 );
             } else {
-                tracing::warn!("the disk of log.dirs has room again: records are taken");
+                tracing::warn!("the disk of log.dirs has free space again: accepting writes");
             }
         }
         if is_full { Err(ErrorCode::KafkaStorageError) } else { Ok(()) }
@@ -77,8 +78,9 @@ impl<E: Env> Room<E> {
         let is_short = !self.env.keep_descriptors(count);
         if is_short && !self.is_short.swap(true, Ordering::Relaxed) {
             tracing::warn!(
-                "{count} partitions may need a descriptor each, and as many are left to connections: raise the limit of \
-                 open files (ulimit -n, LimitNOFILE), or writes will wait for each other"
+                "{count} partitions may need a file descriptor each, and as many are reserved for \
+                 connections: raise the open file limit (ulimit -n, LimitNOFILE), or writes will wait for \
+                 each other"
             );
         }
     }

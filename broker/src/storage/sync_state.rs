@@ -65,7 +65,9 @@ impl<D: Disk> SyncState<D> {
             match self.write(IN_DOUBT).await {
                 Ok(()) => return,
                 Err(e) => {
-                    tracing::error!("noting a failed sync failed: {e}; restart the machine, not the process")
+                    tracing::error!(
+                        "recording a failed sync failed: {e}; restart the machine, not the process"
+                    )
                 }
             }
         }

@@ -94,7 +94,7 @@ fn acks(text: &str) -> Result<i16, String> {
         "0" => Ok(0),
         "1" => Ok(1),
         "all" | "-1" => Ok(-1),
-        _ => Err("it is 0, 1 or all".into()),
+        _ => Err("expected 0, 1 or all".into()),
     }
 }
 
@@ -246,7 +246,8 @@ impl Ask {
         bar.finish_and_clear();
         if seen.runs == 0 {
             return Err(format!(
-                "in each of {} runs a fault found nobody to hit, was weakened by oracle=Promise, or came before the first records: let it come at another time",
+                "in each of {} runs a fault had no target, was weakened by oracle=Promise, or came before \
+                 the first records: schedule it for another time",
                 seen.missed
             ));
         }

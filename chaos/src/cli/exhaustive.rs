@@ -132,7 +132,7 @@ impl Exhaustive {
         );
         bar.finish_and_clear();
         if total.runs == 0 {
-            return Err(format!("nothing has run: give more --time, and a --from of 1 to {last}"));
+            return Err(format!("nothing ran: increase --time, and use a --from of 1 to {last}"));
         }
         self.tell(&total, last, events.clone().nth(total.runs as usize / self.kinds.len()));
         wrong.map_or(Ok(exit_code(total.failed == 0)), Err)
@@ -170,7 +170,7 @@ impl Exhaustive {
             return println!("{told}");
         }
         unlike_the_plan(faults, missed, softened).iter().for_each(|told| println!("{told}"));
-        next.iter().for_each(|next| println!("stopped: --from {next} goes on"));
+        next.iter().for_each(|next| println!("stopped: resume with --from {next}"));
         println!(
             "{runs} runs: {events} events under load, {} kinds of harm, {failed} failed",
             self.kinds.len()

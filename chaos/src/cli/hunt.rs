@@ -125,7 +125,7 @@ impl Hunt {
         };
         let earlier = self.state.as_deref().map(Progress::read).transpose()?.unwrap_or_default();
         if 1 < self.from && self.from < earlier.next {
-            eprintln!("chaos: the state goes on at seed {}, not at --from", earlier.next);
+            eprintln!("chaos: the saved sweep resumes at seed {}, not at --from", earlier.next);
         }
         let from = earlier.next.max(self.from);
         let mut total = Total { progress: earlier.clone(), ..Total::default() };
@@ -188,7 +188,7 @@ impl Hunt {
         let mut refused = self.write_state(&total).err();
         total.was_stopped = is_told();
         if total.runs == 0 {
-            refused.get_or_insert("no seed has run: give more --time".into());
+            refused.get_or_insert("no seed has run: increase --time".into());
         } else if self.time.is_some() && total.runs + total.skipped == count {
             eprintln!("chaos: all {count} seeds ran within --time: more --seeds would use the rest");
         }

@@ -45,7 +45,7 @@ impl Live {
         }
         if !self.binary.exists() {
             let binary = self.binary.display();
-            return Err(format!("{binary} is not there: cargo build --release makes it"));
+            return Err(format!("{binary} does not exist: build it with cargo build --release"));
         }
         let (binary, dir, hosts) = (self.binary.clone(), self.dir.clone(), self.hosts);
         let verdict = live::run(&plan, &Options { binary, dir, hosts }, |step| println!("{step}"))?;

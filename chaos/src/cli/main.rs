@@ -194,7 +194,9 @@ fn main() -> ExitCode {
     ottla_chaos::logs::install();
     let arguments = Arguments::parse();
     if cfg!(panic = "abort") {
-        eprintln!("chaos: a failed assertion ends this build without a verdict: build it with --profile sim");
+        eprintln!(
+            "chaos: a failed assertion aborts this build without a verdict: build it with --profile sim"
+        );
     }
     // The verdict of a run tells its panic, and a search meets the same one many times.
     let hook = std::panic::take_hook();
@@ -214,7 +216,9 @@ fn main() -> ExitCode {
         None => Ok(None),
         Some(name) if simulates => mutants::plant_one(name),
         Some(_) => {
-            Err("--plant: leave it out: `live` runs real processes, and `mutants` plants by itself".into())
+            Err("--plant is not supported here: `live` runs real processes, and `mutants` injects its own \
+                 bugs"
+                .into())
         }
     };
     let done = planted.and_then(|ended| match ended {
@@ -247,7 +251,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
             let output = output.unwrap_or_else(|| file.with_extension("html"));
             if output.canonicalize().ok() == file.canonicalize().ok() {
                 return Err(format!(
-                    "the report would replace its plan {}: give another --output",
+                    "the report would replace its plan {}: use another --output",
                     file.display()
                 ));
             }
@@ -288,7 +292,7 @@ fn read_text(file: &Path) -> Result<String, String> {
 
 fn read(file: &Path) -> Result<Plan, String> {
     if let Some(seed) = file.to_str().filter(|name| name.parse::<u64>().is_ok() && !file.exists()) {
-        return Err(format!("{seed} is no file: `run --seed {seed} > FILE` writes the plan of that seed"));
+        return Err(format!("{seed} is not a file: `run --seed {seed} > FILE` writes the plan of that seed"));
     }
     let text = read_text(file)?;
     let origin = text.lines().next().and_then(|line| line.strip_prefix("// Failed at "));
@@ -304,7 +308,7 @@ fn read(file: &Path) -> Result<Plan, String> {
     // `run` prints the verdict behind the plan.
     let plan = text.find("\n)\n").map_or(&*text, |end| &text[..end + 3]);
     if text[plan.len()..].contains("\n)") {
-        return Err(format!("{} has several plans: give each a file of its own", file.display()));
+        return Err(format!("{} has several plans: put each in its own file", file.display()));
     }
     Plan::parse(plan).map_err(|e| format!("{}: {e}", file.display()))
 }
@@ -372,7 +376,7 @@ fn shrink(
     time: Option<Duration>,
 ) -> Result<ExitCode, String> {
     let mut shrinker =
-        Shrinker::new(plan, schedules, jobs).ok_or("the plan holds: there is nothing to shrink")?;
+        Shrinker::new(plan, schedules, jobs).ok_or("the plan passes: there is nothing to shrink")?;
     println!("{}", shrinker.violation());
     shrinker.stop_once(is_over_after(time));
     while shrinker.step(|what| println!("  {what}")) {}

@@ -36,8 +36,9 @@ impl Progress {
         if text.trim().is_empty() {
             return Ok(Progress::default());
         }
-        serde_json::from_str(&text)
-            .map_err(|e| format!("{} is no state of a sweep ({e}): remove it to start anew", file.display()))
+        serde_json::from_str(&text).map_err(|e| {
+            format!("{} is not a sweep state file ({e}): remove it to start over", file.display())
+        })
     }
 
     /// Replaces the file in one step: CI may kill a sweep at any moment.

@@ -21,7 +21,7 @@ pub(super) fn stop_when_told() -> impl Fn() -> bool {
             let (Ok(interrupt), Ok(terminate)) = (&mut interrupt, &mut terminate) else { return false };
             until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv()).await;
             is_over.store(true, Ordering::Relaxed);
-            eprintln!("stops after the runs that are under way; once more ends it at once");
+            eprintln!("stopping after the current runs; interrupt again to exit immediately");
             until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv()).await;
             true
         });

@@ -118,19 +118,17 @@ impl Setting {
             Err(wanted) => return fail(format!("'{value}' is not {wanted}")),
         };
         match (self.check, number) {
-            (Check::AtLeast(min), Some(n)) if n < min => {
-                fail(format!("{n} is too small: give {min} or more"))
-            }
+            (Check::AtLeast(min), Some(n)) if n < min => fail(format!("{n} is too small: use {min} or more")),
             (Check::Between(min, max), Some(n)) if n < min || max < n => {
-                fail(format!("{n} is out of range: give {min} to {max}"))
+                fail(format!("{n} is out of range: use {min} to {max}"))
             }
             (Check::Level, Some(n)) if n != -1 && !(1..=9).contains(&n) => {
-                fail(format!("{n} is out of range: give 1 to 9, or -1"))
+                fail(format!("{n} is out of range: use 1 to 9, or -1"))
             }
-            (Check::Age, Some(0)) => fail(
-                "0 would remove every record at once: give 1 or more, or -1 to keep them for ever".into(),
-            ),
-            (Check::SomeOf(_), _) if value.trim().is_empty() => fail("give at least one".into()),
+            (Check::Age, Some(0)) => {
+                fail("0 would remove every record at once: use 1 or more, or -1 to keep them forever".into())
+            }
+            (Check::SomeOf(_), _) if value.trim().is_empty() => fail("specify at least one value".into()),
             (Check::OneOf(allowed) | Check::SomeOf(allowed), _) => {
                 let wrong = |v: &str| !allowed.contains(&v);
                 let found = match self.kind {
@@ -138,7 +136,7 @@ impl Setting {
                     Kind::List => value.split(',').map(str::trim).find(|v| wrong(v) && !value.is_empty()),
                     _ => Some(value).filter(|v| wrong(v)),
                 };
-                found.map_or(Ok(()), |v| fail(format!("'{v}' is none of {}", allowed.join(", "))))
+                found.map_or(Ok(()), |v| fail(format!("'{v}' is not one of {}", allowed.join(", "))))
             }
             _ => Ok(()),
         }
@@ -422,7 +420,7 @@ pub fn check_together(configs: &BTreeMap<String, String>) -> Result<(), ConfigEr
     let number = |name| configs.get(name).and_then(|value| value.trim().parse::<i64>().ok());
     match (number(LEAST), number(MOST)) {
         (Some(least), Some(most)) if most < least => {
-            let why = format!("{least} is more than the {most} of {MOST}");
+            let why = format!("{least} exceeds the {most} of {MOST}");
             Err(ConfigError { name: LEAST.into(), why })
         }
         _ => Ok(()),
@@ -441,9 +439,9 @@ pub fn check_topic(name: &str, value: &str) -> Result<(), ConfigError> {
         "remote.storage.enable" if is_on => {
             "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
         }
-        "preallocate" if is_on => "segments grow as they are written: leave this setting out",
+        "preallocate" if is_on => "segments are not preallocated: remove this setting",
         "compression.lz4.level" if value.trim().parse() != Ok(9) => {
-            "LZ4 has only its default level here: leave this setting out, or use zstd"
+            "only the default LZ4 level is supported: remove this setting, or use zstd"
         }
         _ => return Ok(()),
     };
@@ -474,7 +472,8 @@ impl BrokerConfig {
         };
         setting.check(value.trim())?;
         if STRING_LENGTH_MAX_BYTES < value.len() {
-            let why = format!("{} bytes are more than a value has: {STRING_LENGTH_MAX_BYTES}", value.len());
+            let why =
+                format!("the value has {} bytes; the maximum is {STRING_LENGTH_MAX_BYTES}", value.len());
             return Err(ConfigError { name: name.into(), why });
         }
         self.0.insert(name.into(), value.trim().into());
@@ -729,16 +728,16 @@ mod tests {
     fn a_wrong_value_is_named_with_its_fix() {
         let mut config = BrokerConfig::default();
         let mut mistake = |name, value| config.set(name, value).unwrap_err().to_string();
-        assert_eq!(mistake("num.partitions", "0"), "num.partitions: 0 is too small: give 1 or more");
+        assert_eq!(mistake("num.partitions", "0"), "num.partitions: 0 is too small: use 1 or more");
         assert_eq!(
             mistake("log.retention.hours", "0"),
-            "log.retention.hours: 0 would remove every record at once: give 1 or more, or -1 to keep them for ever"
+            "log.retention.hours: 0 would remove every record at once: use 1 or more, or -1 to keep them forever"
         );
         assert_eq!(mistake("num.partitions", "x"), "num.partitions: 'x' is not a 32-bit number");
         assert!(mistake("log.retenion.ms", "1").ends_with("did you mean 'log.retention.ms'?"));
         assert_eq!(
             mistake("log.cleanup.policy", "delete, burn"),
-            "log.cleanup.policy: 'burn' is none of compact, delete"
+            "log.cleanup.policy: 'burn' is not one of compact, delete"
         );
     }
 

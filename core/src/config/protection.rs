@@ -26,13 +26,11 @@ pub(super) fn lacks(name: &str) -> Option<&'static str> {
         | "super.users"
         | "allow.everyone.if.no.acl.found"
         | "principal.builder.class" => Some("access control"),
-        "alter.config.policy.class.name" | "create.topic.policy.class.name" => Some("policies for topics"),
+        "alter.config.policy.class.name" | "create.topic.policy.class.name" => Some("topic policies"),
         "client.quota.callback.class" => Some("quotas"),
-        "max.connections.per.ip.overrides" => Some("limits for single hosts"),
-        "max.connections" | "max.connections.per.ip" if of_listener.is_some() => {
-            Some("limits for single listeners")
-        }
-        "max.connection.creation.rate" => Some("limit of the rate of connections"),
+        "max.connections.per.ip.overrides" => Some("limits per host"),
+        "max.connections" | "max.connections.per.ip" if of_listener.is_some() => Some("limits per listener"),
+        "max.connection.creation.rate" => Some("limit on the connection rate"),
         "delegation.token.master.key" | "delegation.token.secret.key" => Some("authentication"),
         "security.inter.broker.protocol" | "security.providers" => Some("encryption and authentication"),
         own if own.starts_with("sasl.") => Some("authentication"),
@@ -94,10 +92,10 @@ mod tests {
         let starts = [
             "authorizer.class.name: this release has no access control",
             "client.quota.callback.class: this release has no ",
-            "listener.name.external.max.connections: this release has no limits for single listeners",
+            "listener.name.external.max.connections: this release has no limits per listener",
             "listener.name.external.plain.sasl.jaas.config: this release has no authentication",
             "listener.name.external.sasl.enabled.mechanisms: this release has no authentication",
-            "max.connection.creation.rate: this release has no limit of the rate of connections",
+            "max.connection.creation.rate: this release has no limit on the connection rate",
             "security.inter.broker.protocol: this release has no encryption and authentication",
             "ssl.keystore.location: this release has no encryption",
             "super.users: this release has no access control",

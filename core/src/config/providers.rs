@@ -48,8 +48,8 @@ impl<'a> Providers<'a> {
             };
             if !class.ends_with(OF_ENVIRONMENT) {
                 return Err(format!(
-                    "${{{inside}}} is not looked up, as this release has no provider but {OF_ENVIRONMENT}: write the value \
-                     into the file"
+                    "${{{inside}}} cannot be resolved, because the only supported provider is \
+                     {OF_ENVIRONMENT}: write the value into the file"
                 ));
             }
             let variable = key.rsplit_once(':').map_or(key, |(_, key)| key);

@@ -28,7 +28,7 @@ pub fn changes_at_run_time(name: &str) -> bool {
 /// There is no such setting, it is read at the start, or it cannot have that value.
 pub fn check_running(name: &str, value: &str) -> Result<(), ConfigError> {
     if matches!(name, "max.connections" | "max.connections.per.ip") && value.trim() == "0" {
-        let why = "with 0 nobody could connect, not even to take it back: give 1 or more";
+        let why = "0 would block all connections, including the one needed to undo it: use 1 or more";
         return Err(ConfigError { name: name.into(), why: why.into() });
     }
     let mut alone = BrokerConfig::default();
@@ -46,7 +46,8 @@ pub fn check_running(name: &str, value: &str) -> Result<(), ConfigError> {
             let why = format!("Cannot update these configs dynamically: set {other} instead");
             return Err(ConfigError { name: name.into(), why });
         }
-        let why = "Cannot update these configs dynamically: give it in the broker's settings file, and start the broker again";
+        let why = "Cannot update these configs dynamically: set it in the broker's settings file and \
+             restart the broker";
         return Err(ConfigError { name: name.into(), why: why.into() });
     }
     Ok(())

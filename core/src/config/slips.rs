@@ -11,14 +11,15 @@ pub(super) fn slip(name: &str, value: &str) -> Option<&'static str> {
     let is_variable =
         |rest: &str| rest.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{' | '('));
     if [" #", "\t#", " //", " ;"].iter().any(|sign| value.contains(sign)) {
-        Some("a comment behind a value is a part of the value: write it on a line of its own")
+        Some("a trailing comment becomes part of the value: put it on its own line")
     } else if is_quoted('"') || is_quoted('\'') {
-        Some("quotes are a part of the value: remove them")
+        Some("quotes become part of the value: remove them")
     } else if value.contains("{{") || value.starts_with("['") || value.starts_with("[\"") {
-        Some("this is a template, or its list: write the value, and plain commas between items")
+        Some("this looks like template or list syntax: write the plain value, with commas between items")
     } else if value.split('$').skip(1).any(is_variable) {
         Some(
-            "variables are not replaced: write the value, or use ${env:NAME} ('Start one node' in docs/operations/running.md)",
+            "variables are not expanded: write the value, or use ${env:NAME} ('Start one node' in \
+             docs/operations/running.md)",
         )
     } else {
         None

@@ -50,7 +50,7 @@ impl BrokerConfig {
         for flag in flags {
             let set = match flag.split_once('=') {
                 Some((name, value)) => config.set(name.trim(), value).map_err(|e| format!("--set {e}")),
-                None => Err(format!("--set {flag}: give it as name=value")),
+                None => Err(format!("--set {flag}: expected name=value")),
             };
             mistakes.extend(set.err());
         }
@@ -67,17 +67,17 @@ impl BrokerConfig {
                 .iter()
                 .any(|name| config.given(name).is_some());
         if 1 < config.number("default.replication.factor") && !has_others {
-            let why = "default.replication.factor needs several nodes, and no controller.quorum.bootstrap.servers names any: a new node \
-                       begins a cluster of its own";
+            let why = "default.replication.factor needs several nodes, but \
+                 controller.quorum.bootstrap.servers is not set: a new node forms its own cluster";
             warnings.push(why.to_owned());
         }
         if config.list("process.roles") == ["broker"] {
-            let by_use = "it counts for topics that come into being by their use; for all others that of the controllers does";
-            let idle = "only controllers use it: give it to them";
+            let by_use = "it applies only to auto-created topics; other topics use the controllers' value";
+            let idle = "only controllers use it: set it on the controllers";
             for (name, why) in [
                 ("default.replication.factor", by_use),
                 ("num.partitions", by_use),
-                ("min.insync.replicas", "the value of the controllers counts: give it to them, too"),
+                ("min.insync.replicas", "the controllers' value applies: set it there too"),
                 ("delete.topic.enable", idle),
                 ("unclean.leader.election.enable", idle),
             ] {
@@ -141,7 +141,7 @@ impl BrokerConfig {
             if has_effect(name) && value.trim() != found[counts].1.trim() {
                 let (value, counts) = (value.trim(), found[counts].1.trim());
                 warnings.push(format!(
-                    "--config {file}: {name} is given again: '{counts}' counts, not '{value}'"
+                    "--config {file}: {name} is set more than once: using '{counts}', not '{value}'"
                 ));
             }
             if counts != at || providers::is_about(name) {
@@ -193,10 +193,11 @@ impl BrokerConfig {
             let of_kafka = variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"));
             let own = of_kafka.map(|rest| format!("{VARIABLE_PREFIX}{rest}"));
             if let Some(own) = own.filter(|own| names.contains_key(own)) {
-                let said = format!("{variable} is not read: its name is {own} here");
+                let said = format!("{variable} is ignored: rename it to {own}");
                 if protects_listeners(names[&own], value) {
                     mistakes.push(format!(
-                        "{said}. It would protect this broker, which was open to all without it"
+                        "{said}. It is a security setting, and without it this broker would be open to \
+                         everyone"
                     ));
                 } else {
                     warnings.push(said);
@@ -275,7 +276,7 @@ mod tests {
             ["num.partitions", "broker.rack", "log.dirs", "ottla.cores"].map(value),
             ["4", "b", "x", "1"]
         );
-        assert_eq!(warnings, "--config f: num.partitions is given again: '2' counts, not '0'");
+        assert_eq!(warnings, "--config f: num.partitions is set more than once: using '2', not '0'");
     }
 
     #[test]
@@ -293,9 +294,9 @@ mod tests {
         let culprits = [
             "--config f: autorizer.class.name: ",
             "OTTLA_LOG_RETENTION_MSX: log.retention.msx: there is no such setting; did you mean 'log.retention.ms'?",
-            "OTTLA_PORT: port: Kafka no longer has this setting: give the address in listeners",
+            "OTTLA_PORT: port: Kafka no longer has this setting: specify the address in listeners",
             "--set mine: there is no such setting",
-            "--set mine: give it as name=value",
+            "--set mine: expected name=value",
         ];
         assert_eq!(mistakes.lines().count(), culprits.len(), "{mistakes}");
         assert!(mistakes.lines().zip(culprits).all(|(line, start)| line.starts_with(start)), "{mistakes}");
@@ -308,10 +309,10 @@ mod tests {
         let (_, warnings) = read(file, &[], &[]).expect("it starts");
         let warnings: Vec<&str> = warnings.lines().collect();
         assert_eq!(warnings.len(), 2, "{warnings:?}");
-        assert!(warnings[0].ends_with("is given again: '168' counts, not '720'"), "{warnings:?}");
-        assert!(warnings[1].contains("broker.rack: a comment"), "{warnings:?}");
+        assert!(warnings[0].ends_with("is set more than once: using '168', not '720'"), "{warnings:?}");
+        assert!(warnings[1].contains("broker.rack: a trailing comment"), "{warnings:?}");
         let mistakes = read("num.partitions=\"3\"", &[], &[]).unwrap_err();
-        assert!(mistakes.ends_with("number; quotes are a part of the value: remove them"), "{mistakes}");
+        assert!(mistakes.ends_with("number; quotes become part of the value: remove them"), "{mistakes}");
     }
 
     #[test]
@@ -320,7 +321,7 @@ mod tests {
         let (_, warnings) = read("", &[(map, "A:PLAINTEXT"), ("KAFKA_SSL_KEY_PASSWORD", "a")], &[]).unwrap();
         assert_eq!(warnings.lines().count(), 2, "{warnings}");
         let mistakes = read("", &[(map, "A:PLAINTEXT,B:SASL_SSL")], &[]).unwrap_err();
-        assert!(mistakes.starts_with(&format!("{map} is not read: its name is OTTLA_")), "{mistakes}");
+        assert!(mistakes.starts_with(&format!("{map} is ignored: rename it to OTTLA_")), "{mistakes}");
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub(super) fn unknown(name: &str) -> Option<ConfigError> {
             )
         }
         (None, Some(near)) if unit(name).is_some_and(|own| unit(near).is_some_and(|other| own != other)) => {
-            format!("{NO_SUCH}; did you mean '{near}'? Then convert the value, as that has another unit")
+            format!("{NO_SUCH}; did you mean '{near}'? Then convert the value, because the unit differs")
         }
         (None, Some(near)) => format!("{NO_SUCH}; did you mean '{near}'?"),
         (None, None) => NO_SUCH.into(),
@@ -49,20 +49,20 @@ pub(super) fn is_meant_to_protect(name: &str) -> bool {
 /// The advice about a setting of Kafka 2 or 3 that Kafka 4 lacks.
 fn gone(name: &str) -> Option<&'static str> {
     Some(match name {
-        "host.name" => "it no longer restricts where the broker listens: give the address in listeners",
-        "port" => "give the address in listeners",
-        "advertised.host.name" | "advertised.port" => "give the address in advertised.listeners",
-        "broker.id.generation.enable" | "reserved.broker.max.id" => "give each node a number in node.id",
+        "host.name" => "it no longer restricts where the broker listens: specify the address in listeners",
+        "port" => "specify the address in listeners",
+        "advertised.host.name" | "advertised.port" => "specify the address in advertised.listeners",
+        "broker.id.generation.enable" | "reserved.broker.max.id" => "set a unique node.id on each node",
         "control.plane.listener.name" => "give controller.listener.names",
         "delegation.token.master.key" => "remove it, as there is no authentication yet",
         "inter.broker.protocol.version" | "log.message.format.version" => {
-            "remove it, as the nodes agree about versions by themselves"
+            "remove it, as the nodes negotiate versions automatically"
         }
-        "log.message.downconversion.enable" => "remove it, as there is one format of records",
+        "log.message.downconversion.enable" => "remove it, as there is only one record format",
         "log.message.timestamp.difference.max.ms" => {
-            "give log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"
+            "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"
         }
-        "offsets.commit.required.acks" => "remove it, as a commit waits for all replicas that are in sync",
+        "offsets.commit.required.acks" => "remove it, as a commit waits for all in-sync replicas",
         "quota.consumer.default" | "quota.producer.default" => "remove it, as there are no quotas yet",
         "auto.include.jmx.reporter" => "remove it, as metrics are served on ottla.http.listener",
         "controlled.shutdown.max.retries"
@@ -130,7 +130,7 @@ mod tests {
         assert!(said("retention.ms").ends_with("only for a topic; did you mean 'log.retention.ms'?"));
         assert!(said("\u{a0}log.retention.hours").contains("has the character U+00A0; did you mean"));
         assert!(said("\u{a0}\u{a0}\u{a0}\u{a0}node.id").ends_with("U+00A0; did you mean 'node.id'?"));
-        assert!(said("log.retention.days").ends_with("as that has another unit"));
+        assert!(said("log.retention.days").ends_with("because the unit differs"));
         assert_eq!(said("x"), "x: there is no such setting");
         assert_eq!(
             said("zookeeper.connect"),

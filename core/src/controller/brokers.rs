@@ -108,7 +108,7 @@ pub fn register(
     if let Some(known) = known {
         if known.incarnation == r.incarnation {
             if sessions.is_overtaken(node, r.connection) {
-                let why = format!("Broker {node} has asked on a later connection since.");
+                let why = format!("Broker {node} has since sent a request on a newer connection.");
                 return refuse(ErrorCode::RequestTimedOut, why);
             }
             return Ok((doubt(image, node, unclean_default, r.doubts()), known.epoch));
@@ -117,7 +117,7 @@ pub fn register(
         match sessions.earlier(node, r.incarnation, is_same_directory, now) {
             Earlier::Ended => {}
             Earlier::Unknown => {
-                let why = format!("Broker {node} may still run as another process: ask again.");
+                let why = format!("Broker {node} may still be running as another process: retry.");
                 return refuse(ErrorCode::RequestTimedOut, why);
             }
             Earlier::Lives => {

@@ -111,7 +111,8 @@ pub fn check_inherited_policy(
         let is_policy = matches!(name.as_str(), POLICY | "log.cleanup.policy");
         let is_inherited = subject.configs(image).is_some_and(|own| !own.contains_key(name));
         if is_edit && is_policy && is_inherited && inherited != "delete" {
-            let why = format!("{name} is '{inherited}' by the broker's settings: set the whole value.");
+            let why =
+                format!("{name} inherits '{inherited}' from the broker's settings: set the whole value.");
             return refuse(ErrorCode::InvalidConfig, why);
         }
     }
@@ -243,7 +244,8 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
     let is_dropped = topic.configs.contains_key(POLICY) && values.get(POLICY) == Some(&None);
     if is_dropped && is_internal(topic.name.as_str()) {
         let why = format!(
-            "{} would lose its {POLICY}, and retention would then remove what is still needed: give that setting too.",
+            "{} would lose its {POLICY}, and retention would then remove records that are still needed: \
+             include that setting too.",
             topic.name
         );
         return refuse(ErrorCode::InvalidConfig, why);

@@ -42,7 +42,8 @@ pub fn update_features(image: &Image, changes: &[FeatureChange]) -> Result<Vec<R
         let now = image.feature(name);
         if name == Feature::VERSION {
             if *level < now {
-                let why = format!("{name} cannot be lowered: the logs may have what only level {now} reads.");
+                let why =
+                    format!("{name} cannot be lowered: the logs may contain data that requires level {now}.");
                 return refuse(ErrorCode::InvalidUpdateVersion, why);
             }
             finalizes |= now < *level;

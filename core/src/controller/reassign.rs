@@ -128,8 +128,8 @@ fn move_to_new_replicas(
     let (left, dropped): (Vec<i32>, Vec<i32>) = complete.partition(|node| replicas.contains(node));
     if !dropped.is_empty() && left.len() < change.min_in_sync() {
         let why = format!(
-            "The copies on the brokers {dropped:?} would go, and fewer than min.insync.replicas of the others are in sync: wait \
-             until they are, or move the partition to brokers that include these."
+            "The replicas on brokers {dropped:?} would be removed, leaving fewer than min.insync.replicas \
+             in sync: wait for the others to catch up, or include these brokers in the assignment."
         );
         return refuse(ErrorCode::InvalidReplicaAssignment, why);
     }

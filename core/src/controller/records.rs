@@ -327,7 +327,7 @@ impl Feature {
         let Feature { name, level, .. } = &self;
         if name == Self::VERSION && i32::from(Self::VERSION_MAX) < *level {
             return Err(format!(
-                "the cluster has {name} {level}, and this release reads up to {}",
+                "the cluster has {name} {level}, but this release supports up to {}",
                 Self::VERSION_MAX
             ));
         }
@@ -405,7 +405,7 @@ impl Record {
     /// # Errors
     /// A kind or version that this release does not know, or a body that is none.
     pub fn decode(bytes: &[u8]) -> Result<Record, String> {
-        let (head, body) = bytes.split_first_chunk::<4>().ok_or("a metadata record is cut off")?;
+        let (head, body) = bytes.split_first_chunk::<4>().ok_or("a metadata record is truncated")?;
         let (kind, version) =
             (u16::from_be_bytes([head[0], head[1]]), u16::from_be_bytes([head[2], head[3]]));
         let unknown = || {

@@ -107,7 +107,7 @@ pub fn read(bytes: &[u8], id: LogEnd) -> Result<(Image, Membership, Timestamp), 
     }
     match last {
         Some(last) if is_whole && read_to == bytes.len() => Ok((image, voters.latest(), last)),
-        _ => Err(format!("{} is cut off", file_name(id))),
+        _ => Err(format!("{} is truncated", file_name(id))),
     }
 }
 

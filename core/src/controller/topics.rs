@@ -86,7 +86,7 @@ fn create_topic(
     if new.name == METADATA_TOPIC {
         return refuse(
             ErrorCode::TopicAuthorizationFailed,
-            format!("Topic '{name}' is the cluster's own log, and is not made by clients."),
+            format!("Topic '{name}' is the internal metadata log and cannot be created by clients."),
         );
     }
     if let Some(other) = taken.get(&name.in_metrics()) {
@@ -304,8 +304,8 @@ pub fn create_partitions(
     };
     if name == "__consumer_offsets" || name == "__transaction_state" {
         let why = format!(
-            "The partitions of {name} cannot be added to: groups and transactions are found by their number, and would lose \
-             what they have committed."
+            "Cannot add partitions to {name}: groups and transactions are mapped by the partition count \
+             and would lose their committed state."
         );
         return refuse(ErrorCode::InvalidPartitions, why);
     }

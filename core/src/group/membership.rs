@@ -176,7 +176,7 @@ impl GroupCoordinator {
             }
             None if beat.epoch != 0 => Some(Refused::not_found(format!("Group {name} not found."))),
             None if self.is_full() => {
-                let why = "The coordinator has as many groups as it takes (ottla.groups.max).".to_owned();
+                let why = "The coordinator has reached its group limit (ottla.groups.max).".to_owned();
                 Some(Err(Refused { code: ErrorCode::GroupMaxSizeReached, why }))
             }
             Some(Live::Classic(_)) | None => Some(self.begin_consumers(now, name, beat, |_| {}, out)),

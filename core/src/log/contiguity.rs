@@ -114,7 +114,7 @@ impl<D: Disk> Slice<D> {
         };
         let first = headers.read(self.at, |b| (b.base_offset()..=b.last_offset()).contains(&from))?;
         let mut last = first.filter(|first| first.position + first.size <= self.until).ok_or_else(|| {
-            let message = format!("no batch with offset {from} lies at byte {}", self.at);
+            let message = format!("no batch with offset {from} found at byte {}", self.at);
             io::Error::new(io::ErrorKind::InvalidData, message)
         })?;
         let mut has_records = false;
@@ -157,7 +157,7 @@ impl<D: Disk> Slice<D> {
         if 0 < size && summed == size && sum.sum() == wanted {
             return Ok(());
         }
-        let message = format!("the batch at byte {} has another checksum", self.at);
+        let message = format!("the batch at byte {} has the wrong checksum", self.at);
         Err(io::Error::new(io::ErrorKind::InvalidData, message))
     }
 
@@ -202,7 +202,7 @@ impl<D: Disk> Slice<D> {
         let is_intact = BatchView::new(&bytes[..read]).is_some_and(|batch| batch.is_intact());
         let good_until = last.position + if is_intact { last.size } else { 0 };
         if good_until == self.at {
-            let message = format!("the batch at byte {} has another length or checksum", self.at);
+            let message = format!("the batch at byte {} has the wrong length or checksum", self.at);
             return Err(io::Error::new(io::ErrorKind::InvalidData, message));
         }
         self.len = self.len.min(good_until - self.at);

@@ -123,7 +123,7 @@ impl<D: Disk> Candidate<D> {
         let corrupt = |why: &str| LookupError::Unreadable(why.to_owned());
         let mut batch = bytes::BytesMut::new();
         self.batch.read_into(&mut batch)?;
-        let view = BatchView::new(&batch).ok_or_else(|| corrupt("a batch is cut off"))?;
+        let view = BatchView::new(&batch).ok_or_else(|| corrupt("a batch is truncated"))?;
         let codec = view.codec().ok_or_else(|| corrupt("a batch names an unknown codec"))?;
         let is_append_time = view.attributes() & crate::record::batch::attributes::LOG_APPEND_TIME != 0;
         let leader_epoch = view.leader_epoch();

@@ -78,7 +78,7 @@ impl fmt::Display for OpenError {
         match self {
             OpenError::Disk { doing, source } => write!(f, "the disk failed while {doing}: {source}"),
             OpenError::Damaged { file, position, why } => {
-                write!(f, "{file} is damaged at byte {position}, where it was durable: {why}")
+                write!(f, "{file} is damaged at byte {position}, in data that had been synced: {why}")
             }
             OpenError::Beheaded { dir, log_start, first } => {
                 write!(
@@ -236,7 +236,7 @@ impl<D: Disk> Log<D> {
             // lost the new segment's. If everything below the log start was durable, the old segment cannot be empty.
             let last = segments.last().expect("the last segment ends before the log start");
             if last.size == 0 && known.recovery_point == known.log_start {
-                return Err(opening.damaged(last.base, 0, "the file is empty, and had records"));
+                return Err(opening.damaged(last.base, 0, "the file is empty but should contain records"));
             }
             opening.remove_from(&bases)?;
             segments.clear();
@@ -368,7 +368,7 @@ impl<D: Disk> Log<D> {
     ) -> Result<ProducerState, OpenError> {
         let segments = &self.segments;
         let cut = self.aborted.cut(&self.disk, &self.dir, from, |offset| base_of(segments, offset));
-        step("cutting aborted transactions", cut)?;
+        step("truncating aborted transactions", cut)?;
         let mut ended = Vec::new();
         self.walk_from(from, |view, _| {
             ended.extend(producers.note(view).map(|transaction| (transaction, producers.first_open())));

@@ -88,7 +88,7 @@ impl<D: Disk> Scrub<D> {
             self.next = batch.last_offset() + 1;
         }
         if self.at == from && self.at < self.size {
-            return Err(self.damaged("no whole batch lies there"));
+            return Err(self.damaged("no complete batch at this position"));
         }
         if self.at == self.size && self.next != self.end {
             return Err(self.damaged("the segment ends too early"));
@@ -115,7 +115,7 @@ impl<D: Disk> Scrub<D> {
             return Err("an offset does not follow its predecessor");
         }
         if epoch.is_some_and(|epoch| epoch != batch.leader_epoch()) {
-            return Err("a leader epoch is not the one of its offset");
+            return Err("a leader epoch does not match the epoch recorded for its offset");
         }
         Ok(())
     }

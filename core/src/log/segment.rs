@@ -233,7 +233,10 @@ impl<D: Disk> Segment<D> {
             return Ok(());
         }
         self.close();
-        Err(io::Error::new(io::ErrorKind::NotFound, format!("{} is shorter than it was written", self.path)))
+        Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            format!("{} is shorter than the data written to it", self.path),
+        ))
     }
 
     /// Whether its file is open.
@@ -381,10 +384,8 @@ impl<D: Disk> Segment<D> {
         })?;
         match last {
             Some(batch) if batch.last_offset != next + -1 => {
-                let message = format!(
-                    "the batch at byte {} of {} is not where its offset belongs",
-                    batch.position, self.path
-                );
+                let message =
+                    format!("the batch at byte {} of {} has an unexpected offset", batch.position, self.path);
                 Err(io::Error::new(io::ErrorKind::InvalidData, message))
             }
             _ => Ok(last.filter(|_| offset < next)),

@@ -85,10 +85,10 @@ impl Control {
     fn read(key: &[u8], value: &[u8]) -> Result<Control, String> {
         let kind = match key {
             [0, 0, a, b, ..] => i16::from_be_bytes([*a, *b]),
-            _ => return Err("a control record's key is none that this release knows".into()),
+            _ => return Err("a control record's key is unknown to this release".into()),
         };
         let mut rest = Reader(value);
-        let damaged = || format!("a control record of kind {kind} is cut off, or of a version unknown here");
+        let damaged = || format!("a control record of kind {kind} is truncated or has an unknown version");
         let read = match kind {
             LEADER_CHANGE => rest.leader_change(),
             SNAPSHOT_HEADER => {

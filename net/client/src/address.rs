@@ -42,8 +42,8 @@ pub(crate) fn is_one(address: &str) -> bool {
 /// Why a text is the address of no broker.
 pub(crate) fn refusal(address: &str) -> String {
     match address.split_once("://") {
-        Some((protocol, _)) => format!("'{address}': this client speaks PLAINTEXT alone, and not {protocol}"),
-        None => format!("'{address}' is not the address of a broker: give host:port"),
+        Some((protocol, _)) => format!("'{address}': this client supports only PLAINTEXT, not {protocol}"),
+        None => format!("'{address}' is not the address of a broker: use host:port"),
     }
 }
 

@@ -334,9 +334,7 @@ impl<E: Env> Consumer<E> {
     /// ```
     pub async fn seek(&mut self, topic: &str, partition: i32, to: Position) -> Result<(), ClientError> {
         if !self.assigned.contains_key(&(topic.to_owned(), partition)) {
-            return Err(ClientError::Misuse(format!(
-                "{topic}-{partition} is not assigned: nobody reads there"
-            )));
+            return Err(ClientError::Misuse(format!("{topic}-{partition} is not assigned to this consumer")));
         }
         self.assign(topic, partition, to).await
     }

@@ -170,8 +170,10 @@ impl<E: Env> Coordinator<E> {
         let waited = self.client.env().now().since(waiting.asked_at);
         (USUAL < waited).then(|| {
             let (address, request) = (connection.address(), waiting.key.spec().name);
-            let why =
-                format!("the coordinator at {address} has not answered {request} for {} s", waited.as_secs());
+            let why = format!(
+                "the coordinator at {address} has not responded to {request} for {} s",
+                waited.as_secs()
+            );
             ClientError::Broker(ErrorCode::RequestTimedOut, why)
         })
     }

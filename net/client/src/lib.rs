@@ -151,15 +151,15 @@ impl fmt::Display for ClientError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ClientError::Connect(why) => write!(f, "no broker can be reached: {why}"),
-            ClientError::Disconnected => write!(f, "the connection ended before the answer came"),
-            ClientError::Timeout => write!(f, "no answer came in time"),
+            ClientError::Disconnected => write!(f, "the connection closed before the response arrived"),
+            ClientError::Timeout => write!(f, "the request timed out"),
             ClientError::Broker(code, message) if message.is_empty() => match in_words(*code) {
                 Some(words) => write!(f, "{words} [{code}]"),
                 None => write!(f, "{code}"),
             },
             ClientError::Broker(code, message) => write!(f, "{message} [{code}]"),
-            ClientError::Decode => write!(f, "the broker's answer cannot be decoded"),
-            ClientError::Unsupported(api) => write!(f, "the broker does not serve {}", api.spec().name),
+            ClientError::Decode => write!(f, "the broker's response cannot be decoded"),
+            ClientError::Unsupported(api) => write!(f, "the broker does not support {}", api.spec().name),
             ClientError::Misuse(why) => f.write_str(why),
         }
     }
@@ -170,25 +170,25 @@ impl std::error::Error for ClientError {}
 /// The meaning of a code in words, where its name does not tell.
 fn in_words(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
-        ErrorCode::KafkaStorageError => "the broker's disk is full or fails: its log tells more",
+        ErrorCode::KafkaStorageError => "the broker's disk is full or failing: see its log",
         ErrorCode::NotEnoughReplicas | ErrorCode::NotEnoughReplicasAfterAppend => {
-            "fewer replicas are in sync than min.insync.replicas asks for: start the brokers that are missing"
+            "fewer replicas are in sync than min.insync.replicas requires: start the brokers that are \
+             missing"
         }
         ErrorCode::MessageTooLarge => "the batch is larger than the topic's max.message.bytes",
-        ErrorCode::InvalidTransactionTimeout => {
-            "the time-out is above the brokers' transaction.max.timeout.ms"
-        }
+        ErrorCode::InvalidTransactionTimeout => "the timeout exceeds the brokers' transaction.max.timeout.ms",
         ErrorCode::NonEmptyGroup => "the group has members: stop its consumers first",
         ErrorCode::GroupIdNotFound => "there is no such group",
         ErrorCode::CoordinatorLoadInProgress => {
-            "the group's coordinator is still reading its log, or too few replicas of that are in sync: try again soon"
+            "the group's coordinator is still loading, or too few replicas of its log are in sync: try \
+             again soon"
         }
         ErrorCode::CoordinatorNotAvailable => "the group has no coordinator now: try again soon",
-        ErrorCode::NotCoordinator => "another broker coordinates by now: try again",
-        ErrorCode::NotLeaderOrFollower => "another broker leads the partition by now: try again",
-        ErrorCode::RebalanceInProgress => "the group shares out its partitions anew: poll again",
+        ErrorCode::NotCoordinator => "the coordinator has moved to another broker: try again",
+        ErrorCode::NotLeaderOrFollower => "the partition has a new leader: try again",
+        ErrorCode::RebalanceInProgress => "the group is rebalancing: poll again",
         ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => {
-            "the member has lost its place in the group: the next poll joins again"
+            "the member was removed from the group: the next poll rejoins"
         }
         ErrorCode::FencedInstanceId | ErrorCode::UnreleasedInstanceId => {
             "another member of the group has the same instance id"
@@ -295,7 +295,7 @@ impl ClientConfig {
     pub fn check(&self) -> Result<(), ClientError> {
         match self.bootstrap.iter().find(|given| !address::is_one(given)) {
             _ if self.bootstrap.is_empty() => {
-                Err(ClientError::Misuse("no address of a broker is given: host:port".into()))
+                Err(ClientError::Misuse("no bootstrap address: specify host:port".into()))
             }
             Some(wrong) => Err(ClientError::Misuse(address::refusal(wrong))),
             None => Ok(()),
@@ -368,7 +368,7 @@ impl Client<TokioEnv> {
     pub fn with(config: ClientConfig) -> Result<Client, ClientError> {
         config.check()?;
         let env = TokioEnv::current().ok_or_else(|| {
-            ClientError::Misuse("a client needs tokio's runtime: call it below #[tokio::main]".into())
+            ClientError::Misuse("a client needs tokio's runtime: call it inside #[tokio::main]".into())
         })?;
         Ok(Client::new(env, config))
     }

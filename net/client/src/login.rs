@@ -31,7 +31,8 @@ pub(crate) async fn explain<E: Env>(
         Ok(answer) if answer.error_code == ErrorCode::UnsupportedSaslMechanism.code() => {
             let mechanisms: Vec<&str> = answer.mechanisms.iter().map(|name| &**name).collect();
             let why = format!(
-                "{address} demands a login (SASL: {}), and this client has none: give the address of a PLAINTEXT listener",
+                "{address} requires authentication (SASL: {}), which this client does not support: specify \
+                 the address of a PLAINTEXT listener",
                 mechanisms.join(", ")
             );
             ClientError::Broker(ErrorCode::SaslAuthenticationFailed, why)

@@ -125,7 +125,8 @@ impl<E: Env> Drop for Handle<E> {
         // Records of a transaction that is left open never count.
         if 0 < bytes && self.0.within.is_none() {
             tracing::warn!(
-                "a producer was dropped with {bytes} bytes of records that are not stored yet: they are still sent. `close` waits for them"
+                "a producer was dropped with {bytes} bytes of unacknowledged records: sending continues. \
+                 Call `close` to wait for them"
             );
         }
     }
@@ -168,11 +169,11 @@ impl<E: Env> Producer<E> {
     ///     Shop { orders: Producer::new(client, ProducerConfig::default()) }
     /// }
     /// ```
-    #[deprecated = "it takes settings that lose records: use `create`"]
+    #[deprecated = "it accepts settings that can lose records: use `create`"]
     pub fn new(client: Client<E>, config: ProducerConfig) -> Producer<E> {
         if config.idempotent && config.acks != -1 {
             tracing::warn!(
-                "a producer with acks {} can lose records and their order, though it is idempotent: give -1",
+                "a producer with acks {} can lose or reorder records even though it is idempotent: use -1",
                 config.acks
             );
         }
@@ -213,7 +214,7 @@ impl<E: Env> Producer<E> {
                 "idempotent: it needs acks -1, the acknowledgement of all replicas"
             }
             -1..=1 => return Ok(Producer::build(client, config, None)),
-            _ => "acks: give 0, 1, or -1 for all",
+            _ => "acks: use 0, 1, or -1 for all",
         };
         Err(ClientError::Misuse(why.into()))
     }

@@ -87,8 +87,11 @@ impl<E: Env> Client<E> {
                 given_up(&env, &client, &address, |client| is_wanted(client, &address)).await;
             };
             let opened = until(is_given_up, Connection::open(&env, &address, &config)).await;
-            let gone =
-                || ClientError::Connect(format!("{address}: no answer, and the cluster has given it up"));
+            let gone = || {
+                ClientError::Connect(format!(
+                    "{address}: no response, and the cluster no longer lists this broker"
+                ))
+            };
             let opened = opened.unwrap_or_else(|| Err(gone()));
             if let Some(client) = client.upgrade() {
                 let mut failures = client.failures.lock().expect(NO_PANIC);
@@ -273,7 +276,8 @@ impl<E: Env> Client<E> {
         let is_given = self.0.config.bootstrap.iter().any(|given| given == address);
         self.connect(address).await.map_err(|e| match e {
             ClientError::Connect(why) if !is_given => ClientError::Connect(format!(
-                "{why} (the brokers tell this address: if that one runs, see advertised.listeners there)"
+                "{why} (this is an advertised address: if the broker is running, check its \
+                 advertised.listeners)"
             )),
             e => e,
         })

@@ -140,9 +140,11 @@ impl fmt::Display for TransactionError {
                     "another producer has its transactional id, its transaction took too long, or an operator aborted it: {why}"
                 )
             }
-            TransactionError::Abort(why) => write!(f, "the transaction is to be aborted: {why}"),
+            TransactionError::Abort(why) => write!(f, "the transaction must be aborted: {why}"),
             TransactionError::End(ClientError::Misuse(why)) => f.write_str(why),
-            TransactionError::End(why) => write!(f, "the producer is over, make a new one: {why}"),
+            TransactionError::End(why) => {
+                write!(f, "the producer can no longer be used, create a new one: {why}")
+            }
         }
     }
 }
@@ -343,8 +345,8 @@ impl<E: Env> TransactionalProducer<E> {
     /// Checks that the transaction can go on, or be ended by a commit or an abort.
     fn needs_transaction(&self, commits: Option<bool>) -> Result<(), ClientError> {
         let why = match self.ending.filter(|ending| commits != Some(*ending)) {
-            Some(true) => "a commit has had no answer, and may count: commit again",
-            Some(false) => "an abort has had no answer: abort again",
+            Some(true) => "a commit got no response and may have succeeded: commit again",
+            Some(false) => "an abort got no response: abort again",
             None if self.is_open => return Ok(()),
             None => "no transaction is open: begin one first",
         };
@@ -501,7 +503,8 @@ impl<E: Env> TransactionalProducer<E> {
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.needs_transaction(Some(true))?;
         if self.lacks_offsets {
-            self.identified.fails(&ClientError::Misuse("send_offsets was dropped before its answer".into()));
+            self.identified
+                .fails(&ClientError::Misuse("send_offsets was dropped before it completed".into()));
         }
         self.producer.flush().await;
         match self.identified.failure() {

@@ -107,7 +107,7 @@ impl<E: Env> Client<E> {
         let answers: Vec<ListTransactionsResponse> =
             self.call_all(ApiKey::ListTransactions, &request).await?;
         if !before.is_empty() && before != self.coordinators().await? {
-            return Err(incomplete("a coordinator has moved meanwhile: ask again"));
+            return Err(incomplete("a coordinator has moved during the request: try again"));
         }
         let mut all = Vec::new();
         for answer in answers {

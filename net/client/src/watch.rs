@@ -29,7 +29,9 @@ pub(crate) async fn given_up<E: Env>(
             look(&client).await;
         }
         if client.cluster().has_given_up(address) {
-            return tracing::debug!("{address} does not answer, and the cluster has given it up");
+            return tracing::debug!(
+                "{address} is not responding, and the cluster no longer lists this broker"
+            );
         }
         drop(client);
         // The answer to a join may take minutes.

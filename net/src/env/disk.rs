@@ -204,7 +204,7 @@ impl TokioDisk {
         let own_turns = turns.clone();
         let work = move || flush(&requests, &top, &own_reserve, &own_home, &own_turns);
         let no_thread = |e: io::Error| {
-            io::Error::new(e.kind(), format!("no thread can start (ulimit -u, TasksMax): {e}"))
+            io::Error::new(e.kind(), format!("cannot start a thread (ulimit -u, TasksMax): {e}"))
         };
         thread::Builder::new().name("ottla-flusher".into()).spawn(work).map_err(no_thread)?;
         let room = Arc::new(Room::new(&root));
@@ -333,7 +333,11 @@ fn sync_dir(dir: &Path, root: &Path, reserve: &Reserve, home: &Home) -> io::Resu
                 }
                 if EXHAUSTED_PAUSES_EXPECTED <= pauses && pauses.is_power_of_two() {
                     let waited_ms = pauses * EXHAUSTED_PAUSE.as_millis() as u64;
-                    tracing::warn!(waited_ms, "syncing {} waits, and with it who writes: {e}", dir.display());
+                    tracing::warn!(
+                        waited_ms,
+                        "syncing {} is delayed, which blocks writes: {e}",
+                        dir.display()
+                    );
                 }
                 thread::sleep(EXHAUSTED_PAUSE);
             }
@@ -358,12 +362,12 @@ fn no_file(path: &Path, e: io::Error) -> io::Error {
     let (kind, what) = match Errno::from_io_error(&e) {
         Some(Errno::LOOP) => (
             io::ErrorKind::PermissionDenied,
-            "a symbolic link, which only a partition's whole directory may be",
+            "a symbolic link, which is allowed only for a partition directory",
         ),
         Some(Errno::ISDIR) => (io::ErrorKind::IsADirectory, "a directory"),
         _ => return e,
     };
-    io::Error::new(kind, format!("{} is {what}: put the file itself there", path.display()))
+    io::Error::new(kind, format!("{} is {what}: replace it with a regular file", path.display()))
 }
 
 /// Whether a directory is that of a topic's partition: neither the log directory itself, nor the metadata log.
@@ -459,7 +463,7 @@ impl Disk for TokioDisk {
     async fn remove_beside(&self, path: &str) -> io::Result<()> {
         self.home.check()?;
         let removed = self.remover.remove_beside(self.path(path));
-        removed.await.unwrap_or_else(|_| Err(io::Error::other("the thread that removes files has ended")))
+        removed.await.unwrap_or_else(|_| Err(io::Error::other("the file deletion thread has exited")))
     }
 
     fn submit(&self, file: &TokioFile, at: u64, slices: &mut Vec<Bytes>) -> TokioTicket {

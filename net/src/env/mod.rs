@@ -85,7 +85,8 @@ impl TokioEnv {
         for core in 1..cores.max(1) {
             if !are_threads_left(THREADS_OF_A_CORE + THREADS_BESIDE) {
                 tracing::warn!(
-                    "this process is at its limit of threads (ulimit -u, TasksMax): it uses {core} cores of {cores}"
+                    "this process has reached its thread limit (ulimit -u, TasksMax): using only {core} \
+                     cores of {cores}"
                 );
                 break;
             }

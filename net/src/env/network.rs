@@ -308,7 +308,7 @@ impl Listener for TokioListener {
         let has_room = self.reserve.has_room_for(self.peer);
         let (stream, peer) = accepted?;
         if !has_room {
-            return Err(io::Error::other("the last descriptors are kept for the logs"));
+            return Err(io::Error::other("the remaining file descriptors are reserved for the logs"));
         }
         let is_on_reserve = self.peer == Peer::Unknown && !self.reserve.is_full();
         Ok(TokioIncoming { stream: stream.into_std()?, peer: peer.ip().to_canonical(), is_on_reserve })

@@ -27,30 +27,31 @@ pub(super) struct BenchArguments {
     /// The topic.
     #[arg(long, default_value = "ottla-bench", global = true)]
     topic: String,
-    /// How many records; a reader takes whole batches, and may count a few more.
+    /// Number of records. The consumer reads whole batches, so it may count a few more.
     #[arg(long, short = 'n', default_value_t = 1_000_000, global = true)]
     records: u64,
-    /// Bytes of a value.
+    /// Size of each record value in bytes.
     #[arg(long, default_value_t = 100, global = true)]
     size: usize,
-    /// none, gzip, snappy, lz4 or zstd.
+    /// Compression codec: none, gzip, snappy, lz4 or zstd.
     #[arg(long, default_value = "none", global = true)]
     compression: String,
-    /// 0, 1 or all.
+    /// Required acknowledgements: 0, 1 or all.
     #[arg(long, default_value = "all", global = true)]
     acks: String,
-    /// Records a second, for latency.
+    /// Records per second in the latency benchmark.
     #[arg(long, default_value_t = 500, global = true)]
     rate: u64,
 }
 
 #[derive(Subcommand, Clone, Copy, PartialEq, Eq)]
 enum What {
-    /// Writes as fast as it can.
+    /// Measures producer throughput.
     Produce,
-    /// Reads as fast as it can.
+    /// Measures consumer throughput.
     Consume,
-    /// Writes at a fixed rate, and measures from when a record was due to its acknowledgement.
+    /// Produces at a fixed rate and measures latency from each record's scheduled send time to its
+    /// acknowledgement.
     Latency,
 }
 

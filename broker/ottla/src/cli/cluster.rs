@@ -44,41 +44,42 @@ pub(super) struct ClusterArguments {
 
 #[derive(Subcommand)]
 enum ClusterCommand {
-    /// Shows the brokers of a cluster, what they lead and hold, and what is amiss.
+    /// Shows the brokers, their leader and replica counts, and any problems.
     Status(StatusArguments),
     /// Changes settings of running brokers.
     Alter {
         #[command(flatten)]
         connect: Connect,
-        /// The broker; all if absent.
+        /// The broker to change (default: all brokers).
         #[arg(long, value_name = "ID")]
         node: Option<i32>,
         /// A setting, as name=value.
         #[arg(long = "config", short)]
         configs: Vec<String>,
-        /// A setting that is to be as the broker was started with.
+        /// Removes a dynamic setting, restoring the value that the broker was started with.
         #[arg(long = "delete-config", value_name = "NAME")]
         deleted: Vec<String>,
     },
-    /// Starts a node of a local cluster again that has ended.
+    /// Restarts a stopped node of a local cluster.
     Start {
-        /// The node.
+        /// The node id.
         node: u16,
-        /// Where the cluster's nodes keep their data.
+        /// The local cluster's data directory.
         #[arg(long, default_value = DIR)]
         dir: PathBuf,
     },
-    /// Forgets a broker that has stopped for good.
+    /// Unregisters a broker that has been shut down permanently.
     Unregister {
         #[command(flatten)]
         connect: Connect,
-        /// The node.
+        /// The node id.
         node: i32,
-        /// Does not ask if the broker has the only copy of a partition. Without a terminal nobody is asked.
+        /// Skips the confirmation when the broker has a partition's only replica. There is no prompt without
+        /// a terminal.
         #[arg(long)]
         yes: bool,
     },
-    /// Ends an upgrade: the cluster uses the newest formats, and no node can go back to an earlier release.
+    /// Finalizes an upgrade by enabling the newest formats. Nodes cannot be downgraded afterwards.
     Finalize {
         #[command(flatten)]
         connect: Connect,
@@ -129,16 +130,16 @@ fn refusal(dir: &Path, node: u16) -> PathBuf {
 /// A cluster on this machine.
 #[derive(Args)]
 struct Local {
-    /// How many nodes; each is broker and controller.
+    /// Number of nodes. Each is both a broker and a controller.
     #[arg(long, default_value_t = 3)]
     nodes: u16,
-    /// The first node's port for clients; the others have the next ones, and controllers those 10000 above.
+    /// The first node's client port. Other nodes use the following ports; controller ports are 10000 higher.
     #[arg(long, default_value_t = 9092)]
     port: u16,
-    /// Where the nodes keep their data, one directory each.
+    /// The data directory, with one subdirectory per node.
     #[arg(long, default_value = DIR)]
     dir: PathBuf,
-    /// A setting of every node, as name=value.
+    /// A setting for every node, as name=value.
     #[arg(long = "set", value_name = "NAME=VALUE")]
     settings: Vec<String>,
     /// This program's path at the start: after an upgrade the kernel names a file that is gone.
@@ -152,7 +153,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         Some(ClusterCommand::Alter { connect, node, configs, deleted }) => {
             let configs = settings(&configs)?;
             if configs.is_empty() && deleted.is_empty() {
-                return Err("give --config or --delete-config: else nothing changes".into());
+                return Err("nothing to change: specify --config or --delete-config".into());
             }
             let has_effect = |name: &str| config::HONOURED.contains(&name) || name.starts_with("ottla.");
             note_settings(&configs, &deleted, config::broker_setting, has_effect)?;
@@ -171,16 +172,17 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             let client = connect.client(&env).await?;
             let cluster = client.describe_cluster().await?;
             if cluster.brokers.iter().any(|broker| broker.broker_id == node && !broker.is_fenced) {
-                return Err(format!("node {node} runs: stop it first, for good").into());
+                return Err(format!("node {node} is still running: shut it down permanently first").into());
             }
             let only = only_copies(&client, node).await?;
             if let Some(first) = only.first() {
                 let what = format!(
-                    "node {node} has the only copy of {}, such as {first}: no broker can lead there until it is back",
+                    "node {node} has the only replica of {}, such as {first}: no leader can be elected \
+                     until it returns",
                     super::counted(only.len(), "partition")
                 );
                 if !yes && stdin().is_terminal() {
-                    super::confirm(&what, "Forget the node?", &format!("node {node} stays registered"))?;
+                    super::confirm(&what, "Unregister the node?", &format!("node {node} stays registered"))?;
                 } else {
                     writeln!(std::io::stderr(), "{what}")?;
                 }
@@ -219,7 +221,10 @@ async fn start_again(env: &TokioEnv, node: u16, dir: &Path) -> Result<(), Failur
     let _ = std::fs::remove_file(&refusal);
     std::fs::write(&request, "").map_err(|e| match e.kind() {
         ErrorKind::NotFound => {
-            format!("no cluster runs in {}: start one with `ottla cluster`, or name its --dir", dir.display())
+            format!(
+                "no cluster is running in {}: start one with `ottla cluster`, or specify its --dir",
+                dir.display()
+            )
         }
         _ => format!("--dir: {}: {e}", dir.display()),
     })?;
@@ -227,7 +232,7 @@ async fn start_again(env: &TokioEnv, node: u16, dir: &Path) -> Result<(), Failur
         if deadline < env.now() {
             std::fs::remove_file(&request)?;
             return Err(format!(
-                "no cluster with node {node} runs in {}: start it with `ottla cluster`",
+                "no cluster with node {node} is running in {}: start it with `ottla cluster`",
                 dir.display()
             )
             .into());
@@ -238,7 +243,10 @@ async fn start_again(env: &TokioEnv, node: u16, dir: &Path) -> Result<(), Failur
         std::fs::remove_file(&refusal)?;
         return Err(why.into());
     }
-    writeln!(stdout(), "node {node} runs, and catches up: `ottla cluster status --wait 30` waits for that")?;
+    writeln!(
+        stdout(),
+        "node {node} is running and catching up: wait for it with `ottla cluster status --wait 30`"
+    )?;
     Ok(())
 }
 
@@ -247,11 +255,11 @@ fn lock(dir: &Path) -> Result<File, Failure> {
     let told = |why: String| format!("--dir: {}: {why}", dir.display());
     // Make no directory of that name: a user who removes it later may remove a home.
     if dir.to_string_lossy().starts_with('~') && !dir.exists() {
-        return Err(told("only a shell understands ~, and not behind =: write the whole path".into()).into());
+        return Err(told("the shell did not expand ~ (it does not after =): use the full path".into()).into());
     }
     if dir.join("meta.properties").exists() && !directory(dir, 1).exists() {
         return Err(told(
-            "this is the directory of one node: `ottla serve` uses it; give another --dir".into(),
+            "this is a single node's directory: run it with `ottla serve`, or use another --dir".into(),
         )
         .into());
     }
@@ -259,7 +267,7 @@ fn lock(dir: &Path) -> Result<File, Failure> {
     let lock = File::create(dir.join("cluster.lock")).map_err(|e| told(e.to_string()))?;
     match lock.try_lock() {
         Err(TryLockError::WouldBlock) => {
-            Err(told("another `ottla cluster` runs there: stop it, or give another --dir".into()).into())
+            Err(told("another `ottla cluster` is running there: stop it, or use another --dir".into()).into())
         }
         // A file system without locks tells nobody.
         Ok(()) | Err(TryLockError::Error(_)) => Ok(lock),
@@ -270,7 +278,10 @@ impl Local {
     fn check_ports(&self, node: u16) -> Result<(), Failure> {
         for (port, of) in [(self.client_port(node), ""), (self.controller_port(node), "'s controller")] {
             TcpListener::bind(("127.0.0.1", port)).map_err(|e| {
-                format!("port {port} of node {node}{of} is not free ({e}): stop what uses it, or give another --port")
+                format!(
+                    "port {port} of node {node}{of} is unavailable ({e}): stop the process using it, \
+                     or use another --port"
+                )
             })?;
         }
         Ok(())
@@ -320,7 +331,7 @@ impl Local {
     async fn run(&self, env: &TokioEnv) -> Result<(), Failure> {
         if self.nodes == 0 || u16::MAX - 10_000 < self.port.saturating_add(self.nodes) {
             return Err(format!(
-                "--nodes and --port: give 1 node or more, and ports below {}",
+                "--nodes and --port: specify at least 1 node and ports below {}",
                 u16::MAX - 10_000
             )
             .into());
@@ -335,13 +346,13 @@ impl Local {
         match (1..=NODES_MAX).rev().find(|n| directory(&self.dir, *n).join("meta.properties").exists()) {
             Some(made) if self.nodes < made => {
                 return Err(
-                    format!("--dir: {dir} has {made} nodes: give --nodes {made}, or another --dir").into()
+                    format!("--dir: {dir} has {made} nodes: use --nodes {made}, or another --dir").into()
                 );
             }
             Some(made) if made < self.nodes => {
                 writeln!(
                     stdout(),
-                    "{dir} grows from {made} to {} nodes; `ottla quorum add` lets the new ones vote",
+                    "{dir} grows from {made} to {} nodes; make the new nodes voters with `ottla quorum add`",
                     self.nodes
                 )?;
             }
@@ -386,7 +397,7 @@ impl Local {
             match nodes.0.get(&node) {
                 Some(running) if is_asked => {
                     let why =
-                        format!("node {node} runs already, as process {}: end that first", running.id());
+                        format!("node {node} is already running as process {}: stop it first", running.id());
                     std::fs::write(refusal(&self.dir, node), why)?;
                 }
                 None if is_asked || is_key_pressed => {
@@ -397,7 +408,7 @@ impl Local {
                         }
                         // The other nodes serve on.
                         Err(e) => {
-                            let why = format!("node {node} does not start: {e}");
+                            let why = format!("node {node} failed to start: {e}");
                             writeln!(stdout(), "{why}")?;
                             // On a full disk the line above tells it.
                             let _ = std::fs::write(refusal(&self.dir, node), why);
@@ -426,12 +437,12 @@ impl Local {
             let is_refused = !is_shown && last_words.is_some();
             let why = last_words.unwrap_or_else(|| "it was killed".to_owned());
             if is_refused || nodes.0.is_empty() {
-                return Err(format!("node {node} has ended: {why}").into());
+                return Err(format!("node {node} has exited: {why}").into());
             }
             let key = if is_in_foreground(stdin()) { "Enter or " } else { "" };
             writeln!(
                 stdout(),
-                "node {node} has ended: {why}. {key}`ottla cluster start {node}` starts it again"
+                "node {node} has exited: {why}. {key}`ottla cluster start {node}` restarts it"
             )?;
             is_told = true;
         }
@@ -460,7 +471,7 @@ impl Local {
                     let log = self.dir.join("node-1.log");
                     writeln!(
                         std::io::stderr(),
-                        "the nodes do not serve yet: the first warning in {} tells why",
+                        "the nodes are not ready yet: see the first warning in {}",
                         log.display()
                     )?;
                 }

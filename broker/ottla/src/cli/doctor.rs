@@ -48,8 +48,8 @@ impl Finding {
 
 fn open_files() -> Finding {
     let most = getrlimit(Resource::Nofile).maximum;
-    let what =
-        most.map_or("any number of files may be open".to_owned(), |most| format!("{most} files may be open"));
+    let what = most
+        .map_or("there is no open file limit".to_owned(), |most| format!("the open file limit is {most}"));
     let mend = "ulimit -n 1048576, or LimitNOFILE=1048576 in the service";
     Finding::new(what, most.is_none_or(|most| OPEN_FILES <= most), mend)
 }
@@ -62,7 +62,11 @@ fn clock() -> Option<Finding> {
         b"no\n" => false,
         _ => return None,
     };
-    let what = if is_set { "the clock follows a time server" } else { "the clock follows no time server" };
+    let what = if is_set {
+        "the clock is synchronized with a time server"
+    } else {
+        "the clock is not synchronized with a time server"
+    };
     Some(Finding::new(what.to_owned(), is_set, "timedatectl set-ntp true"))
 }
 
@@ -70,12 +74,10 @@ fn clock() -> Option<Finding> {
 fn file_system(dir: &Path) -> Result<Finding, Failure> {
     let (kind, mend) = match statfs(dir)?.f_type as u64 {
         0x0102_1994 => ("in memory (tmpfs)", "set log.dirs to a directory on a disk"),
-        0x794c_7630 => ("a container's own layer (overlayfs)", "give the container a volume for log.dirs"),
-        0x6969 | 0xff53_4d42 | 0xfe53_4d42 => {
-            ("on a network (NFS or SMB)", "set log.dirs to a disk of this machine")
-        }
+        0x794c_7630 => ("a container's own layer (overlayfs)", "mount a volume for log.dirs"),
+        0x6969 | 0xff53_4d42 | 0xfe53_4d42 => ("on a network (NFS or SMB)", "set log.dirs to a local disk"),
         _ if dir.starts_with("/tmp") || dir.starts_with("/var/tmp") => {
-            ("temporary, and the system removes old files there", "set log.dirs to a directory that stays")
+            ("temporary, and the system removes old files there", "set log.dirs to a persistent directory")
         }
         _ => ("a disk", ""),
     };
@@ -85,7 +87,7 @@ fn file_system(dir: &Path) -> Result<Finding, Failure> {
 fn room(dir: &Path) -> Result<Finding, Failure> {
     let stats = statvfs(dir)?;
     let free = stats.f_bavail * stats.f_frsize;
-    let what = format!("{} has room for {:.1} GB", dir.display(), free as f64 / 1e9);
+    let what = format!("{} has {:.1} GB free", dir.display(), free as f64 / 1e9);
     Ok(Finding::new(what, ROOM_BYTES <= free, "remove files, or lower retention.bytes of the largest topics"))
 }
 
@@ -126,13 +128,15 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
     let refusal = real::check_directory(env, &config).err();
     // A directory that a start refuses may be another program's: write no test file there.
     let dirs = if refusal.is_none() { config.log_dirs() } else { Vec::new() };
-    findings.extend(refusal.map(|why| Finding::new("a start would fail".into(), false, &why.to_string())));
+    findings.extend(
+        refusal.map(|why| Finding::new("the broker would fail to start".into(), false, &why.to_string())),
+    );
     for dir in dirs.iter().map(|dir| existing(dir)) {
         let checked = [file_system(&dir), room(&dir), sync_time(env, &dir)];
         findings.extend(checked.into_iter().map(|finding| {
             finding.unwrap_or_else(|e| {
-                let mend = "let the broker's user write there";
-                Finding::new(format!("{} cannot be tried: {e}", dir.display()), false, mend)
+                let mend = "make the directory writable by the broker's user";
+                Finding::new(format!("{} cannot be tested: {e}", dir.display()), false, mend)
             })
         }));
     }
@@ -151,5 +155,5 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
             }
         }
     }
-    if bad == 0 { Ok(()) } else { Err(format!("{bad} of {} checks fail", findings.len()).into()) }
+    if bad == 0 { Ok(()) } else { Err(format!("{bad} of {} checks failed", findings.len()).into()) }
 }

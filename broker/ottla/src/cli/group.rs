@@ -27,7 +27,7 @@ pub(super) struct GroupArguments {
 enum GroupCommand {
     /// Lists the groups.
     List,
-    /// Describes a group: its members, what they read, and how far behind they are.
+    /// Describes a group: its members, their assignments and their lag.
     Describe {
         /// The group's name.
         name: String,
@@ -37,11 +37,11 @@ enum GroupCommand {
         /// The group's name.
         name: String,
     },
-    /// Shows where a group without members would go on, and with --execute sets it.
+    /// Previews new offsets for a group without members. Add --execute to commit them.
     ResetOffsets {
         /// The group's name.
         name: String,
-        /// The topic; may be given more than once. All that the group has offsets of if absent.
+        /// The topic to reset; can be repeated (default: all topics with committed offsets).
         #[arg(long)]
         topic: Vec<String>,
         #[command(flatten)]
@@ -55,19 +55,19 @@ enum GroupCommand {
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 struct Target {
-    /// To the first record.
+    /// Resets to the earliest offset.
     #[arg(long)]
     to_earliest: bool,
-    /// Behind the last record.
+    /// Resets to the end of the partition.
     #[arg(long)]
     to_latest: bool,
-    /// To the first record at or after a time, in milliseconds since 1970.
+    /// Resets to the first record at or after a time, in milliseconds since the Unix epoch.
     #[arg(long, value_name = "MS")]
     to_time: Option<i64>,
-    /// To an offset.
+    /// Resets to this offset.
     #[arg(long, value_name = "OFFSET")]
     to_offset: Option<i64>,
-    /// By so many records, back if negative.
+    /// Shifts the offsets by this many records; negative values go back.
     #[arg(long, value_name = "N", allow_hyphen_values = true)]
     shift_by: Option<i64>,
 }
@@ -93,12 +93,12 @@ pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Outpu
         GroupCommand::ResetOffsets { name, topic, target, execute } => {
             let group = client.describe_group(&name).await;
             if group.is_ok_and(|group| !group.members.is_empty()) {
-                return Err(format!("{name} has members: stop them, and reset its offsets then").into());
+                return Err(format!("{name} has members: stop them before resetting its offsets").into());
             }
             let committed = client.committed(&name).await?;
             let rows = targets(&client, &committed, &topic, &target).await?;
             if rows.is_empty() {
-                return Err(format!("{name} has committed nothing: name the topics with --topic").into());
+                return Err(format!("{name} has no committed offsets: specify topics with --topic").into());
             }
             if execute {
                 let offsets = rows.iter().map(|row| (row.place.clone(), row.to)).collect();
@@ -223,7 +223,7 @@ async fn targets(
     }
     for topic in topics {
         let metadata = client.describe_topics(Some(&[topic])).await?;
-        let found = metadata.topics.first().ok_or("the broker did not answer for the topic")?;
+        let found = metadata.topics.first().ok_or("the broker's response does not include the topic")?;
         ottla_client::check(found.error_code, found.name.as_ref()).map_err(|e| missing(topic, e))?;
         let count = found.partitions.len() as i32;
         places.extend((0..count).map(|partition| (topic.clone(), partition)));

@@ -173,7 +173,9 @@ impl Log {
                     let warnings = Targets::new().with_default(Level::WARN);
                     let (direct, _) = subscriber(format, warnings, io::stderr);
                     tracing::subscriber::with_default(direct, || {
-                        tracing::warn!("{count} lines are missing here: the reader of this log stood still");
+                        tracing::warn!(
+                            "{count} lines were dropped here: the process reading this log stalled"
+                        );
                     });
                 }
             }

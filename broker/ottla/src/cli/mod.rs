@@ -48,46 +48,46 @@ const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUIL
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// How results are printed.
+    /// Output format of results.
     #[arg(long, global = true, value_enum, default_value_t = Output::Text)]
     output: Output,
-    /// How a broker's log is printed.
+    /// Format of the broker's log messages.
     #[arg(long, global = true, value_enum, default_value_t = Output::Text)]
     log_format: Output,
-    /// Addresses of some brokers, for each command that asks them.
+    /// Bootstrap broker addresses, for commands that connect to a cluster.
     #[arg(long, short = 'b')]
     bootstrap: Option<String>,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Runs a node, with settings of its own.
+    /// Runs a node with the given settings.
     Serve(serve::ServeArguments),
     /// Creates, lists, describes and deletes topics.
     Topic(topic::TopicArguments),
-    /// Lists, describes and deletes groups of consumers, and resets their offsets.
+    /// Lists, describes and deletes consumer groups, and resets their offsets.
     Group(group::GroupArguments),
-    /// Lists, describes and aborts transactions, and finds those that hold up readers.
+    /// Lists, describes and aborts transactions, and finds hanging ones.
     Txn(txn::TxnArguments),
     /// Writes lines of standard input as records, without their ends (LF, or CR and LF): `ottla produce flights < flights.csv`.
     Produce(produce::ProduceArguments),
     /// Reads records.
     Consume(consume::ConsumeArguments),
-    /// Runs a local cluster, or shows how a cluster stands.
+    /// Runs a local cluster, or inspects and manages any cluster.
     Cluster(cluster::ClusterArguments),
-    /// Shows who votes about the metadata, who leads, and how far each has come.
+    /// Shows the metadata quorum's leader, voters and replication progress.
     Quorum(quorum::QuorumArguments),
-    /// Moves partitions to other brokers.
+    /// Reassigns partitions to other brokers.
     Reassign(placement::ReassignArguments),
-    /// Elects leaders of partitions: the preferred ones, or any.
+    /// Runs preferred or unclean leader elections.
     Elect(placement::ElectArguments),
-    /// Makes copies of log directories the beginning of another cluster.
+    /// Turns backups of log directories into a new cluster.
     Restore(restore::RestoreArguments),
     /// Prints files for other programs: Prometheus, Grafana, systemd, shells and man.
     Generate(generate::GenerateArguments),
-    /// Measures a broker.
+    /// Measures a broker's throughput or latency.
     Bench(bench::BenchArguments),
-    /// Says in a sentence whether a cluster is well, or what to do; fails if it is not.
+    /// Checks cluster health. If there is a problem, says what to do and exits with an error.
     Health(status::health::HealthArguments),
     /// Checks whether this machine suits a broker, and says what to change.
     Doctor(doctor::DoctorArguments),
@@ -122,7 +122,7 @@ enum Output {
 /// Where the brokers are.
 #[derive(Args, Clone)]
 struct Connect {
-    /// Addresses of some brokers, comma-separated; the port is 9092 if absent.
+    /// Bootstrap broker addresses, comma-separated. The default port is 9092.
     #[arg(long, short = 'b', global = true, env = "OTTLA_BOOTSTRAP", default_value = "127.0.0.1:9092")]
     bootstrap: String,
 }
@@ -141,14 +141,14 @@ impl Connect {
         // A system takes a number for an address: 9092 is 0.0.35.132.
         let is_number = |address: &&str| !address.is_empty() && address.bytes().all(|b| b.is_ascii_digit());
         if let Some(port) = self.bootstrap.split(',').map(str::trim).find(is_number) {
-            return Err(format!("-b {port}: give the host too, as 127.0.0.1:{port}").into());
+            return Err(format!("-b {port}: include the host, as in 127.0.0.1:{port}").into());
         }
         if let Some(host) = ["http://", "https://"].iter().find_map(|web| self.bootstrap.strip_prefix(web)) {
-            return Err(format!("-b {}: Kafka's protocol is not HTTP: give {host}", self.bootstrap).into());
+            return Err(format!("-b {}: Kafka's protocol is not HTTP: use {host}", self.bootstrap).into());
         }
         let config = ClientConfig::new(&self.bootstrap);
         if config.bootstrap.iter().all(|address| address.contains("://")) {
-            config.check().map_err(|e| format!("-b: {e}: give host:port of a listener in plain text"))?;
+            config.check().map_err(|e| format!("-b: {e}: use host:port of a PLAINTEXT listener"))?;
         }
         let client = Client::new(env.clone(), config);
         let reached = client.retry_for(STARTED_WITHIN, || client.describe_topics(Some(&[])));
@@ -156,26 +156,29 @@ impl Connect {
             Some(Err(e @ ClientError::Connect(_))) => {
                 // A plain `ottla` beside a local cluster would begin an empty one on the port of its first node.
                 let start = match std::path::Path::new(cluster::DIR).is_dir() {
-                    true => "the cluster of this directory with `ottla cluster`, or its node 1 with `ottla cluster start 1`",
+                    true => {
+                        "the cluster of this directory with `ottla cluster`, or its node 1 with `ottla cluster start 1`"
+                    }
                     false => "one with `ottla`",
                 };
-                Err(format!("{e}. Name one that runs with -b or OTTLA_BOOTSTRAP, or start {start}").into())
+                Err(format!("{e}. Specify a running broker with -b or OTTLA_BOOTSTRAP, or start {start}")
+                    .into())
             }
             Some(Err(ClientError::Unsupported(ApiKey::Metadata))) if !asks_controllers => Err(format!(
-                "{}: this is a controllers' port: give the one for clients, 9092 if nobody has chosen another",
+                "{}: this is a controller port: use the client port, 9092 by default",
                 self.bootstrap
             )
             .into()),
             Some(Err(ClientError::Disconnected)) => Err(format!(
-                "{}: the program on that port closes the connection: give the port for clients, 9092 by default",
+                "{}: the program on that port closed the connection: use the client port, 9092 by default",
                 self.bootstrap
             )
             .into()),
             // The command itself tells what else is wrong.
             Some(_) => Ok(client),
             None => Err(format!(
-                "no answer came from {} within {} s. A broker that waits for its controllers takes connections and does not \
-                 answer: its log, and /readyz at its ottla.http.listener, say for whom it waits",
+                "no response from {} within {} s. A broker that is waiting for its controllers accepts \
+                 connections but does not respond: check its log, or /readyz on its ottla.http.listener",
                 self.bootstrap,
                 ANSWERED_WITHIN.as_secs()
             )
@@ -196,7 +199,8 @@ fn name_unreachable(client: &Client<TokioEnv>) {
                 // The reader of standard error may be gone.
                 let _ = writeln!(
                     io::stderr(),
-                    "node {node} cannot be reached at {address}, which it tells to clients (advertised.listeners): {e}"
+                    "node {node} cannot be reached at {address}, its advertised address \
+                     (advertised.listeners): {e}"
                 );
             }
         }
@@ -208,7 +212,7 @@ fn check_partition(topic: &str, partition: i32, count: usize) -> Result<(), Fail
     match usize::try_from(partition) {
         Ok(partition) if partition < count => Ok(()),
         _ => {
-            Err(format!("{topic} has no partition {partition}: give 0 to {}", count.saturating_sub(1)).into())
+            Err(format!("{topic} has no partition {partition}: use 0 to {}", count.saturating_sub(1)).into())
         }
     }
 }
@@ -263,7 +267,7 @@ fn misused(mut error: clap::Error) -> ExitCode {
         ["--set", "--config", "--override"].contains(&argument.split('=').next().unwrap_or_default())
     };
     if error.kind() == ErrorKind::UnknownArgument && arguments.get(1).as_ref().is_some_and(is_setting) {
-        report(Output::Text, "settings go to a command: `ottla serve --config FILE --set NAME=VALUE`");
+        report(Output::Text, "settings need a subcommand: `ottla serve --config FILE --set NAME=VALUE`");
         return ExitCode::from(EXIT_USAGE);
     }
     // The likeliest word by its letters is rarely the one that was meant.
@@ -282,7 +286,7 @@ pub(crate) fn main() -> ExitCode {
         match command.connect() {
             Some(connect) => connect.bootstrap = bootstrap,
             None => {
-                report(output, "--bootstrap: this command asks no brokers");
+                report(output, "--bootstrap: this command does not connect to brokers");
                 return ExitCode::from(EXIT_USAGE);
             }
         }

@@ -40,7 +40,7 @@ impl Printer {
     /// Standard output takes them not.
     pub(super) async fn write(&mut self, lines: Vec<u8>) -> io::Result<()> {
         self.written().await?;
-        let gone = || io::Error::other("the thread that writes has ended");
+        let gone = || io::Error::other("the output thread has exited");
         self.is_busy = true;
         self.lines.send(lines).await.map_err(|_| gone())?;
         self.written().await

@@ -37,22 +37,22 @@ pub(super) struct QuorumArguments {
 
 #[derive(Subcommand)]
 enum QuorumCommand {
-    /// Lets a running controller vote, once it has caught up
+    /// Adds a running controller as a voter once it has caught up
     Add {
-        /// The node, and where its controller listens: id@host:port
+        /// The node id and its controller address: id@host:port
         voter: String,
-        /// The id of its log directory; else the one that it fetches with
+        /// The node's directory id (default: the one in its fetch requests)
         #[arg(long, value_parser = parse_id)]
         directory: Option<Uuid>,
-        /// The name of its controller's listener
+        /// The name of the node's controller listener
         #[arg(long, default_value = "CONTROLLER")]
         listener: String,
     },
-    /// Lets a voter go
+    /// Removes a voter from the quorum
     Remove {
-        /// The node
+        /// The node id
         node: i32,
-        /// The id of the log directory that it votes by; else the one that the quorum knows
+        /// The voter's directory id (default: the one recorded in the quorum)
         #[arg(long, value_parser = parse_id)]
         directory: Option<Uuid>,
     },
@@ -61,12 +61,12 @@ enum QuorumCommand {
 type Env = TokioEnv;
 
 fn parse_id(text: &str) -> Result<Uuid, String> {
-    text.parse().map_err(|()| "an id has 22 characters, as ottla quorum shows it".to_owned())
+    text.parse().map_err(|()| "a directory id has 22 characters: see `ottla quorum`".to_owned())
 }
 
 fn partition(quorum: &DescribeQuorumResponse) -> Result<&PartitionData, Failure> {
     let told = quorum.topics.first().and_then(|t| t.partitions.first());
-    Ok(told.ok_or("the broker did not answer for the quorum")?)
+    Ok(told.ok_or("the broker's response does not include the quorum")?)
 }
 
 /// The number of brokers among the kinds of settings.
@@ -111,18 +111,21 @@ async fn directory(client: &Client<Env>, node: i32, is_voter: bool) -> Result<Uu
         return match of_node[..] {
             [one] => Ok(one),
             [] if is_voter => Err(format!("node {node} is not a voter").into()),
-            [] if votes => Err(format!("node {node} votes already: see ottla quorum").into()),
+            [] if votes => Err(format!("node {node} is already a voter: see ottla quorum").into()),
             // A node that was just started takes a moment.
             [] if client.env().now() < deadline => {
                 client.env().sleep(EVERY).await;
                 continue;
             }
             [] => Err(format!(
-                "node {node} does not fetch the metadata: start it with controller.quorum.bootstrap.servers, and see ottla \
-                 quorum"
+                "node {node} is not fetching metadata: start it with controller.quorum.bootstrap.servers, \
+                 and see ottla quorum"
             )
             .into()),
-            _ => Err(format!("node {node} has fetched with several directories of late: give --directory").into()),
+            _ => Err(format!(
+                "node {node} has recently fetched with several directory ids: specify --directory"
+            )
+            .into()),
         };
     }
 }
@@ -152,8 +155,8 @@ async fn change(client: &Client<Env>, command: QuorumCommand) -> Result<(), Fail
             if joins_again(client, node).await {
                 let _ = writeln!(
                     stderr(),
-                    "node {node} runs with {AUTO_JOIN}=true, and asks for a vote again within seconds: stop it, or start \
-                     it without"
+                    "node {node} runs with {AUTO_JOIN}=true and will rejoin the voters within seconds: \
+                     stop it, or restart it without that setting"
                 );
             }
         }

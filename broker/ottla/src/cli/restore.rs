@@ -19,17 +19,18 @@ use super::{
 
 #[derive(Args)]
 pub(super) struct RestoreArguments {
-    /// The copied log directories, one of each node. They are changed where they are; no broker may use them.
+    /// The backed-up log directories, one per node. They are modified in place and must not be in use by a
+    /// broker.
     #[arg(long = "dir", required = true, num_args = 1.., value_name = "DIR")]
     dirs: Vec<String>,
-    /// The id of the new cluster; drawn if absent.
+    /// The id of the new cluster (default: random).
     #[arg(long, value_name = "ID")]
     cluster_id: Option<String>,
-    /// Lets partitions begin empty of which no directory has a copy, though a node that is missing here had one; and lets
-    /// those end before their damage of which all copies are damaged.
+    /// Accepts data loss: partitions whose replicas are all missing start empty, and those whose replicas are
+    /// all damaged are truncated before the damage.
     #[arg(long)]
     accept_loss: bool,
-    /// The brokers' settings file, if they take larger batches than the default (message.max.bytes).
+    /// The brokers' properties file. Needed if message.max.bytes is above the default.
     #[arg(long)]
     config: Option<String>,
 }
@@ -45,16 +46,17 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
     };
     if let Some(linked) = dirs.iter().find(is_linked) {
         let why =
-            "its files are hard links, so that the original would change with them: copy it with `cp -a`";
+            "its files are hard links, so restoring would also modify the original: copy it with `cp -a`";
         return Err(format!("--dir {linked}: {why}").into());
     }
     if let Some(link) = dirs.iter().find_map(|dir| linked_partition(dir)) {
-        let why = "is a link, so that the original would change with it: copy what it points to (tar --dereference, cp -aL)";
+        let why = "is a link, so restoring would also modify the original: copy what it points to (tar \
+             --dereference, cp -aL)";
         return Err(format!("--dir: {} {why}", link.display()).into());
     }
     let cluster = cluster_id.as_deref().map(str::trim);
     if cluster == Some("") {
-        return Err("--cluster-id: give a text, or leave it out".into());
+        return Err("--cluster-id: specify a non-empty id, or omit the option".into());
     }
     raise_descriptor_limit();
     let read = |file| SettingsArguments::of_file(file).read().map_err(|mistakes| mistakes.join("\n"));
@@ -75,10 +77,10 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
             let nodes: Vec<String> = nodes.iter().map(i32::to_string).collect();
             writeln!(
                 stdout(),
-                "cluster {cluster} of nodes {}: {}, {}\n\
-                 Start all of its nodes, with settings that name each other and no node of the old cluster. New nodes must\n\
-                 name one of these in controller.quorum.bootstrap.servers: else they begin an empty cluster of their own.\n\
-                 Some of them need the role controller (process.roles).",
+                "cluster {cluster} of nodes {}: {}, {}\nStart all of its nodes, with settings that name \
+                 each other and no node of the old cluster. New nodes must\nname one of these in \
+                 controller.quorum.bootstrap.servers: otherwise they form a separate, empty cluster.\nSome \
+                 of them need the controller role (process.roles).",
                 nodes.join(", "),
                 super::counted(topics, "topic"),
                 super::counted(partitions, "partition")

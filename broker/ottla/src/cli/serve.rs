@@ -43,7 +43,7 @@ pub(super) struct SettingsArguments {
     /// A properties file, as `kafka-server-start.sh` takes it.
     #[arg(value_name = "FILE", conflicts_with = "config")]
     file: Option<String>,
-    /// A setting, as name=value; wins over environment and file.
+    /// A setting, as name=value. Overrides the environment and the file.
     #[arg(long = "set", alias = "override", value_name = "NAME=VALUE")]
     settings: Vec<String>,
 }
@@ -52,13 +52,14 @@ pub(super) struct SettingsArguments {
 pub(super) struct ServeArguments {
     #[command(flatten)]
     settings: SettingsArguments,
-    /// Checks the settings, prints each with its value, origin and effect, and ends. It looks at no directory: a start may still refuse that.
+    /// Validates the settings, prints each with its value, source and effect, and exits. Does not check the
+    /// log directory, so startup can still fail.
     #[arg(long)]
     check: bool,
-    /// Stops when this process ends, which has started it.
+    /// Stops when the parent process with this id exits.
     #[arg(long, hide = true, value_name = "PROCESS")]
     ends_with: Option<i32>,
-    /// Prints this line once the node serves, for a program that waits for it.
+    /// Prints this line when the node is ready, for a program that waits for it.
     #[arg(long, hide = true, value_name = "LINE")]
     announce: Option<String>,
 }
@@ -93,7 +94,7 @@ fn settings(arguments: &SettingsArguments) -> Result<Read, Vec<String>> {
         let sent = config.advertise(&host);
         if !sent.is_empty() {
             warnings.push(format!(
-                "advertised.listeners does not tell where others reach {}: they are sent to {host}, the name of this host",
+                "advertised.listeners has no address for {}: advertising this machine's host name, {host}",
                 sent.join(" and ")
             ));
         }
@@ -123,7 +124,7 @@ fn use_metadata_dir(config: &mut BrokerConfig) -> Option<String> {
         return None;
     }
     config.set("log.dirs", &dir).ok()?;
-    Some(format!("log.dirs is not given: this node keeps all its data in {dir} (metadata.log.dir)"))
+    Some(format!("log.dirs is not set: this node stores all its data in {dir} (metadata.log.dir)"))
 }
 
 /// Says how a thread panicked, as Rust's own hook does.
@@ -175,7 +176,7 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         |name: &str| name == "metadata.log.dir" && config.given(name) == config.given("log.dirs");
     let ignored: Vec<&str> = config.ignored().filter(|name| !is_log_dir(name)).collect();
     if !ignored.is_empty() {
-        tracing::warn!("these settings of Kafka's have no effect in this release: {}", ignored.join(", "));
+        tracing::warn!("these Kafka settings have no effect in this release: {}", ignored.join(", "));
     }
     if let Err(e) = checked {
         e.to_string().lines().for_each(fail);
@@ -240,8 +241,8 @@ fn check_advertised(config: &BrokerConfig) {
             let address = name.split_once("://").map_or(&*name, |(_, address)| address);
             if address.to_socket_addrs().is_err() {
                 tracing::warn!(
-                    "advertised.listeners: the name in {address} cannot be looked up here: clients that cannot either find no \
-                     broker"
+                    "advertised.listeners: the host in {address} cannot be resolved here: clients that \
+                     cannot resolve it will fail to connect"
                 );
             }
         }
@@ -299,7 +300,7 @@ fn within_open_files(cores: usize) -> usize {
     let most = (limit / OPEN_FILES_OF_A_CORE).max(1) as usize;
     if most < cores {
         tracing::warn!(
-            "this process may open {limit} files (ulimit -n, LimitNOFILE): it uses {most} cores of {cores}"
+            "the open file limit is {limit} (ulimit -n, LimitNOFILE): using only {most} cores of {cores}"
         );
     }
     cores.min(most)
@@ -308,8 +309,8 @@ fn within_open_files(cores: usize) -> usize {
 fn check_open_files() -> Result<(), StartError> {
     match getrlimit(Resource::Nofile).current {
         Some(limit) if limit < OPEN_FILES_MIN => Err(StartError::Refused(format!(
-            "this process may open {limit} files. A broker needs {OPEN_FILES_MIN}, and one more for each partition and \
-             connection: raise the limit (ulimit -n, LimitNOFILE)"
+            "the open file limit is {limit}. A broker needs {OPEN_FILES_MIN}, and one more for each \
+             partition and connection: raise the limit (ulimit -n, LimitNOFILE)"
         ))),
         _ => Ok(()),
     }
@@ -348,7 +349,7 @@ async fn serve(
     env.spawn("quit", async move {
         while quit.recv().await.is_some() {
             tracing::warn!(
-                "SIGQUIT: there are no Java threads to show; the broker goes on. SIGTERM stops it"
+                "SIGQUIT ignored: there are no Java threads to dump. Use SIGTERM to stop the broker"
             );
         }
     });
@@ -372,9 +373,9 @@ async fn serve(
         };
         until(others, terminate.recv()).await;
         tracing::info!("{signal}: stopping");
-        supervisor.tell("STOPPING=1\nSTATUS=hands over what it leads");
+        supervisor.tell("STOPPING=1\nSTATUS=transferring leadership");
     };
-    supervisor.tell("STATUS=starts; a node waits for a majority of its controllers");
+    supervisor.tell("STATUS=starting; a node needs a majority of its controllers");
     // In a cluster it waits for a majority, however long: it can be told not to.
     let stop = CancellationToken::new();
     let tells = async {

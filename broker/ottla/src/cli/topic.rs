@@ -31,10 +31,10 @@ enum TopicCommand {
     Create {
         /// The topic's name.
         name: String,
-        /// How many partitions; the broker's default if absent.
+        /// Number of partitions (default: num.partitions).
         #[arg(long, short, default_value_t = -1)]
         partitions: i32,
-        /// How many replicas; the broker's default if absent.
+        /// Number of replicas per partition (default: default.replication.factor).
         #[arg(long, short, default_value_t = -1)]
         replication_factor: i16,
         /// A setting, as name=value.
@@ -44,20 +44,20 @@ enum TopicCommand {
         #[arg(long)]
         if_not_exists: bool,
     },
-    /// Gives a topic more partitions or other settings.
+    /// Adds partitions to a topic or changes its settings.
     Alter {
         /// The topic's name.
         name: String,
-        /// How many partitions it is to have: more than now.
+        /// The new partition count, which must be higher than the current one.
         #[arg(long, short)]
         partitions: Option<i32>,
         /// A setting, as name=value.
         #[arg(long = "config", short)]
         configs: Vec<String>,
-        /// A setting that the topic is to take from its broker again.
+        /// Removes a topic setting, so that the broker's default applies.
         #[arg(long = "delete-config", value_name = "NAME")]
         deleted: Vec<String>,
-        /// Lets a topic of the cluster's own forget what is old, without a question.
+        /// Skips the confirmation when enabling retention on an internal topic.
         #[arg(long)]
         yes: bool,
     },
@@ -68,16 +68,16 @@ enum TopicCommand {
         /// The partition.
         #[arg(long, short, default_value_t = 0)]
         partition: i32,
-        /// The offset of the first record that stays.
+        /// The offset of the first record to keep.
         #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
         before: i64,
-        /// Removes records of a topic of the cluster's own without a question.
+        /// Skips the confirmation when trimming an internal topic.
         #[arg(long)]
         yes: bool,
     },
     /// Lists the topics.
     List,
-    /// Describes a topic: partitions, leaders, offsets, settings that are not at their default.
+    /// Describes a topic: partitions, leaders, offsets and non-default settings.
     Describe {
         /// The topic's name.
         name: String,
@@ -86,7 +86,7 @@ enum TopicCommand {
     Delete {
         /// The topic's name.
         name: String,
-        /// Deletes a topic of the cluster's own without a question.
+        /// Skips the confirmation when deleting an internal topic.
         #[arg(long)]
         yes: bool,
     },
@@ -105,7 +105,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
                 Err(ClientError::Broker(ErrorCode::InvalidReplicationFactor, why))
                     if replication_factor < 0 =>
                 {
-                    let help = "Give --replication-factor, or change default.replication.factor";
+                    let help = "Use --replication-factor, or change default.replication.factor";
                     return Err(format!("{why} {help}").into());
                 }
                 Err(e) => return Err(e.into()),
@@ -125,10 +125,14 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             };
             let forgets_by_default = deleted.iter().any(|setting| setting == "cleanup.policy");
             if !yes && (forgets_by_default || configs.iter().any(forgets)) {
-                confirm_internal(&name, "let it forget what is old", &format!("{name} was not altered"))?;
+                confirm_internal(
+                    &name,
+                    "let retention delete its old records",
+                    &format!("{name} was not altered"),
+                )?;
             }
             if partitions.is_none() && configs.is_empty() && deleted.is_empty() {
-                return Err("give --partitions, --config or --delete-config: else nothing changes".into());
+                return Err("nothing to change: specify --partitions, --config or --delete-config".into());
             }
             note_settings(&configs, &deleted, config::topic_setting, |setting| {
                 !config::TOPIC_NOT_HONOURED.contains(&setting)
@@ -150,20 +154,26 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
         }
         TopicCommand::Trim { name, partition, before, yes } => {
             if !yes {
-                confirm_internal(&name, "remove records of it", &format!("{name} was not trimmed"))?;
+                confirm_internal(&name, "delete records from it", &format!("{name} was not trimmed"))?;
             }
             client.delete_records(&name, partition, before).await.map_err(|e| match e {
                 ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
                     format!("there is no partition {name}-{partition}: see `ottla topic list`")
                 }
                 ClientError::Broker(ErrorCode::OffsetOutOfRange, _) => {
-                    format!("--before {before}: {name}-{partition} ends earlier: see `ottla topic describe {name}`")
+                    format!(
+                        "--before {before} is past the end of {name}-{partition}: see `ottla topic \
+                         describe {name}`"
+                    )
                 }
                 ClientError::Broker(ErrorCode::PolicyViolation, _) => {
-                    format!("{name} is only compacted: records can be removed with cleanup.policy=compact,delete")
+                    format!(
+                        "{name} has cleanup.policy=compact: set cleanup.policy=compact,delete to \
+                         delete records"
+                    )
                 }
                 ClientError::Broker(ErrorCode::InvalidTopicException, _) if name.starts_with("__") => {
-                    format!("{name} belongs to the cluster, and keeps its records")
+                    format!("{name} is an internal topic whose records cannot be deleted")
                 }
                 e => missing(&name, e),
             })?;
@@ -180,7 +190,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
 pub(super) fn settings(configs: &[String]) -> Result<Vec<(String, String)>, Failure> {
     let pair = |given: &String| match given.split_once('=') {
         Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
-        None => Err(format!("--config {given}: give it as name=value").into()),
+        None => Err(format!("--config {given}: expected name=value").into()),
     };
     let pairs: Vec<(String, String)> = configs.iter().map(pair).collect::<Result<_, Failure>>()?;
     for (at, (name, value)) in pairs.iter().enumerate() {
@@ -188,7 +198,7 @@ pub(super) fn settings(configs: &[String]) -> Result<Vec<(String, String)>, Fail
             // The reader of standard error may be gone.
             let _ = writeln!(
                 stderr(),
-                "{name}={value} does not count: the last value does. A list is {name}=a,b"
+                "{name}={value} is ignored: the last value wins. Write a list as {name}=a,b"
             );
         }
     }
@@ -201,7 +211,7 @@ pub(super) fn changes<'a>(
     deleted: &'a [String],
 ) -> Result<Vec<(&'a str, Option<&'a str>)>, Failure> {
     if let Some((name, _)) = configs.iter().find(|(name, _)| deleted.contains(name)) {
-        return Err(format!("{name} stands behind --config and --delete-config: give one of them").into());
+        return Err(format!("{name} appears in both --config and --delete-config: use only one").into());
     }
     let set = configs.iter().map(|(name, value)| (name.as_str(), Some(value.as_str())));
     let all = set.chain(deleted.iter().map(|name| (name.as_str(), None)));
@@ -214,9 +224,9 @@ fn confirm_internal(name: &str, what: &str, unless: &str) -> Result<(), Failure>
         return Ok(());
     }
     let holds =
-        format!("{name} holds what the cluster remembers of its clients, such as the offsets of every group");
+        format!("{name} is an internal topic that stores client state, such as the offsets of every group");
     if !stdin().is_terminal() {
-        return Err(format!("{holds}. Give --yes to {what}").into());
+        return Err(format!("{holds}. Use --yes to {what}").into());
     }
     confirm(&holds, &format!("Do you want to {what}?"), unless)
 }
@@ -240,8 +250,9 @@ pub(super) fn note_settings(
     };
     if deleted.iter().any(|name| name.ends_with("cleanup.policy")) {
         note(
-            "the default policy counts again: with `delete`, retention removes also the last record of a key"
-                .to_owned(),
+            "the default policy applies again: with `delete`, retention removes even the last record of a \
+             key"
+            .to_owned(),
         );
     }
     for (name, value) in configs.iter().filter(|(name, _)| known(name).is_some()) {
@@ -251,7 +262,7 @@ pub(super) fn note_settings(
         let has_policy =
             |policy| name.ends_with("cleanup.policy") && value.split(',').any(|p| p.trim() == policy);
         if has_policy("delete") {
-            note("retention removes old records, also the last one of a key".to_owned());
+            note("retention removes old records, even the last one of a key".to_owned());
         }
         if has_policy("compact") {
             note("records without a key are removed once a log is compacted".to_owned());
@@ -267,11 +278,14 @@ pub(super) fn missing(name: &str, e: ClientError) -> String {
             format!("there is no topic {name}: see `ottla topic list`")
         }
         ClientError::Broker(ErrorCode::InvalidTopicException, _) => {
-            format!("'{name}' cannot name a topic: use letters, digits, '.', '_' and '-', at most 249")
+            format!(
+                "'{name}' is not a valid topic name: use letters, digits, '.', '_' and '-', at most \
+                 249 characters"
+            )
         }
         ClientError::Broker(ErrorCode::CorruptMessage, _) => format!(
-            "{e}: {name} has damaged bytes. If another replica is in sync, the broker fetches a good copy: try again in some \
-             minutes. Else its log tells what can be done"
+            "{e}: {name} has damaged data. If another replica is in sync, the broker rebuilds this one \
+             from it: try again in a few minutes. Otherwise see the broker's log"
         ),
         e => e.to_string(),
     }
@@ -314,7 +328,7 @@ async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> 
 
 async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Result<(), Failure> {
     let metadata = client.describe_topics(Some(&[name])).await?;
-    let topic = metadata.topics.first().ok_or("the broker did not answer for the topic")?;
+    let topic = metadata.topics.first().ok_or("the broker's response does not include the topic")?;
     ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| missing(name, e))?;
     let mut partitions = Vec::new();
     for p in &topic.partitions {

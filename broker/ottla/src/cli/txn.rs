@@ -22,12 +22,13 @@ pub(super) struct TxnArguments {
 enum TxnCommand {
     /// Lists the transactional ids and their states.
     List,
-    /// Describes a transactional id: its producer, and where its open transaction writes.
+    /// Describes a transactional id: its producer and the partitions in its open transaction.
     Describe {
         /// The transactional id.
         id: String,
     },
-    /// Aborts the open transaction of an id, whose producer can write no more; or one that `find-hanging` has found.
+    /// Aborts a transactional id's open transaction and fences its producer, or aborts a transaction reported
+    /// by `find-hanging`.
     Abort {
         /// The transactional id.
         #[arg(required_unless_present = "topic")]
@@ -35,16 +36,16 @@ enum TxnCommand {
         /// The topic of a hanging transaction.
         #[arg(long, requires = "partition", conflicts_with = "id")]
         topic: Option<String>,
-        /// Its partition.
+        /// The partition of the hanging transaction.
         #[arg(long, requires = "from")]
         partition: Option<i32>,
-        /// The offset at which it begins.
+        /// The first offset of the hanging transaction.
         #[arg(long, value_name = "OFFSET")]
         from: Option<i64>,
     },
-    /// Finds open transactions that no coordinator will end: consumers of committed records get nothing behind them.
+    /// Finds open transactions that no coordinator will complete. They block read_committed consumers.
     FindHanging {
-        /// The topic; all if absent.
+        /// The topic to search (default: all topics).
         #[arg(long)]
         topic: Option<String>,
     },
@@ -96,7 +97,10 @@ fn missing(id: &str, why: ClientError) -> String {
             format!("there is no transactional id {id}: see `ottla txn list`")
         }
         ClientError::Broker(ErrorCode::ConcurrentTransactions, _) => {
-            format!("the outcome of {id} is decided, and waits for a partition: see `ottla txn describe`")
+            format!(
+                "the outcome of {id} is decided, but a partition has yet to write its marker: see \
+                 `ottla txn describe`"
+            )
         }
         why => why.to_string(),
     }
@@ -149,7 +153,7 @@ async fn describe(client: &Client<TokioEnv>, id: &str, output: Output) -> Result
     }
     writeln!(
         stdout(),
-        "{id}  {}  producer {}, epoch {}  time-out {} ms",
+        "{id}  {}  producer {}, epoch {}  timeout {} ms",
         &*state.transaction_state,
         state.producer_id,
         state.producer_epoch,
@@ -158,7 +162,7 @@ async fn describe(client: &Client<TokioEnv>, id: &str, output: Output) -> Result
     if let Some(since) = since {
         writeln!(stdout(), "open since {since}, in {}", partitions.join(", "))?;
     } else if state.transaction_state.starts_with("Prepare") {
-        writeln!(stdout(), "ends once these take its markers: {}", partitions.join(", "))?;
+        writeln!(stdout(), "waiting to write markers to: {}", partitions.join(", "))?;
     }
     Ok(())
 }

@@ -184,11 +184,11 @@ fn a_mistake_is_told_at_once_and_in_the_form_of_results() {
     assert!(ottla_harness::run(&mut first, "").contains("one"));
     assert_eq!(
         complaint(&mut tool(at, &["-b", &address, "restore", "--dir", "."])),
-        "ottla: --bootstrap: this command asks no brokers"
+        "ottla: --bootstrap: this command does not connect to brokers"
     );
 
     let said = complaint(&mut tool(at, &["topic", "list", "-b", &format!("http://{address}")]));
-    assert!(said.ends_with(&format!("is not HTTP: give {address}")), "{said}");
+    assert!(said.ends_with(&format!("is not HTTP: use {address}")), "{said}");
     let beside_cluster = tempfile::tempdir().expect("a directory");
     std::fs::create_dir(beside_cluster.path().join("ottla-cluster")).expect("it is ours");
     let said = complaint(tool(port(), &["topic", "list"]).current_dir(beside_cluster.path()));
@@ -196,10 +196,10 @@ fn a_mistake_is_told_at_once_and_in_the_form_of_results() {
 
     for command in ["produce", "consume"] {
         let said = complaint(&mut tool(at, &[command, "one", "--partition", "1"]));
-        assert_eq!(said, "ottla: one has no partition 1: give 0 to 0");
+        assert_eq!(said, "ottla: one has no partition 1: use 0 to 0");
     }
     let said = complaint(&mut tool(at, &["produce", "not/a/name"]));
-    assert!(said.contains("cannot name a topic"), "nothing was sent, and the name is wrong: {said}");
+    assert!(said.contains("is not a valid topic name"), "nothing was sent, and the name is wrong: {said}");
     let said = complaint(&mut tool(at, &["topic", "create", "one"]));
     assert!(said.contains("already exists"), "{said}");
     assert_eq!(ottla(at, &["topic", "create", "one", "--if-not-exists"], ""), "exists one\n");
@@ -402,12 +402,15 @@ fn a_node_that_waits_for_others_says_so() {
         format!("ottla.http.listener=127.0.0.1:{operators}"),
     ]);
     let mut log = BufReader::new(node.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
-    for told in [&format!("looking for the controllers at 127.0.0.1:{other}"), "waits for a majority"] {
+    for told in [&format!("looking for the controllers at 127.0.0.1:{other}"), "is waiting for a majority"] {
         assert!(log.any(|line| line.contains(told)), "'{told}' is missing");
     }
     assert_eq!(get(operators, "localhost", "/healthz").0, "200");
     let (status, why) = get(operators, "localhost", "/readyz");
-    assert!(status == "503" && why.contains(&format!("It asks 127.0.0.1:{other}")), "{status} {why}");
+    assert!(
+        status == "503" && why.contains(&format!("It is contacting 127.0.0.1:{other}")),
+        "{status} {why}"
+    );
 }
 
 #[test]
@@ -449,7 +452,7 @@ fn a_node_is_not_ready_with_an_offline_partition_or_without_a_controller() {
     until_unready("partitions are offline");
     let [_first, second] = nodes;
     drop(second);
-    until_unready("waits for a majority");
+    until_unready("is waiting for a majority");
 }
 
 /// Such a stop left the logs as after a crash: copied to another disk they had no vote, and led nothing.
@@ -476,7 +479,7 @@ fn a_node_that_is_stopped_while_it_waits_leaves_its_logs_clean() {
     assert!(marker.exists());
     let mut alone = start(1);
     let mut log = BufReader::new(alone.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
-    assert!(log.any(|line| line.contains("waits for a majority")), "it does not say for whom it waits");
+    assert!(log.any(|line| line.contains("is waiting for a majority")), "it does not say for whom it waits");
     assert!(!marker.exists(), "it is in use");
     alone.stop();
     assert!(marker.exists());

@@ -387,7 +387,7 @@ fn a_topic_that_was_made_again_while_a_broker_was_away_is_not_damaged() {
         let mut said = String::new();
         log.read_to_string(&mut said).expect("it is text");
         assert!(
-            said.contains("logs opened") && !said.contains("damaged") && !said.contains("doubt"),
+            said.contains("logs opened") && !said.contains("damaged") && !said.contains("suspect"),
             "{said}"
         );
     });

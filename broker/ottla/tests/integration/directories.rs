@@ -119,7 +119,7 @@ fn a_refused_start_changes_nothing() {
         (&missing, own, "process.roles=broker", "controller.quorum.bootstrap.servers: "),
         (&missing, own, "group.consumer.migration.policy=none", "group.consumer.migration.policy: "),
         (&missing, own, "advertised.listeners=OTHER://127.0.0.1:1", "advertised.listeners: "),
-        (&missing, own, "ottla.format.directory=false", "ottla.format.directory=false forbids to format it"),
+        (&missing, own, "ottla.format.directory=false", "ottla.format.directory=false forbids formatting it"),
     ] {
         let said = Node::start(&alone(dir, at, &[setting])).refuses();
         assert!(said.contains(culprit), "{setting}: {said}");
@@ -203,10 +203,7 @@ fn a_start_says_that_it_begins_with_no_data() {
     node.stop();
     let mut said = String::new();
     log.read_to_string(&mut said).expect("it is text");
-    assert!(
-        said.contains("WARN") && said.contains("has no data: it is formatted for a new cluster"),
-        "{said}"
-    );
+    assert!(said.contains("WARN") && said.contains("has no data: formatting it for a new cluster"), "{said}");
     let mut node = Node::start(&alone(&dir, port(), &["ottla.format.directory=false"]));
     let second = greeting(&mut node);
     assert!(second.contains("ottla serves") && !second.contains("formatted"), "{second}");
@@ -552,7 +549,7 @@ fn a_metadata_log_that_is_removed_or_emptied_under_its_node_is_written_again() {
         if is_removed { fs::remove_file(log) } else { fs::write(log, "") }.expect("it is there");
         let mut said =
             BufReader::new(node.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
-        assert!(said.any(|line| line.contains("was written again from memory")));
+        assert!(said.any(|line| line.contains("was rewritten from memory")));
         // A checkpoint later, a new segment takes the next record.
         let is_new = |name: &String| name.ends_with(".log") && name != "00000000000000000000.log";
         while !tree(&dir.path().join("__cluster_metadata-0")).keys().any(is_new) {
@@ -677,7 +674,7 @@ fn a_copy_of_a_running_directory_serves_what_it_has() {
     let mut said = String::new();
     log.read_to_string(&mut said).expect("it is text");
     assert!(said.contains("orders-0 ends at offset 2: it was copied before"), "{said}");
-    assert!(said.contains("later-0 is now later-0."), "{said}");
+    assert!(said.contains("later-0 was renamed to later-0."), "{said}");
     let node = serving(&copy, at);
     assert_eq!(ottla(at, &["consume", "orders"], ""), "one\ntwo\nanother\n");
     node.stop();

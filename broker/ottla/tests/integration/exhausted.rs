@@ -95,7 +95,7 @@ fn a_log_may_have_more_segments_than_the_process_may_have_files() {
         let request = produce(0, &builder.build());
         // Where the disk is slow, writes wait for the syncs that free descriptors.
         let answer = (0..).map(|_| ask(&mut client, &request)).find(|a| a[23..25] != KAFKA_STORAGE_ERROR);
-        assert_accepted(&answer.expect("it is tried again and again"));
+        assert_accepted(&answer.expect("; retrying and again"));
     }
     let read_all = |client: &mut TcpStream| {
         for offset in 0..SEGMENTS {
@@ -400,7 +400,7 @@ fn the_metadata_log_waits_for_room() {
         let waits = |line: &String| line.contains("__cluster_metadata-0: writing failed");
         let line = log.lines().map_while(Result::ok).find(waits);
         is_filling.store(false, Ordering::Relaxed);
-        assert!(line.is_some_and(|line| line.contains("it is tried again")));
+        assert!(line.is_some_and(|line| line.contains("; retrying")));
         std::fs::remove_file(own.join("other")).expect("it is there");
         creating.join().expect("the topic is made once there is room");
     });
@@ -520,7 +520,7 @@ fn a_log_that_nobody_reads_holds_up_nobody() {
     assert!(child.wait().expect("it ends").success());
     let removals = lines.iter().filter(|line| line.contains("DeleteRecords")).count() as i64;
     let missing = lines.iter().filter_map(|line| {
-        let (before, _) = line.split_once(" lines are missing here")?;
+        let (before, _) = line.split_once(" lines were dropped here")?;
         before.rsplit('"').next()?.parse::<i64>().ok()
     });
     let missing: i64 = missing.sum();

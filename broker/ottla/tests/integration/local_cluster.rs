@@ -84,11 +84,11 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
         .output()
         .expect("the binary is built");
     let complaint = String::from_utf8_lossy(&started_twice.stderr).into_owned();
-    assert!(!started_twice.status.success() && complaint.contains("is not free"), "{complaint}");
+    assert!(!started_twice.status.success() && complaint.contains("is unavailable"), "{complaint}");
 
     let killed = node_of(local.0.id(), 2);
     rustix::process::kill_process(killed, rustix::process::Signal::KILL).expect("it is there");
-    hear("node 2 has ended");
+    hear("node 2 has exited");
     ottla(&["produce", "orders"], &bootstrap, "two\n");
     assert_eq!(ottla(&["consume", "orders"], &bootstrap, ""), "one\ntwo\n");
 
@@ -97,9 +97,8 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
 
     assert!(ottla(&["topic", "describe", "single"], &bootstrap, "").contains("not in sync: [2]"));
     let log = |node| std::fs::read_to_string(format!("{dir}/node-{node}.log")).expect("each has a log");
-    assert!([1, 3].map(log).concat().contains("this broker leads partitions that it did not lead"));
-    let refused =
-        ottla_harness::tool(first, &["reassign", "drain", "9"]).output().expect("the binary is built");
+    assert!([1, 3].map(log).concat().contains("this broker became the leader of partitions"));
+    let refused = ottla_harness::tool(first, &["reassign", "drain", "9"]).output().expect("the binary is built");
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("broker 9"));
 
     // Partitions of the other nodes are read.
@@ -112,7 +111,7 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
     let refused =
         Command::new(OTTLA).args(["cluster", "start", "2", "--dir", &dir]).output().expect("it runs");
     let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(!refused.status.success() && said.contains("is not free"), "{said}");
+    assert!(!refused.status.success() && said.contains("is unavailable"), "{said}");
     drop(taken);
     ottla(&["cluster", "start", "2", "--dir", &dir], &bootstrap, "");
     assert_ne!(node_of(local.0.id(), 2), killed);

@@ -191,7 +191,7 @@ fn traces_reach_a_collector_that_was_down() {
         );
     }
     let told: Vec<String> = log.filter(|line| line.contains("collector")).take(2).collect();
-    assert!(told[0].contains("it answers 503") && told[1].contains("takes traces again"), "{told:?}");
+    assert!(told[0].contains("it answers 503") && told[1].contains("accepts traces again"), "{told:?}");
 }
 
 #[test]

@@ -63,7 +63,7 @@ fn all_mistakes_come_in_one_answer() {
         "inter.broker.listener.name=INSIDE".to_owned(),
     ])
     .refuses();
-    for culprit in ["2 directories", "the comment behind", "broker.id: ", "name OUTSIDE", "name INSIDE"] {
+    for culprit in ["2 directories", "the comment after", "broker.id: ", "name OUTSIDE", "name INSIDE"] {
         assert!(said.contains(culprit), "{culprit}: {said}");
     }
 }
@@ -169,7 +169,7 @@ fn a_quorum_is_found_by_addresses_and_its_voters_come_and_go() {
             .output()
             .expect("the binary is built");
         assert!(
-            String::from_utf8_lossy(&told.stderr).contains("does not answer as a controller"),
+            String::from_utf8_lossy(&told.stderr).contains("does not respond as a controller"),
             "{told:?}"
         );
     }
@@ -193,7 +193,7 @@ fn a_quorum_is_found_by_addresses_and_its_voters_come_and_go() {
         assert!(said.contains("node.id: another broker with id 1"), "{said}");
     };
     assert_eq!(role(1), ["voter", "observer"], "{}", quorum());
-    let amiss = "controller 1 is missing, one of 4: it has another log directory";
+    let amiss = "controller 1 is missing, one of 4: its directory id differs";
     let told = ottla(at, &["cluster", "status"], "");
     assert!(told.contains(amiss), "{told}");
     let told = tool(at, &["cluster", "status", "--wait", "0"]).output().expect("the binary is built");
@@ -214,7 +214,7 @@ fn a_quorum_is_found_by_addresses_and_its_voters_come_and_go() {
     };
     let (table, why) = (String::from_utf8_lossy(&told.stdout), String::from_utf8_lossy(&told.stderr));
     assert!(table.contains("controller none") && table.contains("IN SYNC"), "{table}");
-    assert!(why.contains("may be out of date") && why.contains("has reached no controller for "), "{why}");
+    assert!(why.contains("may be out of date") && why.contains("could not reach a controller for "), "{why}");
 }
 
 #[test]
@@ -305,7 +305,7 @@ fn a_path_that_only_a_shell_understands_is_refused() {
         assert!(said.contains("log.dirs") && said.contains("shell"), "{said}");
     }
     let said = Node::start(&["log.dirs=C:/kafka/data".to_owned()]).refuses();
-    assert!(said.contains("a path of Windows"), "{said}");
+    assert!(said.contains("a Windows path"), "{said}");
     assert!(!Path::new("~").exists(), "a refused start makes nothing");
 }
 

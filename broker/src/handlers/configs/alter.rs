@@ -130,7 +130,7 @@ fn subject<'a>(kind: i8, name: &'a Str, broker: &'a BrokerConfig) -> Result<Subj
         BROKER => match name.parse() {
             Ok(node) => Ok(Subject::Broker(Some(NodeId(node)))),
             Err(_) => {
-                refuse(ErrorCode::InvalidRequest, format!("'{name}' is not a broker's id: give a number"))
+                refuse(ErrorCode::InvalidRequest, format!("'{name}' is not a broker's id: use a number"))
             }
         },
         GROUP => Ok(Subject::Group(name, broker)),
@@ -187,6 +187,6 @@ fn told(outcome: Outcome) -> (i16, Option<Str>) {
 /// Logs those settings of a topic that do nothing.
 pub(in crate::handlers) fn warn_of_settings<'a>(topic: &str, given: impl Iterator<Item = &'a str>) {
     for name in given.filter(|name| TOPIC_NOT_HONOURED.contains(name)) {
-        tracing::warn!("the setting {name} of topic {topic} is kept, and has no effect in this release");
+        tracing::warn!("the setting {name} of topic {topic} is stored but has no effect in this release");
     }
 }

@@ -66,7 +66,7 @@ impl<E: Env> ConfigApis<'_, E> {
         let changes = resource.configs.iter().map(change).collect::<Result<Vec<_>, _>>()?;
         if !validate_only {
             for (name, level) in &changes {
-                let level = level.as_deref().unwrap_or("its first one");
+                let level = level.as_deref().unwrap_or("its initial level");
                 tracing::warn!("a client has changed the level of the logger {name} to {level}");
             }
             self.loggers.set(&changes);

@@ -299,7 +299,7 @@ impl<E: Env> ConfigApis<'_, E> {
     ) -> ListConfigResourcesResponse {
         let mut response = ListConfigResourcesResponse::default();
         if let Some(unknown) = request.resource_types.iter().find(|kind| !KINDS.contains(kind)) {
-            tracing::debug!("nothing has settings of the type {unknown}");
+            tracing::debug!("unknown config resource type {unknown}");
             response.error_code = ErrorCode::UnsupportedVersion.code();
             return response;
         }

@@ -76,7 +76,7 @@ impl<E: Env> ControllerApis<'_, E> {
         let reads = request.features.iter().find(|feature| *feature.name == *Feature::VERSION);
         if reads.is_some_and(|f| !(f.min_supported_version..=f.max_supported_version).contains(&level)) {
             tracing::warn!(
-                "broker {} is refused: its release does not read ottla.version {level}",
+                "broker {} is rejected: its release does not support ottla.version {level}",
                 request.broker_id
             );
             response.error_code = ErrorCode::UnsupportedVersion.code();

@@ -148,7 +148,7 @@ impl<E: Env> ControllerApis<'_, E> {
             let answer: ListOffsetsResponse = match answer {
                 Ok(answer) => answer,
                 Err(e) => {
-                    tracing::warn!("broker {node} does not tell where its copies end: {e}");
+                    tracing::warn!("cannot get log end offsets from broker {node}: {e}");
                     continue;
                 }
             };
@@ -169,7 +169,8 @@ impl<E: Env> ControllerApis<'_, E> {
             let told: Vec<String> =
                 ends.iter().map(|end| format!("{} at {}", end.node, end.offset)).collect();
             tracing::warn!(
-                "{topic}-{index}: an operator asks for an unclean election; the copies end on broker {}: broker {node} may lead",
+                "{topic}-{index}: unclean election requested; the replicas end on broker {}: broker {node} \
+                 is the candidate",
                 told.join(", ")
             );
             Some(((topic, index), node))

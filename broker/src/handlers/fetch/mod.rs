@@ -286,8 +286,8 @@ impl<E: Env> FetchApi<'_, E> {
             return;
         }
         tracing::warn!(
-            "broker {} has fetched {}-{} from offset {} {times} times and stored nothing: see its log. If it says that a \
-             batch is refused, the copy on this broker may be damaged",
+            "broker {} has fetched {}-{} from offset {} {times} times and stored nothing: see its log. If \
+             it says that a batch was rejected, the replica on this broker may be damaged",
             follower.node,
             partition.topic,
             partition.index,

@@ -126,7 +126,7 @@ impl<E: Env> GroupApis<'_, E> {
             Ok(Answer::Consumer(answer)) => answer,
             other => refused(
                 unanswered(ApiKey::ConsumerGroupHeartbeat, other),
-                "The coordinator cannot answer now.",
+                "The coordinator is temporarily unavailable.",
             ),
         }
     }
@@ -144,10 +144,10 @@ impl<E: Env> GroupApis<'_, E> {
             (needs_id && request.member_id.is_empty(), "MemberId can't be empty."),
             (is_empty(&request.instance_id), "InstanceId can't be empty."),
             (is_empty(&request.rack_id), "RackId can't be empty."),
-            (request.member_epoch < AWAY, "MemberEpoch is invalid: give 0 to join, -1 or -2 to leave."),
+            (request.member_epoch < AWAY, "MemberEpoch is invalid: use 0 to join, -1 or -2 to leave."),
             (
                 request.member_epoch == AWAY && request.instance_id.is_none(),
-                "InstanceId can't be null: only a static member leaves for a while.",
+                "InstanceId can't be null: only a static member can leave temporarily.",
             ),
             (
                 is_join && request.rebalance_timeout_ms == -1,
@@ -168,8 +168,7 @@ impl<E: Env> GroupApis<'_, E> {
         let known = self.groups.assignors();
         match request.server_assignor.as_deref() {
             Some(name) if !known.contains(&name) => {
-                let why =
-                    format!("ServerAssignor {name} is not supported: give one of {}.", known.join(", "));
+                let why = format!("ServerAssignor {name} is not supported: use one of {}.", known.join(", "));
                 refused(ErrorCode::UnsupportedAssignor, &why)
             }
             _ => Ok(()),
@@ -188,7 +187,7 @@ impl<E: Env> GroupApis<'_, E> {
             let found = match bytes {
                 _ if name.is_empty() => Err(Refused { code: ErrorCode::InvalidGroupId, why: String::new() }),
                 ..=GROUP_ANSWER_MAX_BYTES => self.describe_consumers(name).await,
-                _ => refused(ErrorCode::MessageTooLarge, "The answer has no room for more: ask for fewer."),
+                _ => refused(ErrorCode::MessageTooLarge, "The response is too large: request fewer groups."),
             };
             let mut group = match found {
                 Ok(found) => {
@@ -213,7 +212,7 @@ impl<E: Env> GroupApis<'_, E> {
     /// Whether the cluster serves the consumer protocol (KIP-848).
     fn serves_consumers(&self) -> Result<(), Refused> {
         let why = match self.settings.latest().groups.serves_consumers {
-            false => "group.coordinator.rebalance.protocols of this broker lacks consumer.",
+            false => "group.coordinator.rebalance.protocols on this broker does not include consumer.",
             true if self.quorum.image().feature("group.version") == 0 => {
                 "The cluster's feature group.version is at level 0."
             }
@@ -228,7 +227,7 @@ impl<E: Env> GroupApis<'_, E> {
             Ok(Answer::Consumers(found)) => found,
             other => refused(
                 unanswered(ApiKey::ConsumerGroupDescribe, other),
-                "The coordinator cannot answer now.",
+                "The coordinator is temporarily unavailable.",
             ),
         }
     }

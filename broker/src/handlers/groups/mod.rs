@@ -136,7 +136,10 @@ impl<E: Env> GroupApis<'_, E> {
             GROUP => (OFFSETS_TOPIC, self.groups.ensure_topic().await),
             TRANSACTION => (TRANSACTIONS_TOPIC, self.transactions.ensure_topic().await),
             SHARE if 6 <= version => {
-                return refused(ErrorCode::UnsupportedVersion, "Share groups are not in this release.");
+                return refused(
+                    ErrorCode::UnsupportedVersion,
+                    "Share groups are not supported in this release.",
+                );
             }
             _ => return refused(ErrorCode::InvalidRequest, ""),
         };

@@ -81,8 +81,8 @@ impl<E: Env> QuorumApis<'_, E> {
         };
         if !self.quorum.describe(&address).await.is_some_and(|told| is_new(&told)) {
             let why = format!(
-                "Node {} does not answer as a controller at {address}: give it the role controller, and name the address of its \
-                 controller listener.",
+                "Node {} does not respond as a controller at {address}: give it the controller role, and \
+                 specify the address of its controller listener.",
                 new.node
             );
             return Err((ErrorCode::RequestTimedOut, why));
@@ -132,7 +132,7 @@ impl<E: Env> QuorumApis<'_, E> {
                 (Str::from(at.host), at.port.into());
         }
         if let Err((code, why)) = updated {
-            tracing::debug!("a voter's endpoints are not changed: {why}");
+            tracing::debug!("cannot update a voter's endpoints: {why}");
             response.error_code = code.code();
         }
         response
@@ -167,7 +167,7 @@ impl<E: Env> QuorumApis<'_, E> {
             return Err(refused(ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum."));
         }
         if voter.node.0 < 0 || voter.directory == Uuid::ZERO {
-            return Err(refused(ErrorCode::InvalidRequest, "A voter has an id and a directory id."));
+            return Err(refused(ErrorCode::InvalidRequest, "A voter must have an id and a directory id."));
         }
         Ok(self.quorum.members())
     }
@@ -230,7 +230,7 @@ fn endpoints<L>(
     parts: impl Fn(&L) -> (&Str, &Str, u16),
 ) -> Result<Vec<VoterEndpoint>, Refused> {
     if listeners.is_empty() || ENDPOINTS_MAX < listeners.len() {
-        let why = format!("A voter has 1 to {ENDPOINTS_MAX} listeners, not {}.", listeners.len());
+        let why = format!("A voter must have 1 to {ENDPOINTS_MAX} listeners, not {}.", listeners.len());
         return Err((ErrorCode::InvalidRequest, why));
     }
     let endpoint = |l: &L| {

@@ -183,15 +183,15 @@ impl Logs {
         };
         if let Some(end) = report.copied_to {
             self.notes.push(format!(
-                "{path}/{dir} ends at offset {end}, and its checkpoint is ahead of that: so does a copy that was taken while \
-                 the broker wrote"
+                "{path}/{dir} ends at offset {end}, before its checkpoint, as happens when a running \
+                 broker is backed up"
             ));
         }
         let end = source.keep(key, &mut log).await?;
         if report.copied_to.is_none() && 0 < report.cut_bytes {
             let (bytes, offset) = (report.cut_bytes, end.offset);
             self.notes.push(format!(
-                "{path}/{dir} ends at offset {offset}: {bytes} bytes behind it are no records"
+                "{path}/{dir} ends at offset {offset}: {bytes} bytes after it are not valid records"
             ));
         }
         self.copies.entry(PartitionId { topic: topic.id, index }).or_default().insert(source.node.0, end);
@@ -293,8 +293,8 @@ impl Logs {
         let count = self.amend(env, config, sources, topic, beyond).await?;
         if 0 < count {
             self.notes.push(format!(
-                "{count} offsets of groups were copied later than the records: these groups go on at the ends of their \
-                 partitions"
+                "{count} committed offsets are past the end of the restored logs: these groups resume at \
+                 the end of their partitions"
             ));
         }
         Ok(())
@@ -379,11 +379,11 @@ impl Logs {
             let is_whole_elsewhere = self.copies.contains_key(&PartitionId { topic: id, index });
             for (path, why) in &found {
                 if is_whole_elsewhere {
-                    self.notes.push(format!("another copy is used than the one in {path}: {why}"));
+                    self.notes.push(format!("using another replica instead of the one in {path}: {why}"));
                 } else if !accepts_loss {
                     return refused(format!(
-                        "{path}: {why}. No directory has a whole copy of this partition: take it from another backup, or let \
-                         it end before the damage with --accept-loss"
+                        "{path}: {why}. No directory has an intact replica of this partition: take it from \
+                         another backup, or truncate it before the damage with --accept-loss"
                     ));
                 }
             }
@@ -397,7 +397,8 @@ impl Logs {
             }
             let end = self.copies.get(&PartitionId { topic: id, index }).and_then(|ends| ends.values().max());
             let end = end.map_or(Offset(0), |end| end.offset);
-            self.notes.push(format!("{}-{index} ends at offset {end}, before its damage", topic.name));
+            self.notes
+                .push(format!("{}-{index} is truncated to offset {end}, before the damage", topic.name));
         }
         Ok(())
     }

@@ -158,10 +158,9 @@ pub async fn restore_all<E: Env>(
     {
         if seen.end < end {
             notes.push(format!(
-                "{} was copied or stopped earlier than others: its metadata ends at {}, the newest at {last}. What was \
-                 acknowledged since may be missing where no other directory has it",
-                source.path,
-                seen.last
+                "{} was copied or stopped earlier than others: its metadata ends at {}, the newest at \
+                 {last}. Data acknowledged since may be missing where no other directory has it",
+                source.path, seen.last
             ));
         }
     }
@@ -192,8 +191,9 @@ pub async fn restore_all<E: Env>(
     notes.extend(check_missing(&image, &nodes, &missing, accepts_loss)?);
     if image.topic("__transaction_state").is_some() {
         notes.push(
-            "copies of running brokers may lack the end of a transaction, where readers with isolation.level=read_committed wait. \
-             Once the cluster serves, `ottla txn find-hanging` names such transactions, and the command that ends each"
+            "backups of running brokers may lack the end of a transaction, which blocks consumers with \
+             isolation.level=read_committed. Once the cluster is running, `ottla txn find-hanging` lists \
+             such transactions and the command that ends each"
                 .to_owned(),
         );
     }
@@ -234,7 +234,7 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
     let values = String::from_utf8(found).ok().and_then(|text| parse_properties(&text).ok());
     let values: BTreeMap<String, String> = values.unwrap_or_default().into_iter().collect();
     // Kafka's lock is of another kind than Ottla's: the directory may even be in use.
-    if let Some(sign) = step("reading the vote", path, sign_of_vote(&disk))? {
+    if let Some(sign) = step("reading the quorum state", path, sign_of_vote(&disk))? {
         return refused(format!(
             "{path} belongs to Apache Kafka ({sign}): copy its topics with MirrorMaker 2"
         ));
@@ -250,7 +250,7 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
     let node = values.get("node.id").and_then(|id| id.parse().ok()).map(NodeId);
     let Some(node) = node.filter(|_| is_unfinished || version == Some("1")) else {
         return refused(format!(
-            "{path}/{META_FILE} is damaged, or of another release: copy the directory again"
+            "{path}/{META_FILE} is damaged or from another release: copy the directory again"
         ));
     };
     let id = |name: &str| values.get(name).map(|id| ClusterId::from(id.as_str()));
@@ -300,7 +300,7 @@ fn check<D: Disk>(sources: &[Source<D>]) -> Result<(), StartError> {
         let before = &sources[..at];
         if let Some(same) = before.iter().find(|other| other.node == source.node) {
             return refused(format!(
-                "{} and {} are both of node {}: give one directory of each node",
+                "{} and {} both belong to node {}: specify one directory per node",
                 same.path, source.path, source.node
             ));
         }
@@ -308,7 +308,7 @@ fn check<D: Disk>(sources: &[Source<D>]) -> Result<(), StartError> {
         if let Some(other) = first.filter(|_| !is_known(&source.cluster)).or(before.iter().find(is_stranger))
         {
             return refused(format!(
-                "{} and {} belong to different clusters: give the directories of one",
+                "{} and {} belong to different clusters: specify the directories of one cluster",
                 other.path, source.path
             ));
         }
@@ -336,8 +336,8 @@ fn check_missing(
     if !elsewhere.is_empty() && !accepts_loss {
         let elsewhere: Vec<String> = elsewhere.iter().map(i32::to_string).collect();
         return refused(format!(
-            "{named} are in none of the directories: give the directories of nodes {} too, or --accept-loss to let these \
-             partitions begin empty",
+            "{named} are in none of the directories: specify the directories of nodes {} too, or \
+             --accept-loss to let these partitions start empty",
             elsewhere.join(", ")
         ));
     }
@@ -348,11 +348,12 @@ fn check_missing(
     };
     if let Some((topic, index)) = missing.iter().find(has_changed).filter(|_| !accepts_loss) {
         return refused(format!(
-            "{named} are in none of the directories. {topic}-{index} has changed since it was created: it may have moved while \
-             the nodes were copied. Take it from another backup, or give --accept-loss to let these partitions begin empty"
+            "{named} are in none of the directories. {topic}-{index} has changed since it was created: it \
+             may have been reassigned while the nodes were copied. Take it from another backup, or use \
+             --accept-loss to let these partitions start empty"
         ));
     }
-    let told = || format!("{named} begin empty: no directory has a copy");
+    let told = || format!("{named} start empty: no directory has a replica");
     Ok((!missing.is_empty()).then(told))
 }
 
@@ -467,7 +468,10 @@ fn read_metadata<E: Env>(
     let (log, _) = log.map_err(|e| e.to_string())?;
     source.metadata_end = ids.last().map_or(Offset(0), |id| id.offset).max(log.log_end());
     if metadata.end.offset < log.log_start() {
-        return Err(format!("its log begins at {}, and no snapshot reaches there", log.log_start()));
+        return Err(format!(
+            "its log begins at {}, and no snapshot covers the earlier offsets",
+            log.log_start()
+        ));
     }
     while let Some(slice) =
         log.read(metadata.end.offset, 1 << 20, true, log.log_end()).map_err(|e| e.to_string())?

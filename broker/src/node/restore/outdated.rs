@@ -90,19 +90,19 @@ pub(super) fn check(
         format!("{} partitions ({}{more})", names.len(), names[..names.len().min(NAMED_MAX)].join(", "));
     if accepts_loss {
         return Ok(Some(format!(
-            "{named} may lack acknowledged records: no directory has a copy that was in sync"
+            "{named} may lack acknowledged records: no directory has an in-sync replica"
         )));
     }
     let list = |nodes: BTreeSet<i32>| nodes.iter().map(i32::to_string).collect::<Vec<_>>().join(", ");
     let way_out = if !elsewhere.is_empty() {
-        format!("Give the directories of nodes {} too, which were in sync", list(elsewhere))
+        format!("Specify the directories of nodes {} too, which were in sync", list(elsewhere))
     } else if !old.is_empty() {
-        format!("Take later backups of nodes {}: they have served since these were made", list(old))
+        format!("Take later backups of nodes {}: they have run since these were made", list(old))
     } else {
-        "They may have moved while the nodes were copied: take another backup".to_owned()
+        "They may have been reassigned while the nodes were copied: take another backup".to_owned()
     };
     Err(StartError::Refused(format!(
-        "{named} would lack acknowledged records: no directory here has a copy that was in sync. {way_out}, or accept the loss \
-         with --accept-loss"
+        "{named} would lack acknowledged records: no directory here has an in-sync replica. {way_out}, or \
+         accept the loss with --accept-loss"
     )))
 }

@@ -63,11 +63,12 @@ impl<E: Env> Broker<E> {
         let gauge = Family::gauge;
         let mut members = gauge("kafka_consumergroup_members", "Members of the group");
         let mut offsets = gauge("kafka_consumergroup_current_offset", "Offset that the group has committed");
-        let mut offset_sums = gauge("kafka_consumergroup_current_offset_sum", "The same, of a topic");
-        let mut lags = gauge("kafka_consumergroup_lag", "Records behind the committed offset");
-        let mut lag_sums = gauge("kafka_consumergroup_lag_sum", "The same, of a topic");
+        let mut offset_sums =
+            gauge("kafka_consumergroup_current_offset_sum", "Sum over the partitions of a topic");
+        let mut lags = gauge("kafka_consumergroup_lag", "Consumer lag: records after the committed offset");
+        let mut lag_sums = gauge("kafka_consumergroup_lag_sum", "Sum over the partitions of a topic");
         let mut times =
-            gauge("ottla_group_lag_seconds", "Age of the first record behind the committed offset");
+            gauge("ottla_group_lag_seconds", "Age of the first record that the group has not committed");
         let groups: Vec<GroupOffsets> = self
             .groups
             .running()
@@ -125,7 +126,7 @@ impl<E: Env> Broker<E> {
             }
         }
         let untold = seen.saturating_sub(OFFSETS_MAX);
-        gauge("ottla_group_offsets_untold", "Offsets of groups that have no series of their own")
+        gauge("ottla_group_offsets_untold", "Committed offsets that are not exported as individual series")
             .with("", untold)
             .write(out);
         for family in [members, offsets, offset_sums, lags, lag_sums, times] {

@@ -76,15 +76,17 @@ impl<E: Env> Broker<E> {
         connections.write(out);
         if let Ok(Volume { total_bytes, free_bytes, .. }) = self.disk.volume() {
             gauge("ottla_disk_size_bytes", "Size of the file system of log.dirs", total_bytes).write(out);
-            gauge("ottla_disk_free_bytes", "Room that is left there", free_bytes).write(out);
+            gauge("ottla_disk_free_bytes", "Free space on the file system of log.dirs", free_bytes)
+                .write(out);
             let is_full = self.replicas.room().is_full().into();
-            gauge("ottla_disk_full", "1 while records are refused for want of room", is_full).write(out);
+            gauge("ottla_disk_full", "1 while writes are rejected because the disk is full", is_full)
+                .write(out);
         }
         if *usage != Usage::default() {
             for family in [
                 gauge("process_open_fds", "Open file descriptors", usage.open_files),
                 gauge("process_resident_memory_bytes", "Resident memory", usage.resident_bytes),
-                Family::counter("process_cpu_seconds_total", "Time of all processors")
+                Family::counter("process_cpu_seconds_total", "CPU time used by the process")
                     .with("", usage.cpu.as_secs_f64()),
                 gauge(
                     "kafka_server_kafkaserver_linux_disk_read_bytes",
@@ -111,20 +113,28 @@ impl<E: Env> Broker<E> {
         for (name, help, value) in [
             (
                 "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
-                "Idle share of the cores",
+                "Fraction of time that the cores are idle",
                 idle,
             ),
-            ("kafka_network_socketserver_networkprocessoravgidle_percent", "Idle share of the cores", idle),
-            ("kafka_server_raftmetrics_append_records_rate", "Metadata records appended a second", appended),
-            ("kafka_server_raftmetrics_fetch_records_rate", "Metadata records fetched a second", fetched),
+            (
+                "kafka_network_socketserver_networkprocessoravgidle_percent",
+                "Fraction of time that the cores are idle",
+                idle,
+            ),
+            (
+                "kafka_server_raftmetrics_append_records_rate",
+                "Metadata records appended per second",
+                appended,
+            ),
+            ("kafka_server_raftmetrics_fetch_records_rate", "Metadata records fetched per second", fetched),
             (
                 "kafka_server_raftmetrics_commit_latency_avg",
-                "Milliseconds until a decision is committed",
+                "Metadata commit latency in milliseconds",
                 commit_ns / 1e6 / commits.max(1.0),
             ),
             (
                 "ottla_core_held_max_seconds",
-                "Longest recent turn of a task on its core",
+                "Longest recent time that a task ran without yielding its core",
                 now.held.0.as_secs_f64(),
             ),
         ] {
@@ -137,20 +147,20 @@ impl<E: Env> Broker<E> {
         let c = &self.quorum.counts;
         #[rustfmt::skip]
         let counters = [
-            ("ottla_leader_elections_total", "Partitions that got another leader", &c.elections),
+            ("ottla_leader_elections_total", "Partition leader changes", &c.elections),
             ("kafka_controller_controllerstats_uncleanleaderelections_total", "Unclean ones", &c.unclean_elections),
-            ("kafka_server_replicamanager_isrshrinks_total", "In-sync sets that shrank", &c.in_sync_shrinks),
-            ("kafka_server_replicamanager_isrexpands_total", "In-sync sets that grew", &c.in_sync_expands),
+            ("kafka_server_replicamanager_isrshrinks_total", "Times that an in-sync replica set shrank", &c.in_sync_shrinks),
+            ("kafka_server_replicamanager_isrexpands_total", "Times that an in-sync replica set expanded", &c.in_sync_expands),
             ("kafka_server_raftchannelmetrics_request_total", "Requests to this controller", &c.requests),
-            ("kafka_server_raftchannelmetrics_response_total", "Responses of this controller", &c.responses),
-            ("kafka_server_raftchannelmetrics_incoming_byte_total", "Bytes of those requests", &c.incoming_bytes),
-            ("kafka_server_raftchannelmetrics_outgoing_byte_total", "Bytes of those responses", &c.outgoing_bytes),
+            ("kafka_server_raftchannelmetrics_response_total", "Responses from this controller", &c.responses),
+            ("kafka_server_raftchannelmetrics_incoming_byte_total", "Bytes of requests to this controller", &c.incoming_bytes),
+            ("kafka_server_raftchannelmetrics_outgoing_byte_total", "Bytes of responses from this controller", &c.outgoing_bytes),
         ];
         counters
             .into_iter()
             .for_each(|(name, help, count)| Family::counter(name, help).with("", count.get()).write(out));
         let is_lost = self.quorum.lost_vote().or_else(|| self.quorum.missing_vote()).is_some();
-        Family::gauge("ottla_vote_lost", "1 if this controller should vote and cannot")
+        Family::gauge("ottla_vote_lost", "1 if this controller should be a voter but is not")
             .with("", u8::from(is_lost))
             .write(out);
     }
@@ -160,21 +170,25 @@ impl<E: Env> Broker<E> {
         let gauge = Family::gauge;
         let mut sizes = gauge("kafka_log_log_size", "Size of the partition's log on this broker in bytes");
         let mut replicas = gauge("kafka_cluster_partition_replicascount", "Replicas");
-        let mut under_min =
-            gauge("kafka_cluster_partition_underminisr", "1 if fewer are in sync than must be");
-        let mut at_min =
-            gauge("kafka_cluster_partition_atminisr", "1 if just as many are in sync as must be");
+        let mut under_min = gauge(
+            "kafka_cluster_partition_underminisr",
+            "1 if fewer than min.insync.replicas replicas are in sync",
+        );
+        let mut at_min = gauge(
+            "kafka_cluster_partition_atminisr",
+            "1 if exactly min.insync.replicas replicas are in sync",
+        );
         let mut ends = gauge("kafka_topic_partition_current_offset", "Offset of the next record");
         let mut starts = gauge("kafka_topic_partition_oldest_offset", "Offset of the first record");
         let mut unstable = gauge(
             "kafka_cluster_partition_laststableoffsetlag",
-            "Records that an open transaction keeps from readers of committed records",
+            "Records hidden from read_committed consumers by an open transaction",
         );
         let mut in_sync = gauge("kafka_topic_partition_in_sync_replica", "Replicas in sync");
         let mut held = gauge("kafka_topic_partition_replicas", "Replicas");
-        let mut leaders = gauge("kafka_topic_partition_leader", "Broker that leads");
+        let mut leaders = gauge("kafka_topic_partition_leader", "Broker id of the partition leader");
         let mut preferred =
-            gauge("kafka_topic_partition_leader_is_preferred", "1 if the first replica leads");
+            gauge("kafka_topic_partition_leader_is_preferred", "1 if the preferred replica is the leader");
         let mut behind = gauge(
             "kafka_topic_partition_under_replicated_partition",
             "1 if replicas are missing or not in sync",
@@ -230,12 +244,12 @@ impl<E: Env> Broker<E> {
             ("kafka_server_replicamanager_leadercount", "Partitions that this broker leads", led),
             (
                 "kafka_server_replicamanager_underreplicatedpartitions",
-                "Partitions that this broker leads and that lack replicas in sync",
+                "Under-replicated partitions that this broker leads",
                 led_behind,
             ),
             (
                 "kafka_server_replicamanager_underminisrpartitioncount",
-                "Partitions that this broker leads and that have fewer replicas in sync than they must",
+                "Partitions that this broker leads with fewer than min.insync.replicas replicas in sync",
                 led_under_min,
             ),
         ] {
@@ -262,16 +276,12 @@ impl<E: Env> Broker<E> {
                 "Fetch requests, by partition",
                 |c| c.reads,
             ),
-            (
-                "kafka_server_brokertopicmetrics_failedproducerequests_total",
-                "Produce requests that were refused",
-                |c| c.refused_writes,
-            ),
-            (
-                "kafka_server_brokertopicmetrics_failedfetchrequests_total",
-                "Fetch requests that were refused",
-                |c| c.refused_reads,
-            ),
+            ("kafka_server_brokertopicmetrics_failedproducerequests_total", "Failed produce requests", |c| {
+                c.refused_writes
+            }),
+            ("kafka_server_brokertopicmetrics_failedfetchrequests_total", "Failed fetch requests", |c| {
+                c.refused_reads
+            }),
         ];
         let (all, image) = (self.replicas.flusher.shared.traffic.counts(), self.quorum.image());
         let mut topics = self.replicas.flusher.shared.topic_traffic.lock().expect(NO_PANIC);
@@ -296,15 +306,19 @@ impl<E: Env> Broker<E> {
         for family in [
             gauge(
                 "kafka_controller_kafkacontroller_activecontrollercount",
-                "1 on the controller",
+                "1 on the active controller",
                 is_active.into(),
             ),
             gauge(
                 "kafka_controller_kafkacontroller_offlinepartitionscount",
-                "Partitions without a leader, on the controller",
+                "Partitions without a leader, reported by the active controller",
                 offline as i64,
             ),
-            gauge("kafka_log_logmanager_offlinelogdirectorycount", "1 if log.dirs fails", is_failed.into()),
+            gauge(
+                "kafka_log_logmanager_offlinelogdirectorycount",
+                "1 if the log directory is offline",
+                is_failed.into(),
+            ),
             gauge("kafka_server_raftmetrics_current_leader", "Controller, or -1", leader),
             gauge(
                 "kafka_server_raftmetrics_current_vote",
@@ -314,10 +328,14 @@ impl<E: Env> Broker<E> {
             gauge("kafka_server_raftmetrics_current_epoch", "Epoch of the controller", epoch.0.into()),
             gauge(
                 "kafka_server_raftmetrics_high_watermark",
-                "Committed end of the metadata log",
+                "High watermark of the metadata log",
                 committed.0,
             ),
-            gauge("kafka_server_raftmetrics_log_end_offset", "End of the metadata log here", end.0),
+            gauge(
+                "kafka_server_raftmetrics_log_end_offset",
+                "End offset of the metadata log on this node",
+                end.0,
+            ),
             Family::gauge("kafka_server_raftmetrics_current_state", "Role of this node in the quorum")
                 .with(&label("state", &self.quorum.role().to_lowercase()), 1),
         ] {
@@ -326,7 +344,7 @@ impl<E: Env> Broker<E> {
         if !is_active {
             return;
         }
-        let mut brokers = Family::gauge("kafka_broker_info", "Brokers that are there");
+        let mut brokers = Family::gauge("kafka_broker_info", "1 for each registered, unfenced broker");
         let mut count = 0;
         for broker in image.brokers().filter(|broker| !broker.is_fenced) {
             let address =
@@ -338,7 +356,9 @@ impl<E: Env> Broker<E> {
         image
             .topics()
             .for_each(|topic| topics.add(&label("topic", topic.name.as_str()), topic.partitions.len()));
-        for family in [gauge("kafka_brokers", "Brokers that are there", count), brokers, topics] {
+        for family in
+            [gauge("kafka_brokers", "1 for each registered, unfenced broker", count), brokers, topics]
+        {
             family.write(out);
         }
     }

@@ -246,7 +246,7 @@ impl<E: Env> Flusher<E> {
     ) -> io::Result<Offsets> {
         let mut offsets = self.inherited.lock().expect(NO_PANIC).get(file).cloned().unwrap_or_default();
         // Of partitions that are no longer known nothing could be said: what stands there stays.
-        let all = self.all().ok_or_else(|| io::Error::other("the broker has ended"))?;
+        let all = self.all().ok_or_else(|| io::Error::other("the broker has stopped"))?;
         for partition in all {
             let key = (partition.topic.to_string(), partition.index);
             match offset(&partition) {

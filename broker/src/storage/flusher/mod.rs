@@ -144,7 +144,7 @@ impl<E: Env> Flusher<E> {
         }
         if unsynced != noted.written {
             if let Err(e) = replace_file(&self.disk, UNSYNCED_FILE, unsynced.to_file().into()).await {
-                tracing::error!("writing {UNSYNCED_FILE} failed: {e}; everything is synced meanwhile");
+                tracing::error!("writing {UNSYNCED_FILE} failed: {e}; syncing all writes until it succeeds");
                 return;
             }
             noted.written = unsynced;

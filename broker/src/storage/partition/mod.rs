@@ -807,7 +807,7 @@ impl<E: Env> Inner<E> {
         let Ok(log) = &mut self.log else { return Poll::Ready(()) };
         let done = match log.poll_writes(cx) {
             Poll::Ready(Err(e)) if self.lacks_space() => {
-                let what = format!("{}: writing failed: {e}; it is tried again", self.dir());
+                let what = format!("{}: writing failed: {e}; retrying", self.dir());
                 self.errors.log(&what);
                 Poll::Pending
             }

@@ -524,15 +524,17 @@ impl<E: Env> Partition<E> {
                 Ok(Err(why)) => {
                     let advice = match why {
                         Unfit::Damaged => {
-                            "The batch is damaged: after some refusals its leader checks the copy there"
+                            "The batch is damaged: after several rejections the leader checks its own \
+                             replica"
                         }
                         _ => {
-                            "This log and its leader's have different records in one place: was one of the two nodes started \
-                             with an old directory? See 'Most controllers are lost' in docs/operations/repair.md"
+                            "This log and its leader's have different records at the same offset: was one \
+                             of the two nodes started with an old directory? See 'Most controllers are \
+                             lost' in docs/operations/repair.md"
                         }
                     };
                     tracing::error!(
-                        "{}-{}: a fetched batch is refused: {why:?}. {advice}",
+                        "{}-{}: a fetched batch was rejected: {why:?}. {advice}",
                         self.topic,
                         self.index
                     );
@@ -629,7 +631,7 @@ impl<E: Env> Partition<E> {
     /// The checkpoint was not written.
     pub(crate) fn may_truncate(&self, written: io::Result<()>) -> Result<(), ErrorCode> {
         let mut inner = self.lock();
-        inner.disk_result("writing the checkpoint before a cut", written)?;
+        inner.disk_result("writing the checkpoint before truncation", written)?;
         inner.is_above_checkpoint = false;
         Ok(())
     }

@@ -173,9 +173,10 @@ impl<E: Env> Partition<E> {
         errors.has_refused_truncation |= is_clean;
         if errors.has_refused_truncation {
             errors.log(&format!(
-                "{}-{}: its leader, broker {leader}, lacks the acknowledged records from offset {from} on, as after a change of \
-                 its files by hand. This copy keeps them until this broker stops: save its directory, and stop broker {leader} \
-                 until this one leads ('When logs differ' in docs/internals/replication.md)",
+                "{}-{}: its leader, broker {leader}, lacks the acknowledged records from offset {from} on, \
+                 possibly because its files were changed manually. This replica keeps them until this \
+                 broker stops: save its directory, and stop broker {leader} until this one leads ('When \
+                 logs differ' in docs/internals/replication.md)",
                 self.topic, self.index
             ));
         }
@@ -200,7 +201,7 @@ impl<E: Env> Partition<E> {
                 }
                 return;
             }
-            Ok(false) => ("its last segment is not as it was written", io::ErrorKind::NotFound.into()),
+            Ok(false) => ("its last segment has been modified", io::ErrorKind::NotFound.into()),
             Err(e) => ("opening its last segment failed", e),
         };
         if !inner.has_lost_files(what, &e) && e.kind() == io::ErrorKind::NotFound {
@@ -249,9 +250,7 @@ impl<E: Env> Partition<E> {
         offline.tries += 1;
         if others && OPEN_RETRIES <= offline.tries {
             let (topic, index, why) = (&self.topic, self.index, &offline.why);
-            tracing::error!(
-                "{topic}-{index}: {why}; this copy is given up, and fetched again from another broker"
-            );
+            tracing::error!("{topic}-{index}: {why}; rebuilding this replica from another broker");
             (offline.trouble, offline.may_open) = (Trouble::Damaged, false);
             inner.errors.damaged.notify_one();
         }
@@ -300,7 +299,7 @@ impl<E: Env> Partition<E> {
     pub(crate) fn cannot_send(&self, e: &io::Error) {
         self.careful.store(CAREFUL_READS, Ordering::Relaxed);
         let mut inner = self.lock();
-        let what = format!("{}: a part of what a reader asked for cannot be read: {e}", inner.dir());
+        let what = format!("{}: part of the requested data cannot be read: {e}", inner.dir());
         inner.errors.log(&what);
     }
 
@@ -443,7 +442,7 @@ impl<E: Env> Inner<E> {
         }
         match Trouble::of(e) {
             trouble @ (Trouble::Exhausted | Trouble::Full) if !matches!(self.role, Role::Quorum { .. }) => {
-                tracing::error!("{}: {why}; it is opened again", self.dir());
+                tracing::error!("{}: {why}; reopening the log", self.dir());
                 if let (Trouble::Full, Ok(log)) = (trouble, &self.log) {
                     log.was_refused();
                 }
@@ -463,8 +462,8 @@ impl<E: Env> Inner<E> {
         let is_lost = e.kind() == io::ErrorKind::NotFound && !matches!(self.role, Role::Quorum { .. });
         if is_lost && self.log.is_ok() {
             tracing::error!(
-                "{}: {what}: somebody has removed or changed the files of this log; this copy is given up, and fetched again if another broker \
-                 has one",
+                "{}: {what}: the files of this log were removed or changed externally; this replica will \
+                 be rebuilt if another broker has one",
                 self.dir()
             );
             self.take_offline(what, Trouble::Damaged);
@@ -548,21 +547,22 @@ impl<E: Env> Inner<E> {
             Trouble::Failing | Trouble::Refused
                 if self.errors.lost != Some(from) && self.schedule_read_retry(from) =>
             {
-                self.errors.log(&format!("{what}; it is tried again"));
+                self.errors.log(&format!("{what}; retrying"));
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused if self.has_other_replica() => {
-                tracing::error!("{what}; this copy is given up, and fetched again from another broker");
+                tracing::error!("{what}; rebuilding this replica from another broker");
                 self.take_offline(&what, Trouble::Damaged);
                 self.errors.damaged.notify_one();
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
                 let mut remedy =
-                    "no other broker has a copy in sync: what can be read is served. docs/operations/repair.md tells \
-                                   what to do with a damaged copy"
+                    "no other broker has an in-sync replica: the readable records are still served. See \
+                     docs/operations/repair.md to repair a damaged replica"
                         .to_owned();
                 if let Some(next) = next {
                     remedy += &format!(
-                        ". If no broker that is down has the records, `ottla topic trim` with --before {next} goes on behind them"
+                        ". If no broker that is down has the records, `ottla topic trim` with --before \
+                         {next} deletes everything up to the next readable offset"
                     );
                 }
                 (self.errors.failed_read, self.errors.lost) = (None, Some(from));
@@ -602,7 +602,7 @@ impl<E: Env> Inner<E> {
     /// Handles the result of a follower's truncation. Truncation also reads, so a failure may be temporary or
     /// confined to one sector.
     pub(super) fn truncation_result<T>(&mut self, result: io::Result<T>) -> Result<T, ErrorCode> {
-        let doing = "cutting the log";
+        let doing = "truncating the log";
         let e = match result {
             Ok(done) => return Ok(done),
             Err(e) => e,
@@ -610,14 +610,11 @@ impl<E: Env> Inner<E> {
         let why = format!("{doing} failed: {e}");
         match Trouble::of(&e) {
             Trouble::Damaged if self.has_other_replica() => {
-                tracing::error!(
-                    "{}: {why}; this copy is given up, and fetched again from another broker",
-                    self.dir()
-                );
+                tracing::error!("{}: {why}; rebuilding this replica from another broker", self.dir());
                 self.take_offline(&why, Trouble::Damaged);
             }
             Trouble::Failing if self.has_other_replica() && e.kind() != io::ErrorKind::NotFound => {
-                tracing::error!("{}: {why}; it is opened again", self.dir());
+                tracing::error!("{}: {why}; reopening the log", self.dir());
                 self.fail(&why);
                 if let Err(offline) = &mut self.log {
                     offline.may_open = true;

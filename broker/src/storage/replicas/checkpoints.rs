@@ -63,7 +63,8 @@ fn is_clean<D: Disk>(disk: &D) -> io::Result<bool> {
     let is_own = found == CLEAN_ONCE || found == clean_marker(disk)?.as_bytes();
     if !is_own {
         tracing::warn!(
-            "{CLEAN_FILE} is of an earlier stop than the other files: they are checked as after a crash"
+            "{CLEAN_FILE} is from an earlier shutdown than the other files: they are checked as after a \
+             crash"
         );
     }
     Ok(is_own)
@@ -81,7 +82,8 @@ pub(crate) fn log_starts<D: Disk>(disk: &D, found: Option<Compared>) -> io::Resu
         let smaller = starts[&key];
         let start = firsts.get(&key).map_or(smaller, |first| larger.min(*first).max(smaller));
         tracing::warn!(
-            "{} has both {smaller} and {larger} for {}-{}, as after damage or a change by hand: the log starts at {start}",
+            "{} has both {smaller} and {larger} for {}-{}, possibly from damage or a manual edit: the log \
+             starts at {start}",
             checkpoint::LOG_START_FILE,
             key.0,
             key.1
@@ -121,12 +123,12 @@ impl Checkpoints {
         let damaged = |file: &str| {
             let cost = match file {
                 checkpoint::LOG_START_FILE => "records that were deleted on request may come back",
-                checkpoint::RECOVERY_POINT_FILE => "all logs are read through, and end before any damage",
+                checkpoint::RECOVERY_POINT_FILE => "all logs are scanned and truncated before any damage",
                 _ => "records that were acknowledged before a sync may be missing unnoticed",
             };
             StartError::Refused(format!(
-                "{file} is damaged. If other brokers have all partitions, start with an empty directory. Else remove the file \
-                 and {CLEAN_FILE}: {cost}"
+                "{file} is damaged. If other brokers have all partitions, start with an empty directory. \
+                 Otherwise remove the file and {CLEAN_FILE}: {cost}"
             ))
         };
         let compared = |file: &str| {

@@ -131,8 +131,8 @@ impl<E: Env> ReplicaManager<E> {
             let Some(id) = file.ok().flatten().and_then(|file| read_id(&file)) else {
                 if !is_mine {
                     tracing::warn!(
-                        "{name} is left as it is: no partition of this broker has its name, and it has no \
-                         {PARTITION_FILE} that says whose it is"
+                        "{name} is ignored: no partition of this broker has its name, and it has no \
+                         {PARTITION_FILE} to identify its topic"
                     );
                 }
                 continue;
@@ -153,9 +153,7 @@ impl<E: Env> ReplicaManager<E> {
             };
             match moved {
                 Err(e) if Trouble::of(&e) == Trouble::Refused => {
-                    tracing::warn!(
-                        "{name} is left as it is, and no partition can have its name: it cannot be renamed: {e}"
-                    );
+                    tracing::warn!("{name} cannot be renamed, so no partition can use its name: {e}");
                 }
                 moved => moved.map_err(|e| StartError::disk(&format!("moving {name} aside"), e))?,
             }
@@ -215,7 +213,8 @@ impl<E: Env> ReplicaManager<E> {
         let aside = unused(topic, index, Uuid::from_random(|| self.env.random_u64()), "stray");
         self.disk.rename(&name, &aside)?;
         tracing::warn!(
-            "{name} is now {aside}: no partition of this broker has its records. Remove it if they are not needed"
+            "{name} was renamed to {aside}: no partition of this broker has its records. Remove it if they \
+             are not needed"
         );
         Ok(aside)
     }
@@ -262,12 +261,14 @@ impl<E: Env> ReplicaManager<E> {
     /// read again. A full disk needs the room now.
     pub(super) fn replace(&self, partition: &Partition<E>) {
         if self.room().check(0).is_err() {
-            return self.discard(partition, "its copy is damaged");
+            return self.discard(partition, "its replica is damaged");
         }
-        partition.leave("its copy is damaged");
+        partition.leave("its replica is damaged");
         let (topic, index, id) = (partition.topic.as_str(), partition.index, partition.topic_id);
         match self.rename_unused(topic, index, id, REPLACED) {
-            Ok(aside) => tracing::info!("the damaged copy is {aside} until the next one is in sync"),
+            Ok(aside) => {
+                tracing::info!("the damaged replica is retained as {aside} until its replacement is in sync")
+            }
             // All of the copy is gone.
             Err(e) if e.kind() == ErrorKind::NotFound => {}
             Err(e) => {

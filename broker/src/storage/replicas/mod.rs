@@ -266,7 +266,8 @@ impl<E: Env> ReplicaManager<E> {
             let is_old = (checkpoints.is_copy || is_cut) && is_replicated(place);
             if is_cut {
                 tracing::error!(
-                    "{}-{} ends before offset {had}, up to which this disk had it: its file was damaged or cut",
+                    "{}-{} ends before offset {had}, which it previously reached: its file was damaged or \
+                     truncated",
                     partition.topic,
                     partition.index
                 );
@@ -311,7 +312,7 @@ impl<E: Env> ReplicaManager<E> {
     ) -> Option<Arc<Partition<E>>> {
         let (name, index) = (topic.name.as_str(), damaged.index);
         self.find(name, index).filter(|here| Arc::ptr_eq(here, damaged) && here.is_damaged())?;
-        tracing::warn!("{name}-{index} is fetched again from its leader");
+        tracing::warn!("rebuilding {name}-{index} from its leader");
         self.take_out(topic, index).inspect(|partition| self.replace(partition));
         self.create_missing(topic).await;
         self.take_role(image, topic, index, None).await
@@ -387,7 +388,7 @@ impl<E: Env> ReplicaManager<E> {
             self.pause_after_many(made.len() + 1).await;
             let made_now = if is_forgotten { self.make(topic, index, Offset(0)) } else { Err(unforgotten()) };
             let log = made_now.inspect_err(|offline| {
-                tracing::error!("{name}-{index} cannot be made: {}", offline.why);
+                tracing::error!("{name}-{index} cannot be created: {}", offline.why);
             });
             made.insert(index, self.place(topic, index, log, Offset(0)));
         }
@@ -421,7 +422,7 @@ impl<E: Env> ReplicaManager<E> {
                 self.open_log(topic, index, known, self.may_lack_end(partition)).map(|(log, _)| log)
             };
             match &log {
-                Ok(log) => tracing::warn!("{} is there now. It was offline: {}", log.dir(), offline.why),
+                Ok(log) => tracing::warn!("{} is now online. It was offline: {}", log.dir(), offline.why),
                 Err(still) if matches!(still.trouble, Trouble::Exhausted | Trouble::Full) => break,
                 Err(still) if still.may_open && still.why == offline.why => {
                     waiting.still_unopened(partition.in_sync.iter().any(|node| *node != self.node.0));
@@ -472,7 +473,7 @@ impl<E: Env> ReplicaManager<E> {
 
     fn remove_partition(&self, topic: &TopicImage, index: PartitionIndex) -> Option<Arc<Partition<E>>> {
         let gone = self.take_out(topic, index);
-        gone.inspect(|partition| self.discard(partition, "the partition has moved to other brokers"))
+        gone.inspect(|partition| self.discard(partition, "the partition was reassigned to other brokers"))
     }
 
     fn take_out(&self, topic: &TopicImage, index: PartitionIndex) -> Option<Arc<Partition<E>>> {
@@ -483,6 +484,6 @@ impl<E: Env> ReplicaManager<E> {
 
 /// A partition that cannot be made yet.
 fn unforgotten() -> Offline {
-    let why = "the checkpoints cannot be written, and speak of an earlier partition of its name";
+    let why = "the checkpoints cannot be written and still refer to an earlier partition with the same name";
     Offline { is_uncreated: true, ..Offline::new(why, Trouble::Full, Checkpointed::default()) }
 }

@@ -33,13 +33,13 @@ const SEALED_AT_ONCE: usize = 32;
 const _: () = assert!(SYNCED_AT_ONCE + SEALED_AT_ONCE < DESCRIPTORS_RESERVED);
 
 /// The advice to an operator about a log without its first segments that no other broker has.
-const WITHOUT_BEGINNING: &str = ". If no other broker has the partition, restore the segment from a backup; or stop this \
-                                 broker, write the offset of the next segment into the partition's line in \
-                                 log-start-offset-checkpoint, and start it: the segments that are there are kept";
+const WITHOUT_BEGINNING: &str = ". If no other broker has the partition, restore the segment from a \
+     backup; or stop this broker, write the offset of the next segment into the partition's line in \
+     log-start-offset-checkpoint, and start it: the remaining segments are kept";
 /// The advice to an operator about a damaged log that no other broker has.
-const REMEDY: &str = ". If no other broker has the partition, restore it from a backup; or stop this broker, remove the \
-                       partition's line in recovery-point-offset-checkpoint (the second line counts them), and start it: \
-                       what can be read up to the damage is kept";
+const REMEDY: &str = ". If no other broker has the partition, restore it from a backup; or stop this \
+     broker, remove the partition's line in recovery-point-offset-checkpoint (the second line counts \
+     them), and start it: the records before the damage are kept";
 
 impl<E: Env> ReplicaManager<E> {
     /// Opens the logs of every partition that the image gives to this broker, and clears away directories of others.
@@ -90,10 +90,11 @@ impl<E: Env> ReplicaManager<E> {
         if let Some(first) = ahead.first() {
             // In an epoch that is over, records would go behind later ones, and be cut as damage.
             return Err(StartError::Refused(format!(
-                "log.dirs: the metadata is older than the logs of {} partitions ({first} is one): it was restored from a \
-                 backup, or copied while its broker was started again. Make them agree with `ottla restore --dir` \
-                 and this directory, in a cluster with the directories of all nodes (docs/operations/backup.md). If nothing was restored or \
-                 copied, {first} is damaged: move it out of log.dirs, and it is fetched again if another broker has it",
+                "log.dirs: the metadata is older than the logs of {} partitions ({first} is one): it was \
+                 restored from a backup, or copied while its broker was restarting. Make them agree with \
+                 `ottla restore --dir` and this directory, in a cluster with the directories of all nodes \
+                 (docs/operations/backup.md). If nothing was restored or copied, {first} is damaged: move \
+                 it out of log.dirs, and it is fetched again if another broker has it",
                 ahead.len()
             )));
         }
@@ -228,16 +229,16 @@ impl<E: Env> ReplicaManager<E> {
                 }
                 if 0 < report.cut_bytes {
                     tracing::warn!(
-                        "{dir} ends at offset {}: {} bytes behind it were torn or damaged, and are cut off. A crash leaves such bytes \
-                         of records that were not synced",
+                        "{dir} ends at offset {}: {} bytes after it were torn or damaged and have been \
+                         truncated. This is expected after a crash with unsynced records",
                         log.log_end(),
                         report.cut_bytes
                     );
                 }
                 if 0 < report.strays {
                     tracing::warn!(
-                        "{dir}: {} segments are now *.stray: they lie behind the end of the log at its clean stop, or behind \
-                         a missing first segment of which no checkpoint knows",
+                        "{dir}: {} segments were renamed to *.stray: they follow the log end recorded at \
+                         clean shutdown, or a missing first segment that no checkpoint records",
                         report.strays
                     );
                 }
@@ -319,9 +320,7 @@ impl<E: Env> ReplicaManager<E> {
         let is_lost = read_file(&self.disk, &path)
             .is_ok_and(|file| file.and_then(|file| read_id(&file)) != Some(topic.id));
         if is_lost && let Err(e) = log.write_beside(PARTITION_FILE, metadata_file(topic.id).into()) {
-            tracing::warn!(
-                "{path} has no topic's id, and cannot be written: {e}; the next start tries again"
-            );
+            tracing::warn!("{path} has no topic id and cannot be written: {e}; the next start tries again");
         }
     }
 
@@ -353,8 +352,8 @@ impl<E: Env> ReplicaManager<E> {
             return Ok(false);
         };
         let why = format!(
-            "the file system takes {dir} for a directory of the topic {other}: delete one of the two topics, or use a file \
-             system that tells upper from lower case"
+            "the file system treats {dir} as a directory of topic {other}: delete one of the two topics, \
+             or use a case-sensitive file system"
         );
         Err(io::Error::new(io::ErrorKind::InvalidFilename, why))
     }

@@ -119,7 +119,7 @@ fn a_refused_login_is_told_at_once() {
         let asked = client.partitions("t").await.expect_err("nobody is let in");
         let delivered = producer.deliver(to_first("a")).await.expect_err("nobody is let in");
         for why in [polled, asked, delivered] {
-            assert!(why.to_string().starts_with("odd:9092 demands a login (SASL: PLAIN)"), "{why}");
+            assert!(why.to_string().starts_with("odd:9092 requires authentication (SASL: PLAIN)"), "{why}");
         }
         assert!(env.now().since(began) < 2 * SECOND);
     });

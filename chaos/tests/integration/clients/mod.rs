@@ -30,7 +30,6 @@ use ottla_core::{
     record::{BatchBuilder, Codec},
 };
 use ottla_net::{
-    crate::wire::Str,
     frame::split_frame,
     messages::{
         ApiKey,
@@ -54,6 +53,7 @@ use ottla_net::{
             },
         },
     },
+    wire::Str,
 };
 use ottla_sim::{Crash, SimEnv, World};
 
@@ -249,7 +249,9 @@ fn a_node_without_a_controller_answers_with_errors_that_clients_know() {
             connection.call_version(ApiKey::CreateTopics, 5, &create).await.expect("it answers");
         let refused = &created.topics[0];
         assert_eq!(ErrorCode::from_code(refused.error_code), ErrorCode::RequestTimedOut);
-        assert!(refused.error_message.as_deref().is_some_and(|why| why.contains("no controller")));
+        assert!(
+            refused.error_message.as_deref().is_some_and(|why| why.contains("could not reach a controller"))
+        );
     });
 }
 

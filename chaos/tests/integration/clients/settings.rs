@@ -58,7 +58,7 @@ fn a_topic_gets_no_setting_that_would_have_no_effect() {
         {
             let create =
                 async |value: &str| client.create_topic(name, 1, 3, &[(name.into(), value.into())]).await;
-            assert!(create(refused).await.expect_err(name).to_string().contains("leave this setting out"));
+            assert!(create(refused).await.expect_err(name).to_string().contains("remove this setting"));
             create(default).await.expect(name);
         }
     });

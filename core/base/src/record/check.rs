@@ -131,7 +131,8 @@ impl fmt::Display for BatchError {
             }
             BatchError::Transaction(code) => write!(
                 f,
-                "The coordinator of the transaction does not confirm that this partition belongs to it: {code}."
+                "The transaction coordinator could not verify that this partition is part of the \
+                 transaction: {code}."
             ),
         }
     }

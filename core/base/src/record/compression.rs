@@ -169,7 +169,7 @@ impl<'a> Decompressor<'a> {
             Codec::Gzip => Source::Gzip(Box::new(flate2::bufread::MultiGzDecoder::new(payload))),
             Codec::Snappy => Source::Snappy(SnappyBlocks::new(payload)?),
             // The library reads the format before frames too, which Kafka's clients cannot.
-            Codec::Lz4 if !payload.starts_with(&LZ4_MAGIC) => return Err(corrupt("they are no LZ4 frame")),
+            Codec::Lz4 if !payload.starts_with(&LZ4_MAGIC) => return Err(corrupt("not an LZ4 frame")),
             Codec::Lz4 => Source::Lz4(Box::new(lz4_flex::frame::FrameDecoder::new(payload))),
             Codec::Zstd => Source::Zstd(zstandard::decoder(payload).map_err(DecompressError::Corrupt)?),
         };
@@ -211,7 +211,7 @@ impl<'a> SnappyBlocks<'a> {
     fn new(payload: &'a [u8]) -> Result<SnappyBlocks<'a>, DecompressError> {
         let is_raw = !payload.starts_with(&XERIAL_MAGIC);
         let rest = if is_raw { Some(payload) } else { payload.get(XERIAL_HEADER_BYTES..) };
-        let rest = rest.ok_or_else(|| corrupt("the xerial header is cut off"))?;
+        let rest = rest.ok_or_else(|| corrupt("the xerial header is truncated"))?;
         Ok(SnappyBlocks { is_raw, rest, block: Vec::new(), at: 0 })
     }
 
@@ -236,7 +236,7 @@ impl<'a> SnappyBlocks<'a> {
         if self.rest.is_empty() {
             return Ok(None);
         }
-        let cut_off = || corrupt("a block is cut off");
+        let cut_off = || corrupt("a block is truncated");
         let (length, after) = self.rest.split_first_chunk().ok_or_else(cut_off)?;
         let length = usize::try_from(i32::from_be_bytes(*length))
             .map_err(|_| corrupt("a block has a negative length"))?;

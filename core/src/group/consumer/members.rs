@@ -90,7 +90,7 @@ impl Group<'_> {
             (Some(owner), 0) if self.stored.current(owner).epoch == AWAY => Ok(Admission::Replaces(owner)),
             (Some(owner), 0) => Refused::new(
                 ErrorCode::UnreleasedInstanceId,
-                format!("The instance {instance} is taken by {owner}, which has not left."),
+                format!("Static member {instance} is still owned by {owner}, which has not left the group."),
             ),
             (owner, _) => {
                 self.check_instance(owner, instance, &beat.member)?;
@@ -110,10 +110,10 @@ impl Group<'_> {
 
     fn check_instance(&self, owner: Option<&str>, instance: &str, id: &str) -> Result<(), Refused> {
         match owner {
-            None => Refused::new(ErrorCode::UnknownMemberId, format!("Nobody has the instance {instance}.")),
+            None => Refused::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown.")),
             Some(owner) if owner != id => Refused::new(
                 ErrorCode::FencedInstanceId,
-                format!("The instance {instance} was taken over by {owner}."),
+                format!("Static member {instance} was fenced by {owner}."),
             ),
             Some(_) => Ok(()),
         }
@@ -136,7 +136,9 @@ impl Group<'_> {
         let how = if said < known { "smaller" } else { "greater" };
         Refused::new(
             ErrorCode::FencedMemberEpoch,
-            format!("The member's epoch {said} is {how} than {known}, which it is in; it must join again."),
+            format!(
+                "The member epoch {said} is {how} than the current epoch {known}; the member must rejoin."
+            ),
         )
     }
 
@@ -153,7 +155,7 @@ impl Group<'_> {
         if is_new && size_max <= self.stored.members.len() {
             return Refused::new(
                 ErrorCode::GroupMaxSizeReached,
-                format!("The group has its {size_max} members (group.consumer.max.size)."),
+                format!("The group has reached its limit of {size_max} members (group.consumer.max.size)."),
             );
         }
         let counted = if is_new { 0 } else { bytes(&beat.member, known) };
@@ -171,7 +173,10 @@ impl Group<'_> {
         {
             return Refused::new(
                 ErrorCode::GroupMaxSizeReached,
-                format!("The members name {REGEXES_MAX} regular expressions already: use one of them."),
+                format!(
+                    "The group already subscribes to the maximum of {REGEXES_MAX} regular expressions: \
+                     use one of them."
+                ),
             );
         }
         if has_other_regex && let Err(why) = Pattern::new(&said.regex) {

@@ -131,7 +131,7 @@ impl<D: Disk> Output<D> {
         if !disk.has_room(self.pending_bytes + FREE_SPACE_MIN_BYTES) {
             return Err(io::Error::new(
                 io::ErrorKind::StorageFull,
-                "the disk has no room for the new segment",
+                "not enough disk space for the new segment",
             ));
         }
         let at = self.segment.size - std::mem::take(&mut self.pending_bytes);

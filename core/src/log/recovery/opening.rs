@@ -110,8 +110,7 @@ impl<D: Disk> Opening<'_, D> {
                 Ok(None) => self.scan(&mut segment, size, next.copied())? == size,
             };
             if self.overlaps(segment.end, &bases[at + 1..]) {
-                let why =
-                    "the next segment begins within it: files of two logs were copied into one directory";
+                let why = "the next segment overlaps it: files of two logs were copied into one directory";
                 return Err(self.damaged(*base, size, why));
             }
             let is_merged = trusted && next.is_some_and(|next| *next < segment.end);
@@ -214,7 +213,7 @@ impl<D: Disk> Opening<'_, D> {
         segment.has_untimed |= has_untimed;
         step("reading the last batches of a segment", walked)?;
         if !index_matches {
-            return Err(self.damaged(segment.base, from, "its index is of another segment"));
+            return Err(self.damaged(segment.base, from, "its index belongs to another segment"));
         }
         if !is_in_place {
             // The last batch determines the segment's end. If corruption raised its offset, later segments would be
@@ -325,7 +324,7 @@ impl<D: Disk> Opening<'_, D> {
                 Next::Invalid { .. } => {
                     self.report.cut_bytes += size - reader.at;
                     reached(Situation::TornTail);
-                    step("cutting a torn segment", file.set_len(reader.at))?;
+                    step("truncating a torn segment", file.set_len(reader.at))?;
                     break;
                 }
             }
@@ -359,7 +358,7 @@ impl<D: Disk> Opening<'_, D> {
                 match self.disk.remove(&segment::path(self.dir, *base, extension)) {
                     Err(e) if e.kind() != io::ErrorKind::NotFound => {
                         return Err(OpenError::Disk {
-                            doing: "removing a segment behind the cut",
+                            doing: "removing a segment after the truncation point",
                             source: e,
                         });
                     }
@@ -421,7 +420,7 @@ impl<F: File> BatchReader<'_, F> {
             return Ok(Next::End);
         }
         if !self.fill(HEADER_BYTES)? {
-            return Ok(Next::Invalid { why: "a header is cut off", file_ends: true });
+            return Ok(Next::Invalid { why: "a header is truncated", file_ends: true });
         }
         let view =
             BatchView::new(&self.buf[(self.at - self.buf_at) as usize..]).expect("the header is buffered");
@@ -431,7 +430,10 @@ impl<F: File> BatchReader<'_, F> {
         if self.size - self.at < size as u64 || !self.fill(size)? {
             // A corrupt length can also point past the end of the file, but is unlikely to be within the batch size
             // limit.
-            return Ok(Next::Invalid { why: "a batch is cut off", file_ends: size <= self.batch_max_bytes });
+            return Ok(Next::Invalid {
+                why: "a batch is truncated",
+                file_ends: size <= self.batch_max_bytes,
+            });
         }
         let start = (self.at - self.buf_at) as usize;
         let view = BatchView::new(&self.buf[start..start + size]).expect("the header is buffered");
@@ -443,7 +445,7 @@ impl<F: File> BatchReader<'_, F> {
             return invalid("its offset does not follow its predecessor's");
         }
         if view.leader_epoch() < epoch {
-            return invalid("leader epochs go back");
+            return invalid("the leader epoch decreases");
         }
         let placed = Placed::of(&view, self.at, size);
         self.at += size as u64;

@@ -42,7 +42,7 @@ fn damage_above_the_recovery_point_cuts_and_below_it_is_reported() {
     assert_eq!(
         error,
         format!(
-            "t-0/00000000000000000000.log is damaged at byte {batch_bytes}, where it was durable: a checksum is wrong"
+            "t-0/00000000000000000000.log is damaged at byte {batch_bytes}, in data that had been synced: a checksum is wrong"
         )
     );
     assert!(open(&disk).is_err(), "nothing was changed");
@@ -85,7 +85,7 @@ fn damage_before_the_logs_start_takes_nothing_that_follows() {
     assert_eq!(open().unwrap(), Offset(4));
     damage(&disk, model.batches[0].1.len() as u64 + 80);
     let error = open().unwrap_err().to_string();
-    assert!(error.ends_with("where it was durable: a checksum is wrong"), "{error}");
+    assert!(error.ends_with("in data that had been synced: a checksum is wrong"), "{error}");
 }
 
 #[test]
@@ -125,7 +125,9 @@ fn an_empty_file_before_the_start_is_damage_where_it_was_durable() {
         };
         match Log::open(disk.clone(), DIR, Arc::new(CONFIG), known, NOW) {
             Ok((log, _)) => assert!(!is_damage && log.log_end() == Offset(30)),
-            Err(error) => assert!(is_damage && error.to_string().ends_with("had records"), "{error}"),
+            Err(error) => {
+                assert!(is_damage && error.to_string().ends_with("should contain records"), "{error}")
+            }
         }
     }
 }

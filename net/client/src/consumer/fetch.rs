@@ -465,7 +465,8 @@ impl<E: Env> Consumer<E> {
         if let Some(at) = self.assigned.get_mut(&key).filter(|at| !(start..=end).contains(&at.offset)) {
             let offset = if self.config.reset_to_earliest { start } else { latest };
             tracing::warn!(
-                "{topic}-{partition} has the offsets {start} to {end}, and not {}: reading goes on at {offset}",
+                "{topic}-{partition} has offsets {start} to {end}, so {} is out of range: resetting to \
+                 {offset}",
                 at.offset
             );
             *at = At::new(offset, -1);

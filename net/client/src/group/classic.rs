@@ -43,8 +43,10 @@ impl<E: Env> GroupConsumer<E> {
     pub(super) async fn keep_up_classic(&mut self) -> Result<(), ClientError> {
         if self.config.topics.is_empty() {
             return Err(ClientError::Misuse(match &self.config.pattern {
-                Some(_) => "pattern: only Protocol::Consumer finds topics by a regular expression".into(),
-                None => "topics: the member names none".into(),
+                Some(_) => {
+                    "pattern: only Protocol::Consumer supports subscribing by regular expression".into()
+                }
+                None => "topics: subscribe to at least one topic".into(),
             }));
         }
         if self.is_told_to_rejoin {

@@ -78,7 +78,8 @@ impl<E: Env> GroupConsumer<E> {
         if let Err(e) = committed {
             let group = &self.config.group;
             tracing::warn!(
-                "group {group}: what is done is not committed, and the next reader reads it again: {e}"
+                "group {group}: the offset commit failed, so the next consumer will read processed records \
+                 again: {e}"
             );
         }
     }
@@ -116,7 +117,7 @@ impl<E: Env> GroupConsumer<E> {
             |(topic, index): &(String, i32)| self.assigned.get(topic).is_some_and(|own| own.contains(index));
         if let Some((topic, index)) = offsets.keys().find(|place| !is_own(place)) {
             return Err(ClientError::Misuse(format!(
-                "{topic}-{index} is not this member's: it cannot commit there"
+                "{topic}-{index} is not assigned to this member: cannot commit its offset"
             )));
         }
         let at = |((topic, index), offset): (&(String, i32), &i64)| {
@@ -220,7 +221,10 @@ impl<E: Env> GroupConsumer<E> {
             moved.push((key, (offset, topic_id)));
         }
         if !self.is_in && !topics.is_empty() {
-            return Err(ClientError::Broker(ErrorCode::RebalanceInProgress, "the group rebalances".into()));
+            return Err(ClientError::Broker(
+                ErrorCode::RebalanceInProgress,
+                "the group is rebalancing".into(),
+            ));
         }
         if let Some(every) = self.config.auto_commit {
             self.commit_at = self.client.env().now() + every;

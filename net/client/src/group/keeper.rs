@@ -153,7 +153,8 @@ async fn run<E: Env>(client: Client<E>, config: GroupConfig, shared: Arc<Shared>
             until(env.sleep_until(due), shared.wake.notified()).await;
         } else if standing.polled_at + config.rebalance_timeout <= env.now() {
             tracing::warn!(
-                "the application has not polled for {} s: member {} gives its place in group {} up, and others read its partitions",
+                "the application has not polled for {} s: member {} is leaving group {}, and its \
+                 partitions will be reassigned",
                 config.rebalance_timeout.as_secs(),
                 standing.member,
                 config.group

@@ -389,7 +389,7 @@ impl<E: Env> GroupConsumer<E> {
                 return (since, next);
             }
             let (group, seconds) = (&self.config.group, now.since(since).as_secs());
-            tracing::warn!("group {group}: not all records can be read, for {seconds} s by now: {e}");
+            tracing::warn!("group {group}: some records have been unreadable for {seconds} s: {e}");
             (since, now + LOGGED_EVERY)
         });
         self.trouble = trouble;

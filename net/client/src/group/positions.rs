@@ -165,8 +165,10 @@ impl<E: Env> GroupConsumer<E> {
                 let index = partition.partition_index;
                 // The other partitions are read meanwhile.
                 if partition.error_code == ErrorCode::UnstableOffsetCommit.code() {
-                    let why =
-                        format!("{}-{index} waits for an open transaction that has its offset", topic.name);
+                    let why = format!(
+                        "{}-{index} is waiting for an open transaction with a pending offset commit",
+                        topic.name
+                    );
                     unset = Some(ClientError::Broker(ErrorCode::UnstableOffsetCommit, why));
                     pause = TRANSACTION_PAUSE;
                     continue;

@@ -68,7 +68,7 @@ fn headers(record: &ProducerRecord) -> Vec<(&[u8], Option<&[u8]>)> {
 fn fitting(record: &ProducerRecord, count: usize) -> Result<usize, ClientError> {
     match record.partition {
         Some(index) if !usize::try_from(index).is_ok_and(|index| index < count) => {
-            let why = format!("{} has {count} partitions, and no number {index}", record.topic);
+            let why = format!("{} has {count} partitions, so partition {index} does not exist", record.topic);
             Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, why))
         }
         _ => Ok(count),
@@ -81,9 +81,9 @@ fn size_of(config: &ProducerConfig, record: &ProducerRecord) -> Result<usize, Cl
     let why = match config.buffer_bytes.min(RECORD_MAX_BYTES) {
         most if size <= most => return Ok(size),
         RECORD_MAX_BYTES => {
-            format!("the record has {size} bytes, and no broker takes more than {RECORD_MAX_BYTES}")
+            format!("the record has {size} bytes, but no broker accepts more than {RECORD_MAX_BYTES}")
         }
-        most => format!("the record has {size} bytes, and the producer's buffer {most} (buffer_bytes)"),
+        most => format!("the record has {size} bytes, but the producer's buffer holds {most} (buffer_bytes)"),
     };
     Err(ClientError::Broker(ErrorCode::MessageTooLarge, why))
 }

@@ -218,7 +218,7 @@ impl<E: Env> Inner<E> {
             Some(within) => within.fails(why),
             None if 0 < unheard => {
                 tracing::warn!(
-                    "{unheard} records for {topic} are given up, and nobody waits for their receipts: {why}"
+                    "{unheard} records for {topic} failed, and their receipts are not being awaited: {why}"
                 );
             }
             None => {}
@@ -234,7 +234,8 @@ impl<E: Env> Inner<E> {
         let response: InitProducerIdResponse =
             self.client.ask_any(UpTo::latest(ApiKey::InitProducerId), &request).await?;
         let why = Str::from_static(
-            "no controller gives out ids of producers: look whether a majority of them is up",
+            "no controller is available to allocate producer ids: check that a majority of the controllers \
+             is up",
         );
         let is_loading = ErrorCode::from_code(response.error_code) == ErrorCode::CoordinatorLoadInProgress;
         crate::check(response.error_code, is_loading.then_some(&why))?;

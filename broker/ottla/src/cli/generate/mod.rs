@@ -23,24 +23,24 @@ pub(super) struct GenerateArguments {
 enum What {
     /// Alert rules for Prometheus: `ottla generate alerts > ottla-alerts.yml`.
     Alerts,
-    /// A configuration for Prometheus that reads the nodes and these rules.
+    /// A Prometheus configuration that scrapes the nodes and loads the alert rules.
     Prometheus {
-        /// A node's `ottla.http.listener`, as Prometheus reaches it; once for each node.
+        /// The address at which Prometheus reaches a node's `ottla.http.listener`. Repeat for each node.
         #[arg(long = "node", value_name = "HOST:PORT", default_value = "127.0.0.1:9644")]
         nodes: Vec<String>,
     },
-    /// A dashboard for Grafana, to be imported.
+    /// A dashboard to import into Grafana.
     Grafana,
-    /// A service for systemd: `ottla generate systemd > /etc/systemd/system/ottla.service`.
+    /// A systemd unit: `ottla generate systemd > /etc/systemd/system/ottla.service`.
     Systemd,
-    /// Completions of commands and flags for a shell: `source <(ottla generate completions bash)`.
+    /// Shell completions: `source <(ottla generate completions bash)`.
     Completions {
         /// The shell.
         shell: Shell,
     },
-    /// A page for man: `ottla generate man > ottla.1`.
+    /// A man page: `ottla generate man > ottla.1`.
     Man {
-        /// A command, whose page it is to be.
+        /// The command to document.
         command: Option<String>,
     },
 }
@@ -60,11 +60,11 @@ const PANELS: [Panel; 16] = [
         ],
     ),
     (
-        "Partitions in trouble (0)",
+        "Unhealthy partitions (0)",
         "short",
         &[
             ("sum(kafka_controller_kafkacontroller_offlinepartitionscount{JOB})", "without a leader"),
-            ("sum(kafka_server_replicamanager_underminisrpartitioncount{JOB})", "too few in sync to write"),
+            ("sum(kafka_server_replicamanager_underminisrpartitioncount{JOB})", "under min ISR"),
             ("sum(kafka_server_replicamanager_underreplicatedpartitions{JOB})", "replicas missing"),
             ("sum(ottla_partitions_offline{JOB})", "cannot be served"),
         ],
@@ -92,7 +92,7 @@ const PANELS: [Panel; 16] = [
         ],
     ),
     (
-        "Time of requests that wait for no client, 99 % are faster",
+        "Request latency, p99 (without Fetch, JoinGroup and SyncGroup)",
         "s",
         &[(
             "histogram_quantile(0.99, sum by (api, le) (rate(ottla_request_duration_seconds_bucket{JOB,api!~\"Fetch|JoinGroup|SyncGroup\"}[$__rate_interval])))",
@@ -105,27 +105,23 @@ const PANELS: [Panel; 16] = [
         &[("sum by (api) (rate(ottla_request_duration_seconds_count{JOB}[$__rate_interval]))", "{{api}}")],
     ),
     (
-        "Time that groups are behind",
+        "Consumer lag in time",
         "s",
         &[("max by (consumergroup, topic) (ottla_group_lag_seconds{JOB})", "{{consumergroup}}: {{topic}}")],
     ),
     (
-        "Records that groups are behind",
+        "Consumer lag in records",
         "short",
         &[("sum by (consumergroup, topic) (kafka_consumergroup_lag{JOB})", "{{consumergroup}}: {{topic}}")],
     ),
     (
-        "Disk in use",
+        "Disk usage",
         "percentunit",
         &[("1 - ottla_disk_free_bytes{JOB} / ottla_disk_size_bytes{JOB}", "{{instance}}")],
     ),
+    ("CPU usage", "short", &[("rate(process_cpu_seconds_total{JOB}[$__rate_interval])", "{{instance}}")]),
     (
-        "Processors in use",
-        "short",
-        &[("rate(process_cpu_seconds_total{JOB}[$__rate_interval])", "{{instance}}")],
-    ),
-    (
-        "Phases of a produce request, 99 % are faster",
+        "Produce latency by phase, p99",
         "s",
         &[(
             "histogram_quantile(0.99, sum by (phase, le) (rate(ottla_request_phase_seconds_bucket{JOB,api=\"Produce\"}[$__rate_interval])))",
@@ -133,7 +129,7 @@ const PANELS: [Panel; 16] = [
         )],
     ),
     (
-        "Time of a sync, 99 % are faster",
+        "Sync latency, p99",
         "s",
         &[(
             "histogram_quantile(0.99, rate(ottla_disk_sync_seconds_bucket{JOB}[$__rate_interval]))",
@@ -141,21 +137,21 @@ const PANELS: [Panel; 16] = [
         )],
     ),
     (
-        "Changes of partitions",
+        "Leader elections and ISR changes",
         "short",
         &[
             ("sum(increase(ottla_leader_elections_total{JOB}[$__rate_interval]))", "elections"),
             (
                 "sum(increase(kafka_server_replicamanager_isrshrinks_total{JOB}[$__rate_interval]))",
-                "fewer in sync",
+                "ISR shrinks",
             ),
             (
                 "sum(increase(kafka_server_replicamanager_isrexpands_total{JOB}[$__rate_interval]))",
-                "more in sync",
+                "ISR expansions",
             ),
         ],
     ),
-    ("Longest time that a core was held", "s", &[("ottla_core_held_max_seconds{JOB}", "{{instance}}")]),
+    ("Longest time a task blocked a core", "s", &[("ottla_core_held_max_seconds{JOB}", "{{instance}}")]),
     ("Memory", "bytes", &[("process_resident_memory_bytes{JOB}", "{{instance}}")]),
     (
         "Connections",

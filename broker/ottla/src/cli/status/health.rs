@@ -88,10 +88,11 @@ pub(super) async fn check_groups(client: &Client<TokioEnv>, status: &Status) -> 
     let given =
         answer.results.iter().flat_map(|result| &result.configs).find(|c| c.config_source != BY_DEFAULT);
     match given.and_then(|given| given.value.as_deref()?.parse::<usize>().ok()) {
-        Some(copies) if status.brokers.len() < copies => {
-            Err(format!("no group can be used: {COPIES} is {copies}. Start as many brokers, or lower it")
-                .into())
-        }
+        Some(copies) if status.brokers.len() < copies => Err(format!(
+            "consumer groups are unavailable: {COPIES} is {copies}. Start that many brokers, \
+                 or lower the setting"
+        )
+        .into()),
         _ => Ok(()),
     }
 }

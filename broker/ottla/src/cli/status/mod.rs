@@ -55,7 +55,7 @@ const EVERY: Duration = Duration::from_secs(1);
 pub(super) struct StatusArguments {
     #[command(flatten)]
     pub(super) connect: Connect,
-    /// Waits so many seconds at most until nothing is amiss; fails if something is then.
+    /// Waits up to this many seconds for the cluster to become healthy, and fails if it does not.
     #[arg(long, value_name = "SECONDS")]
     wait: Option<u64>,
 }
@@ -102,8 +102,8 @@ pub(super) async fn main(env: &TokioEnv, arguments: &StatusArguments, output: Ou
             writeln!(stdout(), "{why}")?;
         }
         return match (unled, deadline) {
-            (Some(why), _) => Err(format!("the picture may be out of date: {why}").into()),
-            (None, Some(_)) if !is_well => Err("the cluster is not well".into()),
+            (Some(why), _) => Err(format!("this status may be out of date: {why}").into()),
+            (None, Some(_)) if !is_well => Err("the cluster is unhealthy".into()),
             (None, _) => Ok(()),
         };
     }
@@ -195,7 +195,7 @@ impl Status {
             }
             Err(why @ ClientError::Broker(ErrorCode::RequestTimedOut, _)) => Some(why.to_string()),
             Err(ClientError::Timeout) => {
-                Some("no controller answers. Look whether a majority of the controllers is up".to_owned())
+                Some("no controller is responding. Check that a majority of the controllers is up".to_owned())
             }
             Err(why) => return Err(why.into()),
         };
@@ -253,7 +253,7 @@ impl Status {
         let amiss = self.amiss();
         let because = |what: String| match amiss.first() {
             Some(why) => format!("{what}: {why}"),
-            None => format!("{what}: the brokers are catching up, look again soon"),
+            None => format!("{what}: the brokers are catching up, check again soon"),
         };
         if !self.without_leader.is_empty() {
             let what = format!(
@@ -266,7 +266,8 @@ impl Status {
             return Some(why.map_or_else(
                 || {
                     format!(
-                        "{what}: see 'A partition has no leader' in docs/operations/repair.md if they stay so"
+                        "{what}: see 'A partition has no leader' in docs/operations/repair.md if this \
+                         persists"
                     )
                 },
                 |why| format!("{what}: {why}"),
@@ -285,25 +286,31 @@ impl Status {
     fn risk(&self) -> Option<String> {
         let what = match self.voters {
             _ if self.brokers.len() < 3 => return None,
-            1 => format!("controller {} has the only vote: without it nobody leads", self.controller),
-            2 => "two controllers vote, and both are needed: without one of them nobody leads".to_owned(),
+            1 => format!(
+                "controller {} is the only voter: if it fails, no leaders can be elected",
+                self.controller
+            ),
+            2 => "the quorum has two voters and needs both: if either fails, no leaders can be elected"
+                .to_owned(),
             _ if 0 < self.single => {
                 return Some(format!(
-                    "{} partitions of the cluster's own topics have one copy: without its broker, groups and transactions stand still. \
-                     `ottla reassign move` gives them more (see 'Start a cluster' in docs/operations/cluster.md)",
+                    "{} partitions of internal topics have one replica: if its broker fails, groups and \
+                     transactions become unavailable. Add replicas with `ottla reassign move` (see 'Start \
+                     a cluster' in docs/operations/cluster.md)",
                     self.single
                 ));
             }
             _ => return None,
         };
-        Some(format!("{what}. `ottla quorum add` gives others one"))
+        Some(format!("{what}. Add voters with `ottla quorum add`"))
     }
 
     fn refusing(&self) -> Option<String> {
         let count = self.below_min_in_sync.len();
         let why = "fewer replicas are in sync than min.insync.replicas";
-        (0 < count)
-            .then(|| format!("{} records of acks=all: {why}", partitions_that(count, ["refuses", "refuse"])))
+        (0 < count).then(|| {
+            format!("{} records with acks=all: {why}", partitions_that(count, ["refuses", "refuse"]))
+        })
     }
 
     /// A sentence for each thing that the counts of partitions do not tell.
@@ -311,27 +318,29 @@ impl Status {
         let mut amiss = Vec::new();
         if 0 < self.offline {
             amiss.push(format!(
-                "{} offline: the logs of the leaders tell why, and which part",
+                "{} offline: see the leaders' logs for the cause and the affected offsets",
                 partitions_that(self.offline, ["is", "are"])
             ));
         }
         if 0 < self.damaged {
             amiss.push(format!(
-                "{} damaged copies: see 'A partition is damaged' in docs/operations/repair.md if they stay so",
+                "{} damaged replicas: see 'A partition is damaged' in docs/operations/repair.md if this \
+                 persists",
                 partitions_that(self.damaged, ["has", "have"])
             ));
         }
         amiss.extend(self.refusing());
         for (node, _) in self.brokers.iter().filter(|(_, broker)| broker.is_fenced) {
             amiss.push(format!(
-                "broker {node} is fenced: it has stopped, cannot be reached, or its disk fails. Its own log tells more"
+                "broker {node} is fenced: it has stopped, cannot be reached, or its disk is failing. See \
+                 its log"
             ));
         }
         let mut of_address = BTreeMap::new();
         for (node, broker) in self.brokers.iter().filter(|(_, broker)| !broker.is_fenced) {
             if let Some(other) = of_address.insert(&broker.address, node) {
                 amiss.push(format!(
-                    "the brokers {other} and {node} both say that they are at {}: see advertised.listeners there",
+                    "brokers {other} and {node} both advertise {}: check their advertised.listeners",
                     broker.address
                 ));
             }
@@ -339,18 +348,19 @@ impl Status {
         for (node, why) in &self.unreachable {
             let address = self.brokers.get(node).map_or("", |broker| &broker.address);
             amiss.push(format!(
-                "broker {node} is not reached at {address}, which it tells to clients (advertised.listeners): {why}"
+                "broker {node} cannot be reached at {address}, its advertised address \
+                 (advertised.listeners): {why}"
             ));
         }
         if self.brokers.is_empty() {
-            amiss.push("no broker is registered: start them again, which registers them".to_owned());
+            amiss.push("no broker is registered: restart the brokers to register them".to_owned());
         }
         match &self.full[..] {
             [] => {}
             [node] => amiss
-                .push(format!("the disk of broker {node} is full: it takes no records until there is room")),
+                .push(format!("the disk of broker {node} is full: it rejects writes until space is freed")),
             nodes => amiss.push(format!(
-                "the disks of brokers {nodes:?} are full: they take no records until there is room"
+                "the disks of brokers {nodes:?} are full: they reject writes until space is freed"
             )),
         }
         for (node, why) in &self.missing {
@@ -469,10 +479,11 @@ fn missing(partition: &PartitionData) -> BTreeMap<i32, &'static str> {
             |other: &ReplicaState| other.replica_id == node && fetched < other.last_fetch_timestamp;
         if partition.observers.iter().any(is_successor) {
             Some(
-                "it has another log directory than the one that votes: see 'Replace a disk' in docs/operations/cluster.md",
+                "its directory id differs from the registered voter's: see 'Replace a disk' in \
+                 docs/operations/cluster.md",
             )
         } else if fetched + (SILENCE_MAX.as_millis() as i64) < newest {
-            Some("it does not follow the metadata")
+            Some("it is not fetching metadata")
         } else {
             None
         }

@@ -57,13 +57,13 @@ impl Exporter {
             until(env.sleep(self.delay), fill).await;
             let body = spans::encode(&self.resource, batch, || env.random_u64());
             let posted = until(env.sleep(self.timeout), self.post(env, body)).await;
-            let failure = posted.unwrap_or_else(|| Err("it does not answer in time".into())).err();
+            let failure = posted.unwrap_or_else(|| Err("the request timed out".into())).err();
             match (std::mem::replace(&mut is_down, failure.is_some()), failure) {
                 (false, Some(why)) => tracing::warn!(
-                    "traces are dropped until the collector at {} takes them: {why}",
+                    "traces are dropped until the collector at {} accepts them: {why}",
                     self.address
                 ),
-                (true, None) => tracing::info!("the collector at {} takes traces again", self.address),
+                (true, None) => tracing::info!("the collector at {} accepts traces again", self.address),
                 (true, Some(_)) => env.sleep(self.delay).await,
                 (false, None) => {}
             }

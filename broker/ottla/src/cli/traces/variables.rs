@@ -34,7 +34,7 @@ impl Exporter {
         }
         if let Some(other) = otlp("PROTOCOL").filter(|protocol| protocol != "http/protobuf") {
             return Err(format!(
-                "OTEL_EXPORTER_OTLP_PROTOCOL is {other}: give http/protobuf, usually with port 4318"
+                "OTEL_EXPORTER_OTLP_PROTOCOL is {other}: use http/protobuf, usually with port 4318"
             ));
         }
         let base = get("EXPORTER_OTLP_ENDPOINT").unwrap_or_else(|| "http://localhost:4318".into());
@@ -42,7 +42,7 @@ impl Exporter {
             .unwrap_or_else(|| format!("{}/v1/traces", base.trim_end_matches('/')));
         let url = url.parse::<hyper::Uri>().ok().filter(|url| url.scheme_str() == Some("http"));
         let url = url.ok_or(
-            "OTEL_EXPORTER_OTLP_ENDPOINT: give http://HOST:PORT; for TLS, run a collector on this host",
+            "OTEL_EXPORTER_OTLP_ENDPOINT: use http://HOST:PORT; for TLS, run a collector on this host",
         )?;
         let sampler = get("TRACES_SAMPLER").unwrap_or_else(|| "always_on".into());
         // Kafka's requests name no parent.
@@ -52,13 +52,14 @@ impl Exporter {
             "traceidratio" => get("TRACES_SAMPLER_ARG").map_or(Some(1.0), |ratio| ratio.parse().ok()),
             _ => {
                 return Err(format!(
-                    "OTEL_TRACES_SAMPLER is {sampler}: give always_on, always_off or traceidratio"
+                    "OTEL_TRACES_SAMPLER is {sampler}: use always_on, always_off or traceidratio"
                 ));
             }
         };
         let time = |name: &str, ms: Option<String>, default| {
             let ms = ms.map_or(Some(default), |ms| ms.parse::<u32>().ok().filter(|ms| 0 < *ms));
-            ms.map(|ms| Duration::from_millis(ms.into())).ok_or(format!("{name}: give milliseconds above 0"))
+            ms.map(|ms| Duration::from_millis(ms.into()))
+                .ok_or(format!("{name}: expected a positive number of milliseconds"))
         };
         let mut resource = pairs(Some(format!("service.name=ottla,service.instance.id={node}")));
         resource.extend(pairs(get("RESOURCE_ATTRIBUTES")));
@@ -70,7 +71,7 @@ impl Exporter {
             resource,
             ratio: ratio
                 .filter(|ratio| (0.0..=1.0).contains(ratio))
-                .ok_or("OTEL_TRACES_SAMPLER_ARG: give 0 to 1")?,
+                .ok_or("OTEL_TRACES_SAMPLER_ARG: expected a ratio from 0 to 1")?,
             delay: time("OTEL_BSP_SCHEDULE_DELAY", get("BSP_SCHEDULE_DELAY"), 5_000)?,
             timeout: time("OTEL_EXPORTER_OTLP_TIMEOUT", otlp("TIMEOUT"), 10_000)?,
         }))

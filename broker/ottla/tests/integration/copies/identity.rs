@@ -24,7 +24,7 @@ fn copies_of_running_nodes_do_not_join_their_cluster() {
     let alone = [format!("log.dirs={}", copied.dirs[0]), "listeners=PLAINTEXT://127.0.0.1:0".to_owned()];
     let alone = Node::start(&alone).refuses();
     for (node, said) in [(1, &said[0]), (2, &said[1]), (3, &said[2]), (1, &alone)] {
-        let place = format!("runs at 127.0.0.1:{} with a copy", original.ports[node - 1].1);
+        let place = format!("is running at 127.0.0.1:{} with a copy", original.ports[node - 1].1);
         assert!(said.contains(&place) && said.contains("ottla restore"), "{said}");
     }
 
@@ -54,7 +54,7 @@ fn an_id_that_is_taken_spoils_no_directory() {
         settings
     };
     let said = Node::start(&settings(1)).refuses();
-    assert!(said.contains("give this one an id of its own"), "{said}");
+    assert!(said.contains("give this one a unique id"), "{said}");
     let mut node = Node::start(&settings(4));
     node.serves();
     node.stop();
@@ -83,7 +83,7 @@ fn a_copy_of_a_node_that_stands_still_is_refused() {
     moved.push(format!("log.dirs={copied}"));
     moved.push(format!("listeners=PLAINTEXT://127.0.0.1:{},CONTROLLER://127.0.0.1:{}", port(), port()));
     let said = Node::start(&moved).refuses();
-    assert!(said.contains("it may stand still"), "{said}");
+    assert!(said.contains("it may be a stalled node"), "{said}");
 
     signal(&nodes[2], rustix::process::Signal::CONT);
     cluster.ottla(&["produce", "flights"], &lines("after", 100));

@@ -191,7 +191,7 @@ fn damage_is_not_restored(roll: &str, has_moved: bool, damage: impl FnOnce(&mut 
         "{said}"
     );
     let said = run(&mut restore(&["--accept-loss"]), "");
-    assert!(said.contains("flights-0 ends at offset 10, before its damage"), "{said}");
+    assert!(said.contains("flights-0 is truncated to offset 10, before the damage"), "{said}");
     let node = serve();
     assert_eq!(ottla(at, &["consume", "flights"], ""), lines("first", 10));
     node.stop();
@@ -223,7 +223,7 @@ fn groups_of_a_copy_go_on_where_its_records_end() {
     }
     let mut restore = Command::new(env!("CARGO_BIN_EXE_ottla"));
     let said = run(restore.args(["restore", "--dir", &dir("restored")]), "");
-    assert!(said.contains("offsets of groups were copied later"), "{said}");
+    assert!(said.contains("committed offsets are past the end"), "{said}");
     for copied in ["started", "restored"] {
         let node = serve(&dir(copied));
         ottla(at, &["produce", "flights"], &lines("new", 20));
