@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use ottla_core::{
     env::{Disk, Env, disk::Trouble},
     limits::INTERNAL_SEGMENT_MAX_BYTES,
-    log::compaction::{Compaction, CompactionRules, Dirt, Step},
+    log::compaction::{Compaction, CompactionRules, DirtyRatio, Step},
     types::{Mono, PartitionId},
 };
 
@@ -96,8 +96,8 @@ impl<E: Env> Cleaner<E> {
         let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
         resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
         let ratio = |partition: Arc<Partition<E>>| {
-            let dirt = partition.dirt(now, &expiry).filter(|dirt| dirt.is_due)?;
-            Some((dirt.ratio, partition))
+            let dirty_ratio = partition.dirty_ratio(now, &expiry).filter(|dirty_ratio| dirty_ratio.is_due)?;
+            Some((dirty_ratio.ratio, partition))
         };
         let rested = self.replicas.all().into_iter().filter(|partition| self.is_rested(partition, resting));
         let mut due: Vec<_> = rested.filter_map(ratio).collect();
@@ -126,9 +126,9 @@ impl<E: Env> Cleaner<E> {
     /// a new coordinator replays all of it before it serves.
     async fn compact_urgent(&self, resting: &mut Rests) {
         let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
-        let is_urgent = |dirt: Dirt| dirt.is_due && URGENT_BYTES <= dirt.bytes;
+        let is_urgent = |dirty_ratio: DirtyRatio| dirty_ratio.is_due && URGENT_BYTES <= dirty_ratio.bytes;
         let mut urgent =
-            self.replicas.internal(|p| p.dirt_after_checkpoint(now, &expiry).is_some_and(is_urgent));
+            self.replicas.internal(|p| p.dirty_ratio_after_checkpoint(now, &expiry).is_some_and(is_urgent));
         urgent.retain(|partition| self.may_compact(partition, resting));
         if urgent.is_empty() {
             return;

@@ -11,7 +11,7 @@ use ottla_core::{
     },
     log::{
         checkpoint::RECOVERY_POINT_FILE,
-        retention_clock::{Belief, Jump, Lag, Lags, RetentionClock},
+        retention_clock::{ClockStatus, Jump, Lag, Lags, RetentionClock},
     },
     types::{Mono, Timestamp},
 };
@@ -123,7 +123,7 @@ impl<E: Env> Broker<E> {
 
     /// Removes what is old, again and again for as long as the node lives.
     pub(crate) async fn run_retention(self: Arc<Self>, mut kept: KeptClock, interval: Duration) {
-        let mut belief = Belief::Believed;
+        let mut belief = ClockStatus::Believed;
         // A directory without a time of its own uses the other brokers': all may have started with one wrong time.
         let mut is_new = kept.written.is_none() && self.has_others();
         self.clock.set_doubted(kept.clock.doubted_ms(self.env.wall()));
@@ -164,8 +164,10 @@ impl<E: Env> Broker<E> {
             let time = match belief {
                 // All nodes have lost power, say, and one of them has a wrong clock since then.
                 _ if skew_ms.is_none() && self.has_others() => None,
-                Belief::Believed | Belief::Jumped | Belief::BehindPeers { .. } => Some(clock.time(wall)),
-                Belief::NotSet | Belief::AheadOfPeers { .. } => None,
+                ClockStatus::Believed | ClockStatus::Jumped | ClockStatus::BehindPeers { .. } => {
+                    Some(clock.time(wall))
+                }
+                ClockStatus::NotSet | ClockStatus::AheadOfPeers { .. } => None,
             };
             if let Some(time) = time {
                 self.clock.set_expiry(time.expiry());
@@ -180,24 +182,24 @@ impl<E: Env> Broker<E> {
     }
 }
 
-fn log_belief(belief: Belief, wall: Timestamp, steady: Timestamp) {
+fn log_belief(belief: ClockStatus, wall: Timestamp, steady: Timestamp) {
     match belief {
-        Belief::Believed => {
+        ClockStatus::Believed => {
             tracing::info!(target: "ottla::retention", "retention uses this broker's clock again: {wall}")
         }
-        Belief::NotSet => {
+        ClockStatus::NotSet => {
             tracing::warn!("this broker's clock shows {wall}: time-based retention is paused until it is set")
         }
-        Belief::Jumped => tracing::warn!(
+        ClockStatus::Jumped => tracing::warn!(
             "this broker's clock shows {wall}, but {steady} was expected: existing records are retained \
              for retention.ms of running time. If the broker was not down that long, correct its clock"
         ),
-        Belief::BehindPeers { by_ms } => tracing::warn!(
+        ClockStatus::BehindPeers { by_ms } => tracing::warn!(
             "this broker's clock shows {wall}, and the other brokers' show {}: this broker uses theirs. \
              Correct the clock",
             Timestamp(wall.0.saturating_add(by_ms))
         ),
-        Belief::AheadOfPeers { by_ms } => tracing::warn!(
+        ClockStatus::AheadOfPeers { by_ms } => tracing::warn!(
             "this broker's clock shows {wall}, and the other brokers' show {}: time-based retention is \
              paused here. Correct the clock",
             Timestamp(wall.0.saturating_sub(by_ms))

@@ -70,7 +70,7 @@ pub(crate) async fn open_metadata<E: Env>(
         let made = Log::create(disk.clone(), &dir, log_config, known.log_start, env.wall());
         made.map_err(|e| StartError::disk("creating the metadata log", e))?
     };
-    log.await_room();
+    log.retry_when_full();
     if log.log_end() < known.log_start && snapshots::ends_at(disk, known.log_start)? {
         // A crash came before the log began behind the snapshot that was taken: it does now.
         let restarted = log.restart_at(known.log_start, env.wall());

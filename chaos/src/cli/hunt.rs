@@ -150,8 +150,8 @@ impl Hunt {
         let began = Instant::now();
         let mut told = began;
         let is_told = stop_when_told();
-        let (is_time, has_enough) = (is_over_after(self.time), AtomicBool::new(false));
-        let goes_on = |_: &u64| !is_told() && !has_enough.load(Ordering::Relaxed) && !is_time();
+        let (is_time, has_min_in_sync) = (is_over_after(self.time), AtomicBool::new(false));
+        let goes_on = |_: &u64| !is_told() && !has_min_in_sync.load(Ordering::Relaxed) && !is_time();
         let seeds = again.into_iter().chain(from..end).take_while(goes_on);
         let work = |seed| {
             let plan = earlier.plan(seed).map_or_else(|| plan_of(seed), Ok);
@@ -163,7 +163,7 @@ impl Hunt {
                 let is_drawn =
                     !earlier.failed.contains_key(&seed) || plan_of(seed).is_ok_and(|drawn| drawn == plan);
                 bar.suspend(|| self.take(&mut total, &plan, &verdict, is_drawn));
-                has_enough
+                has_min_in_sync
                     .store(self.max_failures.is_some_and(|most| most <= total.failures), Ordering::Relaxed);
                 let speed = total.simulated / began.elapsed().as_secs_f64();
                 bar.set_message(format!("{speed:.0} simulated s/s, {} failed", total.progress.failed.len()));

@@ -224,10 +224,10 @@ impl<'a> Change<'a> {
         let known: BTreeSet<i32> = known.copied().collect();
         let candidates: Vec<i32> = known.into_iter().filter(trusted).collect();
         let (leader, in_sync, is_unclean) = self.elect(&candidates);
-        let has_enough = self.min_in_sync() <= in_sync.len();
-        planted!("controller/keeps-eligible": has_enough = false);
-        planted!("controller/knows-no-eligible": has_enough = true);
-        let eligible: Vec<i32> = if has_enough || is_unclean {
+        let has_min_in_sync = self.min_in_sync() <= in_sync.len();
+        planted!("controller/keeps-eligible": has_min_in_sync = false);
+        planted!("controller/knows-no-eligible": has_min_in_sync = true);
+        let eligible: Vec<i32> = if has_min_in_sync || is_unclean {
             self.absent.clear();
             Vec::new()
         } else {

@@ -151,8 +151,8 @@ fn partition(
             ),
         );
     };
-    let has_enough = image.min_in_sync_with(configs, replicas.len()) <= in_sync.len();
-    let others = replicas.iter().copied().filter(|node| !has_enough && !in_sync.contains(node));
+    let has_min_in_sync = image.min_in_sync_with(configs, replicas.len()) <= in_sync.len();
+    let others = replicas.iter().copied().filter(|node| !has_min_in_sync && !in_sync.contains(node));
     Ok(Record::Partition(records::Partition {
         topic_id: topic.0.to_vec(),
         index: index.0,

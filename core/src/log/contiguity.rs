@@ -138,7 +138,7 @@ impl<D: Disk> Slice<D> {
     ///
     /// # Errors
     /// A read fails, or the checksum does not match ([`io::ErrorKind::InvalidData`]).
-    pub fn check_first_sum(&self) -> io::Result<()> {
+    pub fn verify_first_checksum(&self) -> io::Result<()> {
         let (mut window, mut sum) = ([0; WINDOW_BYTES], Crc32c::default());
         let read = self.file.read_at(self.at, &mut window)?;
         let first = BatchView::new(&window[..read]);
@@ -159,6 +159,12 @@ impl<D: Disk> Slice<D> {
         }
         let message = format!("the batch at byte {} has the wrong checksum", self.at);
         Err(io::Error::new(io::ErrorKind::InvalidData, message))
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `verify_first_checksum`"]
+    pub fn check_first_sum(&self) -> io::Result<()> {
+        self.verify_first_checksum()
     }
 
     /// Reads the whole range and shortens it to the readable prefix, which may end within a batch.
@@ -223,8 +229,14 @@ impl<D: Disk> Log<D> {
     }
 
     /// Returns the base offset of the second segment, if `offset` is below it.
-    pub fn behind_first_segment(&self, offset: Offset) -> Option<Offset> {
+    pub fn after_first_segment(&self, offset: Offset) -> Option<Offset> {
         self.segments.get(1).map(|second| second.base).filter(|second| offset < *second)
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `after_first_segment`"]
+    pub fn behind_first_segment(&self, offset: Offset) -> Option<Offset> {
+        self.after_first_segment(offset)
     }
 }
 
@@ -291,12 +303,12 @@ pub(super) mod tests {
             let disk = MemDisk::default();
             let log = log_of_batches(&disk, value_bytes, u64::MAX);
             let slice = || log.read(Offset(0), 1, true, log.log_end()).unwrap().expect("there are records");
-            slice().check_first_sum().unwrap();
+            slice().verify_first_checksum().unwrap();
             let file = disk.open("t-0/00000000000000000000.log", OpenMode::Existing).unwrap();
             let last = log.size_bytes() / BATCHES as u64 - 2;
             assert!(ready(&mut disk.submit(&file, last, &mut vec![vec![8].into()])).is_some());
             slice().check(Offset(0)).unwrap();
-            assert_eq!(slice().check_first_sum().unwrap_err().kind(), io::ErrorKind::InvalidData);
+            assert_eq!(slice().verify_first_checksum().unwrap_err().kind(), io::ErrorKind::InvalidData);
         }
     }
 

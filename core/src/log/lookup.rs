@@ -271,7 +271,7 @@ impl<D: Disk> Log<D> {
     ///
     /// # Errors
     /// A disk read fails.
-    pub fn behind_empty(&self, from: Offset, limit: Offset) -> io::Result<Offset> {
+    pub fn skip_empty_batches(&self, from: Offset, limit: Offset) -> io::Result<Offset> {
         let (mut next, mut seen) = (from, 0);
         for segment in &self.segments[self.segment_of(from)..] {
             self.track_read(segment);
@@ -291,6 +291,12 @@ impl<D: Disk> Log<D> {
             }
         }
         Ok(if next < limit { next } else { from })
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `skip_empty_batches`"]
+    pub fn behind_empty(&self, from: Offset, limit: Offset) -> io::Result<Offset> {
+        self.skip_empty_batches(from, limit)
     }
 
     /// Returns the aborted transactions that overlap `slice`, which was read at offset `from`.

@@ -377,13 +377,19 @@ impl<D: Disk> Log<D> {
     ///
     /// # Errors
     /// A disk operation fails.
-    pub fn write_beside(&mut self, name: &str, contents: Bytes) -> io::Result<()> {
+    pub fn write_aux_file(&mut self, name: &str, contents: Bytes) -> io::Result<()> {
         let path = format!("{}/{name}", self.dir);
         let file = self.disk.open(&path, OpenMode::Truncate)?;
         begin_write(&self.disk, &file, 0, contents)?;
         self.aux_paths.push(path);
         self.entries_dirty = true;
         Ok(())
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `write_aux_file`"]
+    pub fn write_beside(&mut self, name: &str, contents: Bytes) -> io::Result<()> {
+        self.write_aux_file(name, contents)
     }
 
     /// Records that this node's leader epoch `epoch` begins at the log end offset.
@@ -493,21 +499,33 @@ impl<D: Disk> Log<D> {
         self.disk.was_refused();
     }
 
-    /// Makes writes that fail on a full disk wait for a retry. See [`Log::lacks_room`].
-    pub fn await_room(&mut self) {
+    /// Makes writes that fail on a full disk wait for a retry. See [`Log::is_out_of_space`].
+    pub fn retry_when_full(&mut self) {
         self.retries_when_full = true;
     }
 
-    /// Whether a write has run out of space and is waiting for [`Log::write_again`].
-    pub fn lacks_room(&self) -> bool {
+    #[doc(hidden)]
+    #[deprecated = "renamed to `retry_when_full`"]
+    pub fn await_room(&mut self) {
+        self.retry_when_full()
+    }
+
+    /// Whether a write has run out of space and is waiting for [`Log::retry_write`].
+    pub fn is_out_of_space(&self) -> bool {
         self.writes.front().is_some_and(|write| write.ticket.is_none())
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `is_out_of_space`"]
+    pub fn lacks_room(&self) -> bool {
+        self.is_out_of_space()
     }
 
     /// Retries the write that ran out of space. Later writes are unaffected.
     ///
     /// # Errors
     /// The segment's file cannot be opened.
-    pub fn write_again(&mut self) -> io::Result<()> {
+    pub fn retry_write(&mut self) -> io::Result<()> {
         let Some(write) = self.writes.front_mut().filter(|write| write.ticket.is_none()) else {
             return Ok(());
         };
@@ -519,10 +537,16 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
+    #[doc(hidden)]
+    #[deprecated = "renamed to `retry_write`"]
+    pub fn write_again(&mut self) -> io::Result<()> {
+        self.retry_write()
+    }
+
     /// Completes writes in submission order. Returns `Ready` once none is in flight.
     ///
     /// # Errors
-    /// A write failed. The log is then unusable, unless [`Log::lacks_room`] returns true.
+    /// A write failed. The log is then unusable, unless [`Log::is_out_of_space`] returns true.
     pub fn poll_writes(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(write) = self.writes.front_mut() {
             let Some(ticket) = &mut write.ticket else {
@@ -554,7 +578,7 @@ impl<D: Disk> Log<D> {
     /// Starts a new segment, after submitting the batches staged for the old one.
     fn roll(&mut self, now: Timestamp) -> io::Result<()> {
         self.submit()?;
-        self.active().time_entry_due();
+        self.active().index_max_timestamp();
         self.persist_aborted()?;
         self.write_snapshot()?;
         let segment = Segment::create(&self.disk, &self.dir, self.log_end, now)?;

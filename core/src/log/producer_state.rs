@@ -220,7 +220,7 @@ impl ProducerState {
     /// # Errors
     /// The marker comes from an older coordinator or belongs to an earlier transaction. From transaction version 2, a
     /// marker has a higher producer epoch than the records that it ends (KIP-890, KIP-1228).
-    pub fn judge_marker(
+    pub fn check_marker(
         &self,
         id: ProducerId,
         epoch: i16,
@@ -248,6 +248,18 @@ impl ProducerState {
             }
         );
         judged
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `check_marker`"]
+    pub fn judge_marker(
+        &self,
+        id: ProducerId,
+        epoch: i16,
+        marker: Marker,
+        version: i8,
+    ) -> Result<bool, ErrorCode> {
+        self.check_marker(id, epoch, marker, version)
     }
 
     /// Checks a batch's producer epoch and sequence numbers. An unknown producer may start at any sequence number
@@ -518,7 +530,7 @@ mod tests {
         let mut state = ProducerState::default();
         let mut end = |coordinator_epoch| {
             let abort = Marker { is_committed: false, coordinator_epoch };
-            let is_appended = state.judge_marker(ProducerId(9), 0, abort, 0)?;
+            let is_appended = state.check_marker(ProducerId(9), 0, abort, 0)?;
             if is_appended {
                 state.note(
                     &BatchView::new(&abort.batch(ProducerId(9), 0, crate::types::Timestamp(1))).unwrap(),

@@ -268,7 +268,7 @@ impl<D: Disk> Log<D> {
         if last_epoch.is_some() && last_epoch < log.epochs.latest() {
             // The epoch file has no checksum. A corrupt epoch above that of the last batch would make this log look
             // like the most up-to-date replica.
-            log.distrust_epochs()?;
+            log.rebuild_epochs()?;
         }
         log.drop_later_snapshots()?;
         let summary = log.load_producers()?;
@@ -300,8 +300,14 @@ impl<D: Disk> Log<D> {
     ///
     /// # Errors
     /// A disk operation fails, or a batch is corrupt.
-    pub fn distrust_epochs(&mut self) -> Result<(), OpenError> {
+    pub fn rebuild_epochs(&mut self) -> Result<(), OpenError> {
         self.load_epochs(false)
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `rebuild_epochs`"]
+    pub fn distrust_epochs(&mut self) -> Result<(), OpenError> {
+        self.rebuild_epochs()
     }
 
     fn load_epochs(&mut self, is_trusted: bool) -> Result<(), OpenError> {

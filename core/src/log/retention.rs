@@ -8,7 +8,7 @@ use std::{fmt, io};
 
 use super::{
     Log, LogConfig,
-    retention_clock::{RetentionTime, Stamps},
+    retention_clock::{RetentionTime, TimestampBounds},
     segment,
 };
 use crate::{
@@ -127,8 +127,9 @@ impl<D: Disk> Log<D> {
                 return Some(time.stored_ms(newest, in_this_process, s.written_after));
             }
             let written = || s.written_at.or_else(|| s.stored_before(&self.disk).ok()?);
-            let stamps = Stamps { ahead_max_ms: self.config.timestamp_after_max_ms, after: s.written_after };
-            Some(time.believable_ms(newest, written, stamps))
+            let stamps =
+                TimestampBounds { ahead_max_ms: self.config.timestamp_after_max_ms, after: s.written_after };
+            Some(time.plausible_timestamp_ms(newest, written, stamps))
         };
         let age = |s: &segment::Segment<D>| SegmentAge {
             end: s.end,
@@ -144,7 +145,8 @@ impl<D: Disk> Log<D> {
         let (mut count, reason) = segments_to_delete(&ages, &self.config, high_watermark, time)?;
         if let (Reason::Time { retention_ms }, Some(time)) = (&reason, time) {
             let is_old = |newest| *retention_ms < time.age_ms(newest);
-            count = self.segments[..count].iter().take_while(|s| s.is_truly(&self.disk, is_old)).count();
+            count =
+                self.segments[..count].iter().take_while(|s| s.confirm_expired(&self.disk, is_old)).count();
         }
         self.removal(ages[count.checked_sub(1)?].end, reason)
     }

@@ -32,7 +32,7 @@ const SET_FROM: Timestamp = Timestamp(1_704_067_200_000);
 
 /// Whether retention trusts the wall clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Belief {
+pub enum ClockStatus {
     /// The wall clock is trusted.
     Believed,
     /// The clock was never set: time-based retention is suspended.
@@ -50,6 +50,9 @@ pub enum Belief {
         by_ms: i64,
     },
 }
+
+#[doc(hidden)]
+pub use ClockStatus as Belief;
 
 /// The maximum number of jumps tracked separately. Beyond it, the oldest are merged.
 const JUMPS_MAX: usize = 100;
@@ -228,7 +231,7 @@ impl RetentionClock {
 
     /// Processes the current clock readings. `ahead_of_peers_ms` is how far the wall clock is ahead of the other
     /// brokers' clocks, if there are other brokers.
-    pub fn observe(&mut self, now: Mono, wall: Timestamp, ahead_of_peers_ms: Option<i64>) -> Belief {
+    pub fn observe(&mut self, now: Mono, wall: Timestamp, ahead_of_peers_ms: Option<i64>) -> ClockStatus {
         let passed_ms = now.since(self.observed_at).as_millis() as i64;
         for clock in [&mut self.steady, &mut self.furthest] {
             clock.0 = clock.0.saturating_add(passed_ms);
@@ -238,25 +241,25 @@ impl RetentionClock {
         }
         self.observed_at = now;
         if wall < SET_FROM {
-            return Belief::NotSet;
+            return ClockStatus::NotSet;
         }
         if let Some(by_ms) = ahead_of_peers_ms.filter(|by_ms| DIFFERENCE_MAX_MS < *by_ms) {
-            return Belief::AheadOfPeers { by_ms };
+            return ClockStatus::AheadOfPeers { by_ms };
         }
         let behind_ms = ahead_of_peers_ms.unwrap_or(0).saturating_neg();
         self.note_lag(wall, self.furthest.0.saturating_sub(wall.0).max(behind_ms));
         if let Some(by_ms) = ahead_of_peers_ms.filter(|by_ms| *by_ms < -DIFFERENCE_MAX_MS) {
-            return Belief::BehindPeers { by_ms: by_ms.saturating_neg() };
+            return ClockStatus::BehindPeers { by_ms: by_ms.saturating_neg() };
         }
         // Agreement with other clocks proves nothing: all brokers may have started with the same wrong time.
         self.follow(wall, passed_ms);
         if SET_FROM <= self.steady && DIFFERENCE_MAX_MS < wall.0.saturating_sub(self.steady.0) {
-            return Belief::Jumped;
+            return ClockStatus::Jumped;
         }
         self.steady = wall;
         self.jumps.clear();
         self.furthest = self.furthest.max(wall);
-        Belief::Believed
+        ClockStatus::Believed
     }
 
     /// Records any new jump, and starts to trust the jumps that have lasted long enough.
@@ -315,12 +318,15 @@ impl RetentionClock {
 
 /// Bounds on the plausible timestamps of a segment.
 #[derive(Clone, Copy, Debug)]
-pub struct Stamps {
+pub struct TimestampBounds {
     /// How far a record's timestamp may be ahead of the clock, in milliseconds.
     pub ahead_max_ms: i64,
     /// The last run of retention before the segment was last written to, if there was one in this process.
     pub after: Option<Mono>,
 }
+
+#[doc(hidden)]
+pub use TimestampBounds as Stamps;
 
 impl RetentionTime {
     /// Returns the age of `timestamp` in milliseconds, which is negative for a future time. Uses the clock whose
@@ -358,16 +364,27 @@ impl RetentionTime {
     /// Two kinds of timestamp are ignored: one from before 2024 in a segment written while the clock was unset, and one
     /// further in the future than the topic allows, which was accepted while the clock was ahead. Such a segment ages
     /// from `stamps.after`, or else from the start of this process.
-    pub fn believable_ms(
+    pub fn plausible_timestamp_ms(
         self,
         newest_ms: i64,
         written: impl Fn() -> Option<Timestamp>,
-        stamps: Stamps,
+        stamps: TimestampBounds,
     ) -> i64 {
         let ahead_ms = self.age_ms(newest_ms).saturating_neg();
         let is_ahead = stamps.ahead_max_ms.max(DIFFERENCE_MAX_MS) < ahead_ms;
         let is_of_no_clock = || newest_ms < SET_FROM.0 && written().is_some_and(|at| at < SET_FROM);
         if is_ahead || is_of_no_clock() { self.known_since_ms(stamps.after) } else { newest_ms }
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `plausible_timestamp_ms`"]
+    pub fn believable_ms(
+        self,
+        newest_ms: i64,
+        written: impl Fn() -> Option<Timestamp>,
+        stamps: TimestampBounds,
+    ) -> i64 {
+        self.plausible_timestamp_ms(newest_ms, written)
     }
 
     /// The time by which offsets and transactional ids expire: the earlier of the two clocks, so that what has expired by it
@@ -416,12 +433,12 @@ mod tests {
             let mut clock = RetentionClock::new(Mono(0), TODAY);
             if 0 < jumps_at {
                 let (now, wall) = after(jumps_at);
-                assert_eq!(clock.observe(now, wall, None), Belief::Believed);
+                assert_eq!(clock.observe(now, wall, None), ClockStatus::Believed);
             }
             for day in 6..300 {
                 let (now, truth) = after(day * DAY_MS);
                 let wall = Timestamp(truth.0 + 10 * YEAR_MS);
-                assert_eq!(clock.observe(now, wall, None), Belief::Jumped);
+                assert_eq!(clock.observe(now, wall, None), ClockStatus::Jumped);
                 let time = clock.time(wall);
                 // Producers stamp records by the true time, a little ahead or behind, or by this clock.
                 assert_eq!(time.age_ms(truth.0 - 3 * DAY_MS), 3 * DAY_MS);
@@ -431,7 +448,7 @@ mod tests {
             }
             // Once corrected, the clock is trusted again.
             let (now, truth) = after(300 * DAY_MS);
-            assert_eq!(clock.observe(now, truth, None), Belief::Believed);
+            assert_eq!(clock.observe(now, truth, None), ClockStatus::Believed);
         }
     }
 
@@ -443,15 +460,15 @@ mod tests {
         let mut one_of_many = alone.clone();
         let (now, wall) = back(HOUR_MS);
         // All may have started with the same wrong time.
-        assert_eq!(one_of_many.observe(now, wall, Some(-20)), Belief::Jumped);
+        assert_eq!(one_of_many.observe(now, wall, Some(-20)), ClockStatus::Jumped);
         assert_eq!(one_of_many.time(wall).age_ms(TODAY.0), HOUR_MS);
         for day in 1..21 {
             let (now, wall) = back(day * DAY_MS);
-            assert_eq!(alone.observe(now, wall, None), Belief::Jumped);
+            assert_eq!(alone.observe(now, wall, None), ClockStatus::Jumped);
             assert_eq!(alone.time(wall).age_ms(TODAY.0), day * DAY_MS, "it ages while the broker runs");
         }
         let (now, wall) = back(off_ms);
-        assert_eq!(alone.observe(now, wall, None), Belief::Believed);
+        assert_eq!(alone.observe(now, wall, None), ClockStatus::Believed);
         assert_eq!(alone.time(wall).age_ms(TODAY.0), 2 * off_ms);
     }
 
@@ -463,7 +480,10 @@ mod tests {
         clock.doubt(jumped, 30 * DAY_MS);
         // The call is idempotent, because a checkpoint from before the jump may already reflect it.
         clock.doubt(jumped, 30 * DAY_MS);
-        assert_eq!(clock.observe(after(HOUR_MS).0, Timestamp(jumped.0 + HOUR_MS), Some(0)), Belief::Jumped);
+        assert_eq!(
+            clock.observe(after(HOUR_MS).0, Timestamp(jumped.0 + HOUR_MS), Some(0)),
+            ClockStatus::Jumped
+        );
         let wall = Timestamp(jumped.0 + HOUR_MS);
         assert_eq!(clock.time(wall).age_ms(truth.0 - DAY_MS), DAY_MS + HOUR_MS);
         assert_eq!(clock.doubted_ms(wall), 30 * DAY_MS);
@@ -492,16 +512,16 @@ mod tests {
         let mut clock = RetentionClock::new(Mono(0), TODAY);
         let (now, wall) = after(1_000);
         let by_ms = 10 * YEAR_MS;
-        assert_eq!(clock.observe(now, wall, Some(by_ms)), Belief::AheadOfPeers { by_ms });
-        assert_eq!(clock.observe(now, wall, Some(-by_ms)), Belief::BehindPeers { by_ms });
-        assert_eq!(clock.observe(now, wall, Some(HOUR_MS)), Belief::Believed);
+        assert_eq!(clock.observe(now, wall, Some(by_ms)), ClockStatus::AheadOfPeers { by_ms });
+        assert_eq!(clock.observe(now, wall, Some(-by_ms)), ClockStatus::BehindPeers { by_ms });
+        assert_eq!(clock.observe(now, wall, Some(HOUR_MS)), ClockStatus::Believed);
     }
 
     #[test]
     fn a_clock_that_goes_back_is_followed_at_once() {
         let mut clock = RetentionClock::new(Mono(0), Timestamp(TODAY.0 + 10 * YEAR_MS));
         let (now, wall) = after(1_000);
-        assert_eq!(clock.observe(now, wall, None), Belief::Believed);
+        assert_eq!(clock.observe(now, wall, None), ClockStatus::Believed);
         assert_eq!(clock.steady(), wall);
     }
 
@@ -541,12 +561,12 @@ mod tests {
     fn a_clock_that_was_behind_and_is_ahead_then_makes_nothing_old() {
         let mut clock = RetentionClock::new(Mono(0), TODAY);
         let behind = Timestamp(TODAY.0 - 400 * DAY_MS);
-        assert_eq!(clock.observe(after(HOUR_MS).0, behind, None), Belief::Believed);
+        assert_eq!(clock.observe(after(HOUR_MS).0, behind, None), ClockStatus::Believed);
         let [written, furthest] = [clock.steady(), clock.furthest()];
         assert_eq!((written, furthest), (behind, after(HOUR_MS).1));
         let mut clock = RetentionClock::new(Mono(0), written).after(furthest, Vec::new(), *clock.lags());
         let ahead = Timestamp(TODAY.0 + 30 * DAY_MS);
-        assert_eq!(clock.observe(Mono(0), ahead, None), Belief::Jumped);
+        assert_eq!(clock.observe(Mono(0), ahead, None), ClockStatus::Jumped);
         assert_eq!(clock.time(ahead).age_ms(TODAY.0), HOUR_MS);
     }
 
@@ -560,7 +580,7 @@ mod tests {
         assert!(!clock.notice_lag(now, behind(noon)), "it is known");
         // The next process has a correct clock.
         let mut clock = RetentionClock::new(Mono(0), noon).after(noon, Vec::new(), *clock.lags());
-        assert_eq!(clock.observe(Mono(0), noon, None), Belief::Believed);
+        assert_eq!(clock.observe(Mono(0), noon, None), ClockStatus::Believed);
         assert!(!clock.notice_lag(Mono(0), noon));
         let stored_ms = |stamped: Timestamp| clock.time(noon).stored_ms(stamped.0, false, None);
         assert_eq!(stored_ms(behind(noon)), noon.0);
@@ -575,11 +595,11 @@ mod tests {
         let (now, wall) = after(HOUR_MS);
         for last_used in [TODAY, Timestamp(0)] {
             let mut clock = RetentionClock::new(Mono(0), last_used);
-            assert_eq!(clock.observe(now, Timestamp(HOUR_MS), None), Belief::NotSet);
-            assert_eq!(clock.observe(now, wall, None), Belief::Believed);
+            assert_eq!(clock.observe(now, Timestamp(HOUR_MS), None), ClockStatus::NotSet);
+            assert_eq!(clock.observe(now, wall, None), ClockStatus::Believed);
             assert_eq!(clock.time(wall).age_ms(wall.0 - 8 * DAY_MS), 8 * DAY_MS);
             let ahead = Timestamp(wall.0 + 10 * YEAR_MS);
-            assert_eq!(clock.observe(now, ahead, None), Belief::Jumped);
+            assert_eq!(clock.observe(now, ahead, None), ClockStatus::Jumped);
         }
     }
 }

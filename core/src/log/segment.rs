@@ -192,7 +192,7 @@ impl<D: Disk> Segment<D> {
     /// # Errors
     /// A disk operation fails.
     pub fn persist_indexes(&mut self, disk: &D) -> io::Result<()> {
-        self.time_entry_due();
+        self.index_max_timestamp();
         self.offsets.persist(disk)?;
         self.times.persist(disk).map(drop)
     }
@@ -270,7 +270,7 @@ impl<D: Disk> Segment<D> {
         }
         if interval_bytes < self.since_entry_bytes {
             self.offsets.push(OffsetEntry { relative, position: batch.position as u32 });
-            self.time_entry_due();
+            self.index_max_timestamp();
             self.since_entry_bytes = 0;
         }
         self.since_entry_bytes += batch.size;
@@ -321,7 +321,7 @@ impl<D: Disk> Segment<D> {
     }
 
     /// Checks against the batches that the segment really has expired, because the time index has no checksum.
-    pub fn is_truly(&self, disk: &D, is_old: impl Fn(i64) -> bool) -> bool {
+    pub fn confirm_expired(&self, disk: &D, is_old: impl Fn(i64) -> bool) -> bool {
         let Some((newest, offset)) = self.max_timestamp.filter(|(newest, _)| 0 <= *newest) else {
             return true;
         };
@@ -338,18 +338,30 @@ impl<D: Disk> Segment<D> {
         walked.is_ok() && is_old(newest)
     }
 
+    #[doc(hidden)]
+    #[deprecated = "renamed to `confirm_expired`"]
+    pub fn is_truly(&self, disk: &D, is_old: impl Fn(i64) -> bool) -> bool {
+        self.confirm_expired(disk, is_old)
+    }
+
     /// Whether the segment is known to have records without a timestamp.
     pub fn is_untimed(&self) -> bool {
         self.has_untimed || self.first_timestamp.is_some_and(|first| first < 0)
     }
 
     /// Adds a time index entry for the largest timestamp, unless there already is one.
-    pub fn time_entry_due(&mut self) {
+    pub fn index_max_timestamp(&mut self) {
         let Some((timestamp, offset)) = self.max_timestamp else { return };
         let entry = TimeEntry { timestamp, relative: (offset - self.base) as u32 };
         if 0 <= timestamp && self.times.last_key().is_none_or(|last| last < timestamp) {
             self.times.push(entry);
         }
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `index_max_timestamp`"]
+    pub fn time_entry_due(&mut self) {
+        self.index_max_timestamp()
     }
 
     /// Finds the first batch whose last offset is at least `offset`. Neither base offsets nor the index have a

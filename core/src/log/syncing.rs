@@ -120,7 +120,7 @@ impl<D: Disk> Log<D> {
     /// entry was added, which the next checkpoint then writes.
     pub fn finish(&mut self) -> bool {
         let before = self.active().times.count();
-        self.active().time_entry_due();
+        self.active().index_max_timestamp();
         before < self.active().times.count()
     }
 

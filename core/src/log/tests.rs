@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use super::{
     lookup::{FoundRecord, LookupError, Searched},
     recovery::{Known, OpenError},
-    truncate::Unfit,
+    truncate::RejectedBatch,
     *,
 };
 use crate::{
@@ -235,17 +235,23 @@ fn fetch(log: &mut Log<MemDisk>, model: &mut Model, count: usize, timestamp: i64
     }
     model.sequence += count as i32;
     let batch = builder.build();
-    assert_eq!(log.stage_fetched(batch.clone(), LeaderEpoch(epoch.0 - 1), NOW).unwrap(), Err(Unfit::Epoch));
+    assert_eq!(
+        log.stage_fetched(batch.clone(), LeaderEpoch(epoch.0 - 1), NOW).unwrap(),
+        Err(RejectedBatch::Epoch)
+    );
     assert_eq!(
         log.stage_fetched(batch.slice(1..), LeaderEpoch(model.epoch), NOW).unwrap(),
-        Err(Unfit::Damaged)
+        Err(RejectedBatch::Damaged)
     );
     let mut behind = batch.to_vec();
     behind[..8].copy_from_slice(&(log.log_end() + 1).0.to_be_bytes());
-    assert_eq!(log.stage_fetched(behind.into(), LeaderEpoch(model.epoch), NOW).unwrap(), Err(Unfit::Gap));
+    assert_eq!(
+        log.stage_fetched(behind.into(), LeaderEpoch(model.epoch), NOW).unwrap(),
+        Err(RejectedBatch::Gap)
+    );
     let fetched_in = LeaderEpoch(model.epoch);
     assert_eq!(log.stage_fetched(batch.clone(), fetched_in, NOW).unwrap(), Ok(()));
-    assert_eq!(log.stage_fetched(batch.clone(), fetched_in, NOW).unwrap(), Err(Unfit::Overlaps));
+    assert_eq!(log.stage_fetched(batch.clone(), fetched_in, NOW).unwrap(), Err(RejectedBatch::Overlaps));
     complete(log);
     model.batches.push((model.records.len() as i64 - 1, batch));
 }
@@ -352,7 +358,7 @@ fn undecodable_records_are_not_a_disk_failure() {
 fn a_sync_covers_no_write_that_is_made_again_meanwhile() {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
-    log.await_room();
+    log.retry_when_full();
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(1, None, Some(b"value"), &[]);
     log.stage(BytesMut::from(&builder.build()[..]), LeaderEpoch(0), NOW).unwrap();
@@ -360,10 +366,10 @@ fn a_sync_covers_no_write_that_is_made_again_meanwhile() {
     log.submit().unwrap();
     // The sync may start before or after the log sees the failure.
     let unknown = log.sync_set().unwrap();
-    assert!(log.poll_writes(&mut Context::from_waker(Waker::noop())).is_ready() && log.lacks_room());
+    assert!(log.poll_writes(&mut Context::from_waker(Waker::noop())).is_ready() && log.is_out_of_space());
     let known = log.sync_set().unwrap();
     disk.fill(false);
-    log.write_again().unwrap();
+    log.retry_write().unwrap();
     complete(&mut log);
     for set in [unknown, known] {
         log.synced(&set);

@@ -33,7 +33,7 @@ const MARKER_TRUNCATIONS_MAX: u32 = 16;
 
 /// The reason a fetched batch was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unfit {
+pub enum RejectedBatch {
     /// The batch is incomplete or fails its checksum.
     Damaged,
     /// The batch begins below the log end offset.
@@ -43,6 +43,9 @@ pub enum Unfit {
     /// The batch's leader epoch is below the log's latest epoch or above the epoch of the fetch.
     Epoch,
 }
+
+#[doc(hidden)]
+pub use RejectedBatch as Unfit;
 
 impl<D: Disk> Log<D> {
     /// Stages a fetched batch for the next [`Log::submit`], keeping its offsets and leader epoch. An epoch above
@@ -55,20 +58,20 @@ impl<D: Disk> Log<D> {
         batch: Bytes,
         fetched_in: LeaderEpoch,
         now: Timestamp,
-    ) -> io::Result<Result<(), Unfit>> {
+    ) -> io::Result<Result<(), RejectedBatch>> {
         let Some(view) = BatchView::new(&batch).filter(|view| {
             view.magic() == 2
                 && view.size() == Some(batch.len())
                 && view.is_intact()
                 && 0 <= view.last_offset_delta()
         }) else {
-            return Ok(Err(Unfit::Damaged));
+            return Ok(Err(RejectedBatch::Damaged));
         };
         if view.base_offset() < self.log_end {
             // After compaction on the leader, a filler batch can span this log's end. Append only its new part.
             let goes_on = is_filler(&view) && self.log_end <= view.last_offset();
             if !goes_on || fetched_in < view.leader_epoch() {
-                return Ok(Err(Unfit::Overlaps));
+                return Ok(Err(RejectedBatch::Overlaps));
             }
             let rest = Gap { first: self.log_end, ..Gap::of(&view) }.filler();
             return self.stage_fetched(rest, fetched_in, now);
@@ -77,13 +80,13 @@ impl<D: Disk> Log<D> {
         // The original bug also accepted gaps, so the injected one disables this check too.
         planted!("replica/appends-of-older-epochs": has_gap = false);
         if has_gap {
-            return Ok(Err(Unfit::Gap));
+            return Ok(Err(RejectedBatch::Gap));
         }
         let epoch = view.leader_epoch();
         let is_earlier = self.epochs.latest().is_some_and(|latest| epoch < latest);
         planted!("replica/appends-of-older-epochs": is_earlier = false);
         if fetched_in < epoch || is_earlier {
-            return Ok(Err(Unfit::Epoch));
+            return Ok(Err(RejectedBatch::Epoch));
         }
         self.place(batch, now).map(Ok)
     }

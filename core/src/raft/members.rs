@@ -42,7 +42,7 @@ impl Raft {
     /// Starts a change of the voter set, if this node is the leader and the previous change is committed.
     pub(super) fn change(&mut self, now: Mono, to: VoterSet, effects: &mut Vec<Effect>) {
         let (formed, named) = (self.members.is_formed, self.members.at);
-        let is_near = self.members.voters.is_next_to(&to) && !to.is_empty();
+        let is_near = self.members.voters.differs_by_at_most_one(&to) && !to.is_empty();
         let (epoch, committed, me) = (self.state.epoch, self.high_watermark, self.me.node);
         let (known, silent_since) = (&self.members.voters, self.timing.recent());
         let Role::Leader { epoch_start, is_changing, voters } = &mut self.role else {

@@ -109,10 +109,16 @@ impl VoterSet {
 
     /// Whether the sets differ by at most one replica, so that every majority of one overlaps every majority of the
     /// other.
-    pub fn is_next_to(&self, other: &VoterSet) -> bool {
+    pub fn differs_by_at_most_one(&self, other: &VoterSet) -> bool {
         let key = |(node, voter): (NodeId, &Voter)| ReplicaKey { node, directory: voter.directory };
         let lacks = |a: &VoterSet, b: &VoterSet| a.iter().map(key).filter(|replica| !b.has(*replica)).count();
         lacks(self, other) + lacks(other, self) <= 1
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `differs_by_at_most_one`"]
+    pub fn is_next_to(&self, other: &VoterSet) -> bool {
+        self.differs_by_at_most_one(other)
     }
 }
 
@@ -153,8 +159,11 @@ mod tests {
         assert!(voters.has(key(1, 1)) && !voters.has(key(1, 9)));
         assert!(voters.has(key(2, 7)), "whichever it has");
         assert!(!voters.has(key(3, 3)));
-        assert!(voters.is_next_to(&set(&[(1, 1), (2, 7)])));
-        assert!(set(&[(1, 1), (2, 2)]).is_next_to(&set(&[(1, 1)])));
-        assert!(!set(&[(1, 1), (2, 2)]).is_next_to(&set(&[(1, 1), (2, 9)])), "majorities that do not meet");
+        assert!(voters.differs_by_at_most_one(&set(&[(1, 1), (2, 7)])));
+        assert!(set(&[(1, 1), (2, 2)]).differs_by_at_most_one(&set(&[(1, 1)])));
+        assert!(
+            !set(&[(1, 1), (2, 2)]).differs_by_at_most_one(&set(&[(1, 1), (2, 9)])),
+            "majorities that do not meet"
+        );
     }
 }

@@ -120,8 +120,14 @@ impl Leader {
     }
 
     /// Whether at least `min.insync.replicas` replicas are in sync, so that records can be committed.
-    pub fn has_enough(&self) -> bool {
+    pub fn has_min_in_sync(&self) -> bool {
         self.min_in_sync <= self.in_sync.len()
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `has_min_in_sync`"]
+    pub fn has_enough(&self) -> bool {
+        self.has_min_in_sync()
     }
 
     /// Returns a set of followers of which at least one learns of any newer leader before that leader can commit.
@@ -131,7 +137,7 @@ impl Leader {
     pub fn witnesses(&self) -> Option<Vec<NodeId>> {
         let witnesses: Vec<NodeId> = self.maximal_in_sync().filter(|node| *node != self.me).collect();
         let others = self.followers.len().saturating_sub(witnesses.len());
-        (self.has_enough() || others < self.min_in_sync).then_some(witnesses)
+        (self.has_min_in_sync() || others < self.min_in_sync).then_some(witnesses)
     }
 
     /// Applies the controller's partition state within the same leader epoch. A stale partition epoch is ignored.
@@ -177,12 +183,18 @@ impl Leader {
 
     /// Handles a follower's report that its replica is corrupt, and returns whether it may start to rebuild. It must
     /// wait until the controller has marked the replica, or this leader would confuse the new replica with the old one.
-    pub fn may_begin(&mut self, node: NodeId) -> bool {
+    pub fn may_rebuild(&mut self, node: NodeId) -> bool {
         let is_known = self.damaged.contains(&node.0);
         if let Some(follower) = self.followers.get_mut(&node).filter(|_| is_known) {
             follower.is_damaged = true;
         }
         is_known
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `may_rebuild`"]
+    pub fn may_begin(&mut self, node: NodeId) -> bool {
+        self.may_rebuild(node)
     }
 
     /// Records that a follower is fetching from the log start. If its replica was corrupt, the rebuild has begun.
@@ -237,7 +249,7 @@ impl Leader {
     /// Returns the offset below which records are committed, given that the leader has stored its log up to
     /// `local_end`. Returns `None` if too few replicas are in sync.
     pub fn committed(&self, local_end: Offset) -> Option<Offset> {
-        self.has_enough().then(|| self.ends_of(self.maximal_in_sync()).fold(local_end, Offset::min))
+        self.has_min_in_sync().then(|| self.ends_of(self.maximal_in_sync()).fold(local_end, Offset::min))
     }
 
     /// Returns the log end offsets of the followers among `replicas`.
@@ -443,9 +455,9 @@ mod tests {
                 .is_some_and(|p| p.in_sync.len() == 2)
         };
         leader.fetched(at(1), NodeId(2), BrokerEpoch(7), Offset(9), Offset(9));
-        assert!(!leader.may_begin(NodeId(2)), "the damaged copy still counts");
+        assert!(!leader.may_rebuild(NodeId(2)), "the damaged copy still counts");
         leader.update(&PartitionImage { damaged: vec![2], ..image(&[1], 1) }, 1);
-        assert!(leader.may_begin(NodeId(2)));
+        assert!(leader.may_rebuild(NodeId(2)));
         assert!(!joins(&mut leader), "it had everything, and has it no longer");
         leader.fetched(at(2), NodeId(2), BrokerEpoch(7), Offset(9), Offset(9));
         assert!(!joins(&mut leader), "a fetch that was sent before the damage was found");

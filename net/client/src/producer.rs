@@ -297,16 +297,22 @@ impl<E: Env> Producer<E> {
     /// # use ottla_client::producer::Producer;
     /// # fn health(payments: &Producer) {
     /// // Show why delivery is delayed before any record has failed.
-    /// match payments.hindrance() {
+    /// match payments.last_retriable_error() {
     ///     Some(why) => println!("payments wait: {why}"),
     ///     None => println!("payments: ok"),
     /// }
     /// # }
     /// ```
-    pub fn hindrance(&self) -> Option<ClientError> {
+    pub fn last_retriable_error(&self) -> Option<ClientError> {
         let state = self.0.0.state();
         let placed = state.queues.values().flat_map(BTreeMap::values).map(|queue| &queue.hindrance);
         placed.chain(state.unplaced.values().map(|unplaced| &unplaced.hindrance)).flatten().next().cloned()
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `last_retriable_error`"]
+    pub fn hindrance(&self) -> Option<ClientError> {
+        self.last_retriable_error()
     }
 
     /// Waits until every previously buffered record has been acknowledged or has failed.

@@ -367,16 +367,19 @@ async fn read_in_group(
             print(&mut lines, &record, arguments, output)?;
         }
         // A follower waits for ever: say why.
-        if consumer.trouble().is_none() {
+        if consumer.last_retriable_error().is_none() {
             troubled = (client.env().now() + SAID_AFTER, false);
         } else if has_joined && !troubled.1 && troubled.0 <= client.env().now() {
             troubled.1 = true;
-            let why = consumer.trouble().map(ToString::to_string).unwrap_or_default();
+            let why = consumer.last_retriable_error().map(ToString::to_string).unwrap_or_default();
             // The reader of standard error may be gone.
             let _ = writeln!(io::stderr(), "waiting: {why}");
         }
         // A partition whose only copy is damaged or away holds up the others no longer than a reader without a group.
-        match consumer.trouble().filter(|_| lines.is_empty() && consumer.is_in() && !arguments.follow) {
+        match consumer
+            .last_retriable_error()
+            .filter(|_| lines.is_empty() && consumer.is_in() && !arguments.follow)
+        {
             None => failed_by = None,
             Some(e)
                 if *failed_by.get_or_insert(client.env().now() + patience_with(e)) <= client.env().now() =>
@@ -391,16 +394,19 @@ async fn read_in_group(
         }
         has_joined |= consumer.is_in();
         // A join waits for the session of a member that was lost.
-        let is_held = matches!(consumer.trouble(), Some(ClientError::Broker(ErrorCode::RequestTimedOut, _)));
+        let is_held = matches!(
+            consumer.last_retriable_error(),
+            Some(ClientError::Broker(ErrorCode::RequestTimedOut, _))
+        );
         let joined_by = if is_held { given_by } else { joined_by };
-        if let Some(trouble) = consumer.trouble()
+        if let Some(trouble) = consumer.last_retriable_error()
             && !has_joined
             && joined_by <= client.env().now()
         {
             return Err(format!("the group cannot be joined: {trouble}").into());
         }
         let partitions = consumer.assignment().get(&arguments.topic).cloned().unwrap_or_default();
-        if !partitions.is_empty() && consumer.trouble().is_none() {
+        if !partitions.is_empty() && consumer.last_retriable_error().is_none() {
             asked_by = client.env().now() + SAID_AFTER;
         } else if asked_by <= client.env().now() {
             asked_by = client.env().now() + SAID_AFTER;
@@ -413,7 +419,7 @@ async fn read_in_group(
             said_by = Some(client.env().now() + SAID_AFTER);
         } else if said_by.is_some_and(|at| at <= client.env().now()) {
             said_by = None;
-            let why = match consumer.trouble() {
+            let why = match consumer.last_retriable_error() {
                 None => "other members have them, and one that was lost keeps its own for 45 s".to_owned(),
                 Some(ClientError::Broker(ErrorCode::RebalanceInProgress, _)) => {
                     "the group is rebalancing".to_owned()
@@ -454,7 +460,7 @@ async fn read_in_group(
         if is_read {
             break;
         }
-        held.look(is_idle && consumer.trouble().is_none(), client.env().now());
+        held.look(is_idle && consumer.last_retriable_error().is_none(), client.env().now());
     }
     Ok(())
 }

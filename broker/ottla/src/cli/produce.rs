@@ -169,9 +169,10 @@ fn name_hindrance(producer: &Producer<TokioEnv>, env: &TokioEnv) {
         let mut waited = Duration::ZERO;
         while waited < SAID_AFTER {
             env.sleep(LOOKS_EVERY).await;
-            waited = if producer.hindrance().is_some() { waited + LOOKS_EVERY } else { Duration::ZERO };
+            waited =
+                if producer.last_retriable_error().is_some() { waited + LOOKS_EVERY } else { Duration::ZERO };
         }
-        if let Some(why) = producer.hindrance() {
+        if let Some(why) = producer.last_retriable_error() {
             let within = DELIVERED_WITHIN.as_secs();
             // The reader of standard error may be gone.
             let _ = writeln!(io::stderr(), "records wait, for {within} s at most: {why}");

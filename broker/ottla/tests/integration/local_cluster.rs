@@ -98,7 +98,8 @@ fn a_killed_node_leaves_the_others_serving_and_starts_again() {
     assert!(ottla(&["topic", "describe", "single"], &bootstrap, "").contains("not in sync: [2]"));
     let log = |node| std::fs::read_to_string(format!("{dir}/node-{node}.log")).expect("each has a log");
     assert!([1, 3].map(log).concat().contains("this broker became the leader of partitions"));
-    let refused = ottla_harness::tool(first, &["reassign", "drain", "9"]).output().expect("the binary is built");
+    let refused =
+        ottla_harness::tool(first, &["reassign", "drain", "9"]).output().expect("the binary is built");
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("broker 9"));
 
     // Partitions of the other nodes are read.

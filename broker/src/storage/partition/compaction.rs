@@ -6,7 +6,7 @@ use ottla_core::{
     env::{Env, disk::Trouble},
     log::{
         Log,
-        compaction::{Compaction, CompactionRules, Dirt, Replaced, Replacement},
+        compaction::{Compaction, CompactionRules, DirtyRatio, Replaced, Replacement},
         retention_clock::Expiry,
     },
     planted,
@@ -29,17 +29,17 @@ impl<E: Env> Inner<E> {
 
 impl<E: Env> Partition<E> {
     /// Returns how much of the log could be compacted, or `None` if nothing can.
-    pub(crate) fn dirt(&self, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
+    pub(crate) fn dirty_ratio(&self, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
-        log.dirt(inner.compactable_to(log), now, expiry)
+        log.dirty_ratio(inner.compactable_to(log), now, expiry)
     }
 
     /// Returns how much of the log could be compacted after a checkpoint.
-    pub(crate) fn dirt_after_checkpoint(&self, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
+    pub(crate) fn dirty_ratio_after_checkpoint(&self, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
-        log.dirt_after_checkpoint(log.last_stable(inner.high_watermark), now, expiry)
+        log.dirty_ratio_after_checkpoint(log.last_stable(inner.high_watermark), now, expiry)
     }
 
     /// Starts to compact the log, unless a change of settings has made it ineligible since it was selected.
@@ -47,7 +47,7 @@ impl<E: Env> Partition<E> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
         let limit = inner.compactable_to(log);
-        log.dirt(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
+        log.dirty_ratio(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
     }
 
     /// Swaps in a compacted segment. Returns the log's directory, and the segments to retire once that

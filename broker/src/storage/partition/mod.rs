@@ -393,7 +393,7 @@ impl<E: Env> Partition<E> {
             self.env.sleep(ROOM_PAUSE).await;
             if let Ok(log) = &mut self.lock().log {
                 // If no file descriptor is available, the write waits for the next attempt.
-                let _ = log.write_again();
+                let _ = log.retry_write();
             }
         }
     }
@@ -402,7 +402,7 @@ impl<E: Env> Partition<E> {
     fn written(self: &Arc<Self>, inner: &Inner<E>) {
         let Ok(log) = &inner.log else { return };
         // Writes that are waiting for disk space cannot be synced yet.
-        let end = if log.lacks_room() { log.completed_end() } else { log.log_end() };
+        let end = if log.is_out_of_space() { log.completed_end() } else { log.log_end() };
         let unsynced = (end - log.durable_end()) as u64;
         let is_due =
             log.config().flush_messages <= unsynced || UNSYNCED_SEGMENTS_MAX <= log.unsynced_segments();
@@ -522,7 +522,7 @@ impl<E: Env> Partition<E> {
         // Skip leading empty batches. Kafka leaves gaps instead, and some clients never get past a response
         // that contains only empty batches.
         if slice.as_ref().is_some_and(|slice| slice.begins_empty) {
-            let behind = inner.log.as_ref().expect("it has positions").behind_empty(from, limit);
+            let behind = inner.log.as_ref().expect("it has positions").skip_empty_batches(from, limit);
             from = behind.map_err(|e| inner.cannot_read(from, &e))?;
             slice = inner.read_to(limit, from, max_bytes, at_least_one)?;
         }

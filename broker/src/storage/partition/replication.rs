@@ -8,7 +8,7 @@ use ottla_core::{
     controller::PartitionImage,
     env::{Env, disk::Trouble},
     errors::ErrorCode,
-    log::{SyncSet, lookup::Slice, truncate::Unfit},
+    log::{SyncSet, lookup::Slice, truncate::RejectedBatch},
     planted,
     record::batch::batches,
     replica::{Leader, Proposal},
@@ -86,7 +86,7 @@ impl<E: Env> Inner<E> {
         }
         match &self.role {
             _ if self.is_changing || self.is_finished => Err(ErrorCode::NotLeaderOrFollower),
-            Role::Leader(leader) if acks_all && !leader.has_enough() => {
+            Role::Leader(leader) if acks_all && !leader.has_min_in_sync() => {
                 reached(Situation::NotEnough);
                 Err(ErrorCode::NotEnoughReplicas)
             }
@@ -300,7 +300,7 @@ impl<E: Env> Partition<E> {
         planted!("broker/doubts-nothing": wants_rebuild = false);
         if wants_rebuild
             && let Role::Leader(leader) = &mut inner.role
-            && !leader.may_begin(fetch.node)
+            && !leader.may_rebuild(fetch.node)
         {
             // The metadata that marks the follower's replica as damaged has not arrived yet.
             return Err(ErrorCode::UnknownLeaderEpoch);
@@ -520,10 +520,10 @@ impl<E: Env> Partition<E> {
             match inner.disk_result("making a segment", staged) {
                 Ok(Ok(())) => {}
                 // The log has this batch already.
-                Ok(Err(Unfit::Overlaps)) if last < end => {}
+                Ok(Err(RejectedBatch::Overlaps)) if last < end => {}
                 Ok(Err(why)) => {
                     let advice = match why {
-                        Unfit::Damaged => {
+                        RejectedBatch::Damaged => {
                             "The batch is damaged: after several rejections the leader checks its own \
                              replica"
                         }

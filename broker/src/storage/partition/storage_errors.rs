@@ -278,7 +278,7 @@ impl<E: Env> Partition<E> {
             if is_careful {
                 slice.check_readable()?;
             }
-            if is_sample { slice.check_first_sum() } else { Ok(()) }
+            if is_sample { slice.verify_first_checksum() } else { Ok(()) }
         };
         if check(&mut slice).is_ok() {
             return Ok(Some(slice));
@@ -309,7 +309,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let Ok(end) = inner.log.as_ref().map(Log::completed_end) else { return };
         if let Ok(Some(mut slice)) = inner.read_to(end, from, 0, true)
-            && let Err(e) = slice.check(from).and_then(|()| slice.check_first_sum())
+            && let Err(e) = slice.check(from).and_then(|()| slice.verify_first_checksum())
         {
             inner.found_damaged(from, &e);
         }
@@ -414,7 +414,7 @@ impl<E: Env> Inner<E> {
         let is_sound = found
             .ok()
             .flatten()
-            .is_some_and(|mut slice| slice.check(lost).and_then(|()| slice.check_first_sum()).is_ok());
+            .is_some_and(|mut slice| slice.check(lost).and_then(|()| slice.verify_first_checksum()).is_ok());
         if is_sound {
             tracing::warn!("{}: offset {lost}, which could not be read, can be read again", log.dir());
             self.errors.lost = None;
@@ -424,7 +424,7 @@ impl<E: Env> Inner<E> {
 
     /// Whether a write to the metadata log is waiting for disk space.
     pub(super) fn lacks_space(&self) -> bool {
-        self.log.as_ref().is_ok_and(Log::lacks_room)
+        self.log.as_ref().is_ok_and(Log::is_out_of_space)
     }
 
     /// Takes the log offline after a failed write. A write that ran out of disk space may be partial, so the
@@ -531,7 +531,7 @@ impl<E: Env> Inner<E> {
         let why = format!("reading from offset {from} on failed: {e}");
         let what = format!("{}: {why}", log.dir());
         let is_quorum = matches!(self.role, Role::Quorum { .. });
-        let next = log.behind_first_segment(from);
+        let next = log.after_first_segment(from);
         let trouble = Trouble::of(e);
         match trouble {
             Trouble::Exhausted | Trouble::Full => self.errors.log(&what),

@@ -140,7 +140,7 @@ impl<E: Env> Partition<E> {
         inner.may_append(true)?;
         let log = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?;
         // A marker that is refused must not end the verification of a later transaction.
-        let is_new = log.producers().judge_marker(producer, epoch, marker, version)?;
+        let is_new = log.producers().check_marker(producer, epoch, marker, version)?;
         inner.verified.end(ending);
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
         let log_start = log.log_start();

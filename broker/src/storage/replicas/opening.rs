@@ -292,7 +292,7 @@ impl<E: Env> ReplicaManager<E> {
             let opened = open(self.disk.clone(), &dir, config, known, self.env.wall());
             let opened = opened.and_then(|(mut log, report)| {
                 if self.is_copy && !may_lack_end {
-                    log.distrust_epochs()?;
+                    log.rebuild_epochs()?;
                 }
                 self.mend_id(topic, &mut log);
                 Ok((log, report))
@@ -319,7 +319,7 @@ impl<E: Env> ReplicaManager<E> {
         let path = format!("{}/{PARTITION_FILE}", log.dir());
         let is_lost = read_file(&self.disk, &path)
             .is_ok_and(|file| file.and_then(|file| read_id(&file)) != Some(topic.id));
-        if is_lost && let Err(e) = log.write_beside(PARTITION_FILE, metadata_file(topic.id).into()) {
+        if is_lost && let Err(e) = log.write_aux_file(PARTITION_FILE, metadata_file(topic.id).into()) {
             tracing::warn!("{path} has no topic id and cannot be written: {e}; the next start tries again");
         }
     }
@@ -375,7 +375,7 @@ impl<E: Env> ReplicaManager<E> {
         let config = self.log_config(topic);
         let made =
             Log::create(self.disk.clone(), &dir, config, start, self.env.wall()).and_then(|mut log| {
-                log.write_beside(PARTITION_FILE, metadata_file(topic.id).into())?;
+                log.write_aux_file(PARTITION_FILE, metadata_file(topic.id).into())?;
                 Ok(log)
             });
         if made.is_err() {

@@ -153,7 +153,7 @@ fn each_record_has_its_own_time_to_find_a_broker() {
         env.sleep(9 * SECOND).await;
         let late = producer.post(record(0)).await;
         assert!(!early.await.expect_err("no broker answers").may_be_stored());
-        assert!(producer.hindrance().is_some());
+        assert!(producer.last_retriable_error().is_some());
         NODES.iter().for_each(|node| world.release(node));
         assert_eq!(late.await.expect("brokers answer in its time").offset, 0);
     });

@@ -88,7 +88,7 @@ fn a_record_that_may_be_stored_fails_with_an_error_that_says_so() {
         }
         let mut last_try = None;
         let failed = loop {
-            last_try = producer.hindrance().or(last_try);
+            last_try = producer.last_retriable_error().or(last_try);
             if let Some(failed) = until(client.env().sleep(Duration::from_millis(1)), &mut receipt).await {
                 break failed;
             }
@@ -179,12 +179,15 @@ fn a_producer_tells_why_its_records_wait() {
         until_so(&env, WITHIN, "the node is missed", is_missed).await;
         let receipt = producer.post(ProducerRecord::new("t", "meanwhile")).await;
         let is_told = || async {
-            matches!(producer.hindrance(), Some(ClientError::Broker(ErrorCode::NotEnoughReplicas, _)))
+            matches!(
+                producer.last_retriable_error(),
+                Some(ClientError::Broker(ErrorCode::NotEnoughReplicas, _))
+            )
         };
         until_so(&env, WITHIN, "it tells", is_told).await;
         start(&world, 3, 2);
         receipt.await.expect("it is stored once they are back");
-        assert!(producer.hindrance().is_none());
+        assert!(producer.last_retriable_error().is_none());
     });
 }
 
@@ -283,9 +286,9 @@ fn a_member_tells_of_one_missing_topic_among_several() {
                 member.poll().await.expect("the other topic is read");
             }
             assert!(
-                member.trouble().is_some_and(|why| why.to_string().contains("misspelt")),
+                member.last_retriable_error().is_some_and(|why| why.to_string().contains("misspelt")),
                 "{:?}",
-                member.trouble()
+                member.last_retriable_error()
             );
         });
     }

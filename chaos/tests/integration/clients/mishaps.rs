@@ -20,7 +20,7 @@ use ottla_twin::client::{store, take};
 use super::{
     library::program,
     nodes::{NODES, all_are_in_sync, start_with},
-    wire::send,
+    send,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -218,8 +218,8 @@ fn the_last_failure_of_each_address_is_told() {
         let mut member = GroupConsumer::join(client.clone(), "g", &["t"]);
         member.poll().await.expect("the next poll tries again");
         let asked = client.partitions("t").await.expect_err("no broker answers");
-        for why in
-            [&delivered, &asked, &member.trouble().expect("it says why").clone()].map(ClientError::to_string)
+        for why in [&delivered, &asked, &member.last_retriable_error().expect("it says why").clone()]
+            .map(ClientError::to_string)
         {
             let (first, second) = why.split_once("; ").unwrap_or_else(|| panic!("{why}"));
             assert!(first.contains("b1:9092: ") && first.contains("refused"), "{why}");

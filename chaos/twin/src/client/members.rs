@@ -140,7 +140,7 @@ pub(super) async fn an_open_transaction_holds_up_only_the_partitions_of_its_offs
     let (mut first_offsets, deadline) = (BTreeMap::new(), client.env().now() + WITHIN);
     for partitions in [5, 6] {
         while first_offsets.len() < partitions {
-            assert!(client.env().now() < deadline, "{first_offsets:?}: {:?}", member.trouble());
+            assert!(client.env().now() < deadline, "{first_offsets:?}: {:?}", member.last_retriable_error());
             for record in member.poll().await.expect("nothing fails for good") {
                 first_offsets.entry(record.partition).or_insert(record.offset);
             }
@@ -319,10 +319,13 @@ pub(super) async fn a_member_without_a_topic_says_why_it_reads_nothing<E: Env>(
     let mut member = GroupConsumer::join(client.clone(), name, &["missing"]);
     let began = env.now();
     let is_told = |member: &GroupConsumer<E>| {
-        matches!(member.trouble(), Some(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)))
+        matches!(
+            member.last_retriable_error(),
+            Some(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _))
+        )
     };
     while !is_told(&member) {
-        assert!(env.now().since(began) < Duration::from_secs(10), "{:?}", member.trouble());
+        assert!(env.now().since(began) < Duration::from_secs(10), "{:?}", member.last_retriable_error());
         member.poll().await.expect("it is in");
     }
     // To ask for it has not made it.

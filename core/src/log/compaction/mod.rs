@@ -49,7 +49,7 @@ pub struct CompactionRules {
 
 /// The dirty part of a log: the compactable bytes that no run has processed yet.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Dirt {
+pub struct DirtyRatio {
     /// The dirty bytes as a fraction of all compactable bytes.
     pub ratio: f64,
     /// The number of dirty bytes.
@@ -57,6 +57,9 @@ pub struct Dirt {
     /// Whether a run is due.
     pub is_due: bool,
 }
+
+#[doc(hidden)]
+pub use DirtyRatio as Dirt;
 
 /// A compacted segment that is ready to replace the segments in its offset range.
 pub struct Replacement<D: Disk> {
@@ -98,12 +101,23 @@ impl<D: Disk> Log<D> {
     ///
     /// Everything below `limit` must be committed, outside any open transaction, and below the recovery point in the
     /// directory's checkpoint.
-    pub fn dirt(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
-        self.dirt_after_checkpoint(limit.min(self.recovery_point), now, expiry)
+    pub fn dirty_ratio(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
+        self.dirty_ratio_after_checkpoint(limit.min(self.recovery_point), now, expiry)
     }
 
-    /// Like [`Log::dirt`], but assumes that a checkpoint already covers the whole log.
-    pub fn dirt_after_checkpoint(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<Dirt> {
+    #[doc(hidden)]
+    #[deprecated = "renamed to `dirty_ratio`"]
+    pub fn dirt(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
+        self.dirty_ratio(limit, now, expiry)
+    }
+
+    /// Like [`Log::dirty_ratio`], but assumes that a checkpoint already covers the whole log.
+    pub fn dirty_ratio_after_checkpoint(
+        &self,
+        limit: Offset,
+        now: Timestamp,
+        expiry: &Expiry,
+    ) -> Option<DirtyRatio> {
         let found = &self.segments[..self.compactable(limit, expiry)];
         found.last().filter(|last| self.compacted_to < last.end)?;
         let first = found.partition_point(|s| s.end <= self.compacted_to);
@@ -111,10 +125,21 @@ impl<D: Disk> Log<D> {
         let ratio = bytes as f64 / all.max(1) as f64;
         let waits = |timestamp: i64| self.config.max_compaction_lag_ms < now.0.saturating_sub(timestamp);
         let is_late = found[first].first_timestamp.is_some_and(|t| 0 <= t && waits(t));
-        Some(Dirt { ratio, bytes, is_due: is_late || self.config.min_cleanable_ratio < ratio })
+        Some(DirtyRatio { ratio, bytes, is_due: is_late || self.config.min_cleanable_ratio < ratio })
     }
 
-    /// Starts a compaction run. `limit` has the same meaning as in [`Log::dirt`].
+    #[doc(hidden)]
+    #[deprecated = "renamed to `dirty_ratio_after_checkpoint`"]
+    pub fn dirt_after_checkpoint(
+        &self,
+        limit: Offset,
+        now: Timestamp,
+        expiry: &Expiry,
+    ) -> Option<DirtyRatio> {
+        self.dirty_ratio_after_checkpoint(limit, now, expiry)
+    }
+
+    /// Starts a compaction run. `limit` has the same meaning as in [`Log::dirty_ratio`].
     pub fn compact(&self, limit: Offset, rules: &CompactionRules) -> Compaction<D> {
         let cleaned = self.compacted_to;
         let found = &self.segments[..self.compactable(limit.min(self.recovery_point), &rules.expiry)];

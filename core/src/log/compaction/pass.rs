@@ -384,7 +384,7 @@ impl<D: Disk> Compaction<D> {
             return Ok(Step::Read(0));
         }
         output.write(&self.disk).await?;
-        output.segment.time_entry_due();
+        output.segment.index_max_timestamp();
         let indexes =
             [output.segment.offsets.persist(&self.disk)?, output.segment.times.persist(&self.disk)?];
         let output = self.output.take().expect("the output segment exists");

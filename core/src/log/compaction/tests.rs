@@ -175,7 +175,8 @@ impl Bench {
     /// Runs a compaction, and simulates a power loss after `power_lasts` steps.
     fn compact(&mut self, keys: usize, power_lasts: Option<usize>) {
         let last_stable = self.log.last_stable(self.log.log_end());
-        if self.log.dirt(last_stable, Timestamp(self.now), &Expiry::by(Timestamp(self.now))).is_none() {
+        if self.log.dirty_ratio(last_stable, Timestamp(self.now), &Expiry::by(Timestamp(self.now))).is_none()
+        {
             return;
         }
         let now = Timestamp(self.now);
@@ -328,7 +329,7 @@ fn a_log_becomes_as_small_as_its_keys() {
     bench.check();
     assert!(bench.log.size_bytes() < 3_000 && bench.log.segments.len() < 6, "{}", bench.log.size_bytes());
     assert_eq!(
-        bench.log.dirt(bench.log.log_end(), Timestamp(bench.now), &Expiry::by(Timestamp(bench.now))),
+        bench.log.dirty_ratio(bench.log.log_end(), Timestamp(bench.now), &Expiry::by(Timestamp(bench.now))),
         None
     );
     let names = bench.disk.list(DIR).unwrap();
@@ -343,9 +344,9 @@ fn a_consumer_is_led_past_empty_batches() {
     bench.compact(100, None);
     let (log, end) = (&bench.log, bench.log.log_end());
     let begins_empty = |from| log.read(from, 1, true, end).unwrap().unwrap().begins_empty;
-    let first = log.behind_empty(Offset(5), end).unwrap();
+    let first = log.skip_empty_batches(Offset(5), end).unwrap();
     assert!(begins_empty(first + -1) && !begins_empty(first));
-    assert_eq!(log.behind_empty(Offset(5), first).unwrap(), Offset(5), "nothing else can be read");
+    assert_eq!(log.skip_empty_batches(Offset(5), first).unwrap(), Offset(5), "nothing else can be read");
 }
 
 /// Each leader epoch has an empty batch of its own, and kafka-go panics at the second.
@@ -399,7 +400,7 @@ fn records_without_a_timestamp_wait_for_the_least_lag() {
     // A clock that is a month ahead must not age the records.
     let (end, shown) = (bench.log.log_end(), Timestamp(bench.now + 30 * 86_400_000));
     let is_due =
-        |after_ms| bench.log.dirt(end, shown, &Expiry::by(Timestamp(bench.now + after_ms))).is_some();
+        |after_ms| bench.log.dirty_ratio(end, shown, &Expiry::by(Timestamp(bench.now + after_ms))).is_some();
     assert_eq!([999, 1_001].map(is_due), [false, true]);
 }
 
@@ -423,7 +424,7 @@ fn a_run_is_due_by_the_ratio_and_the_lags() {
             ..COMPACTED
         });
         assert_eq!(
-            bench.log.dirt(end, now, &Expiry::by(now)).map(|dirt| dirt.is_due),
+            bench.log.dirty_ratio(end, now, &Expiry::by(now)).map(|dirty_ratio| dirty_ratio.is_due),
             expected,
             "{:?}",
             bench.log.config

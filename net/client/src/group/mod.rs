@@ -378,7 +378,7 @@ impl<E: Env> GroupConsumer<E> {
         self.is_in && self.has_begun
     }
 
-    /// Notes why a poll gave nothing. Trouble that lasts is logged: nobody may look at [`GroupConsumer::trouble`].
+    /// Notes why a poll gave nothing. Trouble that lasts is logged: nobody may look at [`GroupConsumer::last_retriable_error`].
     fn is_troubled_by(&mut self, trouble: Option<ClientError>) {
         // A rebalance of the group is none.
         let trouble = trouble.filter(|e| !is_rebalance(e));
@@ -405,14 +405,20 @@ impl<E: Env> GroupConsumer<E> {
     /// # async fn work(packer: &mut GroupConsumer) -> Result<(), ClientError> {
     /// let orders = packer.poll().await?;
     /// // Distinguish an idle topic from a failure.
-    /// if let Some(why) = packer.trouble() {
+    /// if let Some(why) = packer.last_retriable_error() {
     ///     eprintln!("no orders come in: {why}");
     /// }
     /// # Ok(())
     /// # }
     /// ```
-    pub fn trouble(&self) -> Option<&ClientError> {
+    pub fn last_retriable_error(&self) -> Option<&ClientError> {
         self.trouble.as_ref()
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "renamed to `last_retriable_error`"]
+    pub fn trouble(&self) -> Option<&ClientError> {
+        self.last_retriable_error()
     }
 
     /// Returns the partitions assigned to this member.
