@@ -384,7 +384,7 @@ impl RetentionTime {
         written: impl Fn() -> Option<Timestamp>,
         stamps: TimestampBounds,
     ) -> i64 {
-        self.plausible_timestamp_ms(newest_ms, written)
+        self.plausible_timestamp_ms(newest_ms, written, stamps)
     }
 
     /// The time by which offsets and transactional ids expire: the earlier of the two clocks, so that what has expired by it
