@@ -149,10 +149,9 @@ impl<E: Env> Peers<E> {
         self.line(address, purpose).round_trip_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether a connection was made and has ended.
-    pub(crate) fn is_lost(&self, address: &str, purpose: ConnectionPurpose) -> bool {
-        let line = self.line(address, purpose);
-        line.latest.lock().expect(NO_PANIC).as_ref().is_some_and(|connection| connection.is_closed())
+    /// The last connection that was opened, which may have ended since.
+    pub(crate) fn latest(&self, address: &str, purpose: ConnectionPurpose) -> Option<Arc<Connection<E>>> {
+        self.line(address, purpose).latest.lock().expect(NO_PANIC).clone()
     }
 
     /// Why the last connection to an address could not be made, with the address.

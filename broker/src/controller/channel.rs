@@ -114,11 +114,13 @@ impl<E: Env> Channel<E> {
         u64::try_from(ms).ok().map(Duration::from_millis)
     }
 
-    /// Whether the connection to the controller was lost.
-    pub(crate) fn is_lost(&self) -> bool {
-        let address = self.quorum.leader_address();
-        !self.quorum.is_active()
-            && address.is_some_and(|address| self.peers.is_lost(&address, ConnectionPurpose::Broker))
+    /// Returns once the connection to the current controller has ended; never if the controller is in this process.
+    pub(crate) async fn disconnected(&self) {
+        let address = self.quorum.leader_address().filter(|_| !self.quorum.is_active());
+        match address.and_then(|address| self.peers.latest(&address, ConnectionPurpose::Broker)) {
+            Some(connection) => connection.closed().await,
+            None => std::future::pending().await,
+        }
     }
 
     /// Stops sending requests.

@@ -45,8 +45,13 @@ impl Reach {
     /// Leaders that were lost a moment ago: a client that asks who leads is told to ask again soon, for another is about to
     /// be elected, or the connection to be made again.
     pub(crate) fn lost_leaders(&self, now: Mono) -> BTreeSet<NodeId> {
+        self.lost_within(now, LOST_MAX)
+    }
+
+    /// Leaders that were lost less than `time` ago.
+    pub(crate) fn lost_within(&self, now: Mono, time: Duration) -> BTreeSet<NodeId> {
         let lost = self.lost.lock().expect(NO_PANIC);
-        lost.iter().filter(|(_, since)| now.since(**since) < LOST_MAX).map(|(leader, _)| *leader).collect()
+        lost.iter().filter(|(_, since)| now.since(**since) < time).map(|(leader, _)| *leader).collect()
     }
 
     /// The controller has answered a heartbeat.

@@ -369,7 +369,7 @@ impl<E: Env> Transactions<E> {
     pub(crate) async fn run(self: Arc<Self>) {
         let Common { env, stopping, settings, .. } = &self.common;
         while !stopping.is_cancelled() {
-            let pause = env.sleep(settings.latest().transactions.sweep_interval);
+            let pause = env.next_tick(settings.latest().transactions.sweep_interval);
             stopping.run_until_cancelled(until(pause, self.loaded.notified())).await;
             if self.is_settling.load(Ordering::Relaxed) {
                 continue;

@@ -5,11 +5,12 @@
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use ottla_core::{
-    env::{Disk, Env, disk::Trouble},
+    env::{Disk, Env, disk::Trouble, until},
     limits::INTERNAL_SEGMENT_MAX_BYTES,
     log::compaction::{Compaction, CompactionRules, DirtyRatio, Step},
     types::{Mono, PartitionId},
 };
+use tokio::sync::mpsc;
 
 use super::scrub::scrub;
 use crate::{
@@ -60,6 +61,38 @@ struct Resting {
 
 type Rests = BTreeMap<PartitionId, Resting>;
 
+/// The logs that the cleaner checks.
+#[derive(PartialEq, Eq)]
+enum Pass {
+    Coordinators,
+    All,
+}
+
+/// Wakes the cleaner's thread after each `log.cleaner.backoff.ms`, and every second while a coordinator's log is large enough
+/// to become urgent. This runs on a core that wakes every second anyway, and ends with the cleaner.
+async fn schedule<E: Env>(
+    env: E,
+    settings: Arc<Published<Settings>>,
+    replicas: Arc<ReplicaManager<E>>,
+    cleaner: mpsc::Sender<Pass>,
+) {
+    let is_large =
+        |partition: &Partition<E>| partition.size_and_lag().is_some_and(|(bytes, _)| URGENT_BYTES <= bytes);
+    let mut last = env.now();
+    while let Ok(slot) = cleaner.reserve().await {
+        // The backoff can change at run time.
+        let backoff = settings.latest().compaction.backoff;
+        let tick = backoff.clamp(Duration::from_millis(1), LOOK);
+        until(cleaner.closed(), env.next_tick(tick)).await;
+        if backoff <= env.now().since(last) + tick / 2 {
+            last = env.now();
+            slot.send(Pass::All);
+        } else if !replicas.internal(|partition| is_large(partition)).is_empty() {
+            slot.send(Pass::Coordinators);
+        }
+    }
+}
+
 /// The task that compacts the logs of a directory.
 pub(super) struct Cleaner<E: Env> {
     pub(super) env: E,
@@ -77,18 +110,15 @@ impl<E: Env> Cleaner<E> {
         if !self.settings.latest().compaction.is_on {
             return;
         }
+        let (sender, mut wanted) = mpsc::channel(1);
+        let schedule = schedule(self.env.clone(), self.settings.clone(), self.replicas.clone(), sender);
+        self.env.spawn_on(0, "schedule-compaction", schedule);
         let mut resting = Rests::new();
-        loop {
-            let began = self.env.now();
-            // A shorter pause counts at once.
-            while let left =
-                self.settings.latest().compaction.backoff.saturating_sub(self.env.now().since(began))
-                && !left.is_zero()
-            {
-                self.env.sleep(left.min(LOOK)).await;
-                self.compact_urgent(&mut resting).await;
+        while let Some(pass) = wanted.recv().await {
+            self.compact_urgent(&mut resting).await;
+            if pass == Pass::All {
+                self.compact_due(&mut resting).await;
             }
-            self.compact_due(&mut resting).await;
         }
     }
 

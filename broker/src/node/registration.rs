@@ -29,8 +29,6 @@ use crate::{
 
 /// The pause between two questions to a controller that is not there.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// How often a broker looks whether the controller is still the one that got its last heartbeat.
-const LOOK: Duration = Duration::from_millis(10);
 /// After how long a broker says what it waits for.
 const SAID_AFTER: Duration = Duration::from_secs(1);
 /// How often a broker looks whether its disk answers.
@@ -243,7 +241,7 @@ impl<E: Env> Broker<E> {
     pub(crate) async fn watch_disk(self: Arc<Self>) {
         while !self.stopping.is_cancelled() {
             let began = self.env.now();
-            self.env.sleep(LOOK_AT_DISK).await;
+            self.env.next_tick(LOOK_AT_DISK).await;
             let paused = self.env.now().since(began);
             if STOOD_STILL <= paused {
                 tracing::warn!(
@@ -424,17 +422,13 @@ impl<E: Env> Broker<E> {
                 }
                 Err(_) => BACKOFF,
             };
-            let led_by = self.quorum.leader();
-            let changed = async {
-                // A new controller gets a heartbeat at once, and so does one whose connection was lost since.
-                while self.quorum.leader() == led_by
-                    && !(was_heard && self.channel.is_lost())
-                    && room.is_full() == was_full
-                {
-                    self.env.sleep(LOOK).await;
-                }
+            // A new controller gets a heartbeat at once, and so does one whose connection was lost since.
+            let disconnected = async {
+                if was_heard { self.channel.disconnected().await } else { std::future::pending().await }
             };
-            until(self.env.sleep(pause), changed).await;
+            let changed =
+                until(disconnected, until(self.quorum.leader_changed(), room.changed_from(was_full)));
+            until(self.env.next_tick(pause), changed).await;
         }
     }
 

@@ -32,14 +32,14 @@ impl<E: Env> Broker<E> {
                 let why = format!("{META_FILE} is gone: the files of the directory were deleted");
                 return io::Error::new(io::ErrorKind::NotFound, why);
             }
-            self.env.sleep(EVERY).await;
+            self.env.next_tick(EVERY).await;
         }
     }
 
     /// Looks for the logs in turn: somebody may remove one of them, and what is written there then is lost.
     pub(crate) async fn watch_logs(self: Arc<Self>) {
         let mut next = 0;
-        while self.stopping.run_until_cancelled(self.env.sleep(EVERY)).await.is_some() {
+        while self.stopping.run_until_cancelled(self.env.next_tick(EVERY)).await.is_some() {
             let has_more = self.replicas.check_active_segments(next, LOGS_AT_ONCE);
             next = if has_more { next + LOGS_AT_ONCE } else { 0 };
             self.quorum.partition().check_active_segment();
@@ -82,7 +82,7 @@ impl<E: Env> Running<E> {
             return StartError::Failed { doing: "storing data on the disk".to_owned(), source };
         };
         while 1 < broker.quorum.image().brokers().count() {
-            broker.env.sleep(EVERY).await;
+            broker.env.next_tick(EVERY).await;
         }
         StartError::Failed { doing: "storing data in log.dirs".to_owned(), source }
     }

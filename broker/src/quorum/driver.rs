@@ -79,7 +79,11 @@ impl<E: Env> Quorum<E> {
             if let Some(input) = queue.pop_front() {
                 let mut effects = Vec::new();
                 let random = self.env.random_u64();
+                let leader = self.leader();
                 self.raft.lock().expect(NO_PANIC).step(now, random, input, &mut effects);
+                if self.leader() != leader {
+                    self.new_leader.notify_waiters();
+                }
                 for effect in effects {
                     if !self.carry_out(effect, &mut queue).await {
                         return;

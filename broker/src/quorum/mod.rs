@@ -157,6 +157,8 @@ pub(crate) struct Quorum<E: Env> {
     active: Mutex<Option<Active>>,
     /// Told when the controller is another, or its first alarm is.
     pub(crate) changed: Notify,
+    /// Notified when the leader or its epoch changes.
+    new_leader: Notify,
     /// Told when more is committed.
     committed: Arc<Notify>,
     /// Nodes that fetch and have no vote: how far each has the log, and when it fetched last.
@@ -294,6 +296,7 @@ impl<E: Env> Quorum<E> {
             applied: Mutex::new(applied),
             active: Mutex::new(None),
             changed: Notify::new(),
+            new_leader: Notify::new(),
             committed: Arc::new(Notify::new()),
             observers: Mutex::default(),
             caught_up: Mutex::default(),
@@ -359,6 +362,11 @@ impl<E: Env> Quorum<E> {
     pub(crate) fn leader(&self) -> (LeaderEpoch, Option<NodeId>) {
         let (epoch, leader) = self.raft.lock().expect(NO_PANIC).leader();
         (epoch, leader.filter(|leader| *leader != self.node || !self.ended.is_cancelled()))
+    }
+
+    /// Waits for the next change of the leader or its epoch.
+    pub(crate) fn leader_changed(&self) -> impl Future<Output = ()> {
+        self.new_leader.notified()
     }
 
     /// The role of this node among the controllers.

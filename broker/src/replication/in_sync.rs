@@ -94,7 +94,7 @@ impl<E: Env> InSync<E> {
     /// Checks periodically for lagging followers, and for followers that caught up unnoticed.
     pub(crate) async fn watch_followers(self: Arc<Self>) {
         loop {
-            self.env.sleep(self.lag_max() / 2).await;
+            self.env.next_tick(self.lag_max() / 2).await;
             self.replicas.all().iter().for_each(|partition| self.propose(partition));
         }
     }

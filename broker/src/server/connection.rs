@@ -187,6 +187,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     }
 
     async fn take_frames(&mut self) -> Result<(), Close> {
+        // Frames that are taken without a wait in between share one reading of the clocks.
+        let mut clocks = None;
         while self.produce.in_flight() < PRODUCE_IN_FLIGHT_MAX && self.reply.out.len() < REPLY_BYTES_MAX {
             let Some(frame) = self.received.take_frame()? else { break };
             (self.frame_began, self.frame_slow) = (None, None);
@@ -202,7 +204,8 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             if PRODUCE.decodes(key, version) {
                 authorize(PRODUCE, &self.origin)?;
                 let throttle_ms = throttle(PRODUCE, &self.origin);
-                let (wall, now) = (self.broker.clock.wall(&self.broker.env), self.broker.env.now());
+                let env = &self.broker.env;
+                let (wall, now) = *clocks.get_or_insert_with(|| (self.broker.clock.wall(env), env.now()));
                 if self.watch.begin(PRODUCE.key, correlation_id, throttle_ms, now) {
                     self.timed_produce = self.produce.completed() + self.produce.in_flight();
                 }
@@ -210,6 +213,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                     self.produce.read(frame, throttle_ms, &context(&self.broker, &self.origin), wall, now);
                 taken.map_err(|_| Close::Refused(Refusal::Undecodable))?;
                 if let Some((speaker, partitions, adds)) = self.produce.pending_verification() {
+                    clocks = None;
                     // Those before it need not wait.
                     self.append();
                     // Boxed, or each idle connection would have room for it.
@@ -220,6 +224,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                     self.append();
                 }
             } else {
+                clocks = None;
                 self.finish_produce().await?;
                 self.handle_alone(frame).await?;
                 self.give_way().await;

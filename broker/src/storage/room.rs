@@ -6,6 +6,7 @@ use ottla_core::{
     env::{Disk, Env},
     errors::ErrorCode,
 };
+use tokio::sync::Notify;
 
 /// The room that clients' records leave to the logs of coordinators: groups are joined and commit on a full disk, too.
 const COORDINATORS_BYTES: u64 = 2 * 1024 * 1024;
@@ -18,6 +19,8 @@ pub(crate) struct Room<E: Env> {
     disk: E::Disk,
     /// The disk has no room for records.
     is_full: AtomicBool,
+    /// Notified when `is_full` changes.
+    changed: Notify,
     /// How many partitions there are, or a few more: those that went are counted until the next checkpoint.
     partitions: AtomicUsize,
     /// The process may not have a descriptor for each partition.
@@ -26,12 +29,27 @@ pub(crate) struct Room<E: Env> {
 
 impl<E: Env> Room<E> {
     pub(super) fn new(env: E, disk: E::Disk) -> Room<E> {
-        Room { env, disk, is_full: false.into(), partitions: 0.into(), is_short: false.into() }
+        Room {
+            env,
+            disk,
+            is_full: false.into(),
+            changed: Notify::new(),
+            partitions: 0.into(),
+            is_short: false.into(),
+        }
     }
 
     /// Whether the disk was full when somebody looked last.
     pub(crate) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
+    }
+
+    /// Waits until the disk has become full, or has free space again.
+    pub(crate) async fn changed_from(&self, was_full: bool) {
+        let changed = self.changed.notified();
+        if self.is_full() == was_full {
+            changed.await;
+        }
     }
 
     /// Whether so many more bytes of records fit on the disk.
@@ -44,6 +62,7 @@ impl<E: Env> Room<E> {
         let wanted = if was_full { bytes.max(ROOM_AGAIN_BYTES) } else { bytes };
         let is_full = !self.disk.has_room(wanted.saturating_add(COORDINATORS_BYTES));
         if is_full != was_full && is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
+            self.changed.notify_waiters();
             if is_full {
                 tracing::error!(
                     "the disk of log.dirs is full, or a limit is reached (see df, df -i, quota and ulimit \

@@ -46,6 +46,8 @@ use crate::{
 
 /// How long a broker of a cluster listens before it says who leads.
 const METADATA_PAUSE: Duration = Duration::from_millis(2);
+/// For how long after the loss of a leader a response waits for its successor.
+const FAILOVER_WAIT_MAX: Duration = Duration::from_millis(300);
 
 /// The answer to a version that is not served: which ones are, of this API alone (KIP-511).
 pub(super) fn unsupported_api_versions() -> ApiVersionsResponse {
@@ -189,6 +191,23 @@ impl<E: Env> MetadataApis<'_, E> {
         image.brokers().find(|b| b.is_active()).map_or(-1, |b| b.node.0)
     }
 
+    /// Whether a requested partition has just lost its leader, and has another in-sync replica to elect. The response waits
+    /// for that election, because librdkafka takes up to a second to ask again.
+    fn is_failing_over(&self, request: &MetadataRequest) -> bool {
+        let lost = self.channel.reach.lost_within(self.env.now(), FAILOVER_WAIT_MAX);
+        let image = self.quorum.image();
+        // Fencing a broker elects its successors.
+        if !lost.iter().any(|node| image.is_active(node.0)) {
+            return false;
+        }
+        let find = |asked: &MetadataRequestTopic| {
+            image.topic_by_id(asked.topic_id).or_else(|| image.topic(asked.name.as_deref()?))
+        };
+        let mut partitions =
+            request.topics.iter().flatten().filter_map(find).flat_map(|topic| topic.partitions.iter());
+        partitions.any(|p| 1 < p.in_sync.len() && p.leader.is_some_and(|leader| lost.contains(&leader)))
+    }
+
     pub(super) async fn metadata(
         &self,
         request: &MetadataRequest,
@@ -199,6 +218,9 @@ impl<E: Env> MetadataApis<'_, E> {
             // A client that has just lost a leader asks at once for the new one. This broker has lost it too,
             // and learns the new one soon: a correct answer is worth more than an early one.
             self.env.sleep(METADATA_PAUSE).await;
+            while self.is_failing_over(request) {
+                self.env.sleep(METADATA_PAUSE).await;
+            }
         }
         let mut response = MetadataResponse {
             cluster_id: text(self.quorum.served_cluster_id().to_string()),

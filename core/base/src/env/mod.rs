@@ -136,6 +136,13 @@ pub trait Env: Clone + Send + Sync + 'static {
     fn sleep(&self, time: Duration) -> Self::Sleep {
         self.sleep_until(self.now() + time)
     }
+
+    /// Waits until the monotonic clock reaches the next multiple of `period`. Periodic tasks that wait like this wake an idle
+    /// core together, instead of one after another.
+    fn next_tick(&self, period: Duration) -> Self::Sleep {
+        let period_ns = u64::try_from(period.as_nanos()).unwrap_or(u64::MAX).max(1);
+        self.sleep_until(Mono((self.now().0 / period_ns + 1).saturating_mul(period_ns)))
+    }
 }
 
 /// Waits for `work` until `alarm` completes; `None` means the alarm won. A tie goes to `work`.

@@ -174,6 +174,18 @@ impl<E: Env> Connection<E> {
         self.0.state().is_closed
     }
 
+    /// Waits until either side has closed the connection.
+    pub async fn closed(&self) {
+        loop {
+            // Closing notifies everyone who waits for a write.
+            let changed = self.0.sent.notified();
+            if self.is_closed() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
     /// Whether the broker has owed an answer for so long.
     pub(crate) fn is_silent(&self, time: Duration) -> bool {
         let state = self.0.state();
