@@ -67,7 +67,7 @@ impl<E: Env> Answer<E> {
     }
 
     pub(super) fn len(&self) -> u64 {
-        self.slice.as_ref().map_or(0, |s| s.len)
+        self.slice.as_ref().map_or(0, Slice::sent_len)
     }
 
     /// Returns the high watermark and the log's start, as a session remembers them.

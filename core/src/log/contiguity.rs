@@ -28,13 +28,17 @@ const LONG_BATCH_BYTES: usize = WINDOW_BYTES / 4;
 /// The range size from which the range is prefetched, so that headers are not read from the device one by one.
 const PREFETCH_MIN_BYTES: u64 = 64 * 1024;
 
-/// A batch's position and the header fields that the check needs.
+/// What a batch's header says.
 #[derive(Clone, Copy)]
-struct Found {
-    position: u64,
-    size: u64,
-    last_offset: Offset,
-    is_empty: bool,
+pub(super) struct Found {
+    pub(super) position: u64,
+    pub(super) size: u64,
+    pub(super) base_offset: Offset,
+    pub(super) last_offset: Offset,
+    pub(super) is_empty: bool,
+    pub(super) is_control: bool,
+    /// Some of its offsets have no record.
+    pub(super) is_sparse: bool,
 }
 
 /// Reads headers one after the other.
@@ -84,8 +88,22 @@ impl<F: File> Headers<'_, F> {
         };
         let Some(size) = view.size() else { return Ok(None) };
         self.wanted = if size < LONG_BATCH_BYTES { WINDOW_BYTES } else { HEADER_BYTES };
-        let (last_offset, is_empty) = (view.last_offset(), view.record_count() == 0);
-        Ok(Some(Found { position, size: size as u64, last_offset, is_empty }))
+        let (last_offset, is_empty) = (view.last_offset(), size == HEADER_BYTES);
+        // The bit alone could be corruption, which must not hide records.
+        let is_control = view.is_control()
+            && view.last_offset_delta() == 0
+            && view.base_sequence() < 0
+            && view.is_transactional();
+        let (base_offset, is_sparse) = (view.base_offset(), view.record_count() <= view.last_offset_delta());
+        Ok(Some(Found {
+            position,
+            size: size as u64,
+            base_offset,
+            last_offset,
+            is_empty,
+            is_control,
+            is_sparse,
+        }))
     }
 }
 
@@ -117,7 +135,8 @@ impl<D: Disk> Slice<D> {
             let message = format!("no batch with offset {from} found at byte {}", self.at);
             io::Error::new(io::ErrorKind::InvalidData, message)
         })?;
-        let mut has_records = false;
+        self.contents = Default::default();
+        self.contents.add(last);
         // A batch's length is confirmed by a valid header at its end, so read one header beyond the range.
         while last.position + last.size < self.until && last.position < self.at + self.len {
             let next =
@@ -125,9 +144,8 @@ impl<D: Disk> Slice<D> {
             let Some(next) = next.filter(|next| next.position + next.size <= self.until) else {
                 return self.end_at_corruption(last);
             };
-            has_records |= !last.is_empty;
-            if has_records && last.is_empty && next.is_empty {
-                self.empty_run_at.get_or_insert(last.position);
+            if next.position + next.size <= self.at + self.len {
+                self.contents.add(next);
             }
             last = next;
         }

@@ -6,6 +6,7 @@ use super::{
     Log,
     aborted::Aborted,
     segment::{Placed, Segment},
+    sparse::Contents,
 };
 use crate::{
     env::{Disk, File},
@@ -27,8 +28,10 @@ pub struct Slice<D: Disk> {
     pub len: u64,
     /// Whether compaction has left no record in the first batch.
     pub begins_empty: bool,
-    /// The position of the first two consecutive empty batches that follow records. Set by [`Slice::check`].
-    pub(super) empty_run_at: Option<u64>,
+    /// What [`Slice::check`] has seen in the batch headers.
+    pub(super) contents: Contents,
+    /// A later segment has more that may be read.
+    pub(super) is_followed: bool,
     /// The file position at which the readable data ends. Unlike the end of the range, it is a batch boundary.
     pub(super) until: u64,
     /// The log's latest leader epoch.
@@ -39,14 +42,6 @@ impl<D: Disk> Slice<D> {
     /// Returns the range as a file region to send over the network.
     pub fn region(&self) -> D::Region {
         self.file.region(self.at, self.len)
-    }
-
-    /// Ends a checked range before two consecutive empty batches, because kafka-go skips the first and misreads the
-    /// second as a record.
-    pub fn end_before_empty_run(&mut self) {
-        if let Some(run_at) = self.empty_run_at {
-            self.len = self.len.min(run_at - self.at);
-        }
     }
 
     /// Appends the range's bytes to `buf`, which is left unchanged on failure.
@@ -94,11 +89,11 @@ impl From<io::Error> for LookupError {
 /// A batch that may contain the result of a timestamp lookup. It is read and decompressed without the log's lock,
 /// because the producer controls how long decompression takes.
 pub struct Candidate<D: Disk> {
-    batch: Slice<D>,
+    pub(super) batch: Slice<D>,
     /// The minimum timestamp of a matching record.
-    timestamp: i64,
+    pub(super) timestamp: i64,
     /// The minimum offset of a matching record.
-    from: Offset,
+    pub(super) from: Offset,
     /// The offset after the batch, where the search continues.
     pub next: Offset,
 }
@@ -257,7 +252,8 @@ impl<D: Disk> Log<D> {
                 at: first.position,
                 len,
                 begins_empty: !first.has_records,
-                empty_run_at: None,
+                contents: Contents::default(),
+                is_followed: segment.end < limit,
                 until: end,
                 epoch,
             };
@@ -408,7 +404,8 @@ impl<D: Disk> Log<D> {
             at,
             len,
             begins_empty: !batch.has_records,
-            empty_run_at: None,
+            contents: Contents::default(),
+            is_followed: false,
             until: at + len,
             epoch,
         };

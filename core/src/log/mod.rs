@@ -24,6 +24,7 @@ pub mod retention;
 pub mod retention_clock;
 pub mod scrub;
 pub mod segment;
+mod sparse;
 mod syncing;
 pub mod truncate;
 pub mod unsynced;

@@ -90,12 +90,15 @@ fn encode_partition<E: Env>(reply: &mut Reply<E>, v: i16, key: &FetchKey, answer
     w.bytes_length(Some(answer.len() as usize));
     let mut in_file = 0;
     if let (Some(slice), Some(partition)) = (&answer.slice, &answer.partition) {
-        let copied = slice.len as usize <= FETCH_COPY_MAX_BYTES && slice.read_into(&mut reply.out).is_ok();
-        if !copied {
-            // Send a slice from the file if it is large or cannot be copied. If sending fails too, the
-            // connection ends.
-            reply.regions.push((reply.out.len(), slice.region(), partition.clone()));
-            in_file = slice.len;
+        for slice in slice.parts() {
+            let copied =
+                slice.len as usize <= FETCH_COPY_MAX_BYTES && slice.read_into(&mut reply.out).is_ok();
+            if !copied {
+                // Send a slice from the file if it is large or cannot be copied. If sending fails too, the
+                // connection ends.
+                reply.regions.push((reply.out.len(), slice.region(), partition.clone()));
+                in_file += slice.len;
+            }
         }
     }
     let mut w = Writer::new(&mut reply.out, 12 <= v);

@@ -248,6 +248,8 @@ impl<E: Env> FetchApi<'_, E> {
                     let is_relayed = settings.reads_by_rack && replica.is_some();
                     let has_risen = p.told.is_some_and(|told| told.high_watermark < read.high_watermark);
                     round.is_urgent |= read.redirects() || is_relayed && has_risen;
+                    // Waiting for `min_bytes` would add nothing to a read that ended before the log does.
+                    round.is_urgent |= read.slice.as_ref().is_some_and(|slice| slice.has_more());
                     limit = 0.max(limit - read.len() as i64);
                     read
                 }

@@ -507,7 +507,27 @@ impl<E: Env> Partition<E> {
         }
     }
 
+    /// Reads on until a range has a record, because some clients repeat a fetch that brings none for ever.
     fn read_by(
+        &self,
+        positions: fn(&Inner<E>) -> Result<Positions, ErrorCode>,
+        from: Offset,
+        max_bytes: u64,
+        at_least_one: bool,
+        is_stable: bool,
+    ) -> Result<Read<E>, ErrorCode> {
+        const RANGES_MAX: usize = 64;
+        let mut read = self.read_range(positions, from, max_bytes, at_least_one, is_stable)?;
+        for _ in 0..RANGES_MAX {
+            // After an error the range is sent as it is, and sending it reports the error.
+            let Some(Ok(Some(next))) = read.slice.as_ref().map(|slice| slice.exhausted(from)) else { break };
+            read = self.read_range(positions, next, max_bytes, at_least_one, is_stable)?;
+        }
+        read.slice.iter_mut().for_each(Slice::omit_empty_runs);
+        Ok(read)
+    }
+
+    fn read_range(
         &self,
         positions: fn(&Inner<E>) -> Result<Positions, ErrorCode>,
         mut from: Offset,
@@ -534,8 +554,7 @@ impl<E: Env> Partition<E> {
         self.close_read(&inner);
         let aborted = aborted.map_err(|e| inner.cannot_read(from, &e))?;
         drop(inner);
-        let mut slice = self.checked(from, slice)?;
-        slice.iter_mut().for_each(Slice::end_before_empty_run);
+        let slice = self.checked(from, slice)?;
         Ok(Read { positions, slice, aborted })
     }
 

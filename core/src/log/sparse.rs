@@ -1,0 +1,112 @@
+//! What a consumer gets from a range in which compaction has removed records.
+//!
+//! Clients need two things that a plain range does not give them. kafka-go skips one empty batch but misreads a second in a
+//! row, so runs of empty batches are left out. rskafka advances only past a record, so a range without one is passed over.
+
+use std::{io, ops::Range};
+
+use super::{
+    contiguity::Found,
+    lookup::{Candidate, LookupError, Slice},
+};
+use crate::{env::Disk, limits::DECOMPRESSED_SIZE_MAX_BYTES, types::Offset};
+
+/// A consumer's range ends after this many runs of empty batches, because each costs a read of its own.
+const RUNS_MAX: usize = 256;
+
+/// A summary of the whole batches in a range.
+#[derive(Clone, Default)]
+pub(super) struct Contents {
+    first: Option<Found>,
+    last: Option<Found>,
+    /// A batch after the first has a producer's records.
+    has_later_records: bool,
+    /// The positions of runs of empty batches, each without its last batch.
+    runs: Vec<Range<u64>>,
+    omits_runs: bool,
+}
+
+impl Contents {
+    pub(super) fn add(&mut self, batch: Found) {
+        let Some(last) = self.last.replace(batch) else { return self.first = Some(batch) };
+        self.has_later_records |= !batch.is_empty && !batch.is_control;
+        if last.is_empty && batch.is_empty && self.runs.len() <= RUNS_MAX {
+            match self.runs.last_mut().filter(|run| run.end == last.position) {
+                Some(run) => run.end = batch.position,
+                None => self.runs.push(last.position..batch.position),
+            }
+        }
+    }
+}
+
+impl<D: Disk> Slice<D> {
+    /// Whether more could be read after this range.
+    pub fn has_more(&self) -> bool {
+        self.is_followed || self.at + self.len < self.until
+    }
+
+    /// Ends a checked range before the first two consecutive empty batches that follow records.
+    pub fn end_before_empty_run(&mut self) {
+        if let Some(run) = self.contents.runs.iter().find(|run| self.at < run.start) {
+            self.len = self.len.min(run.start - self.at);
+        }
+    }
+
+    /// Leaves the runs of empty batches out of [`Slice::parts`].
+    pub fn omit_empty_runs(&mut self) {
+        if let Some(run) = self.contents.runs.get(RUNS_MAX) {
+            self.len = self.len.min(run.start - self.at);
+        }
+        self.contents.runs.retain(|run| run.end < self.at + self.len);
+        self.contents.omits_runs = true;
+    }
+
+    fn ranges(&self) -> impl Iterator<Item = Range<u64>> {
+        let runs = self.contents.runs.iter().filter(|_| self.contents.omits_runs);
+        let starts = [self.at].into_iter().chain(runs.clone().map(|run| run.end));
+        starts.zip(runs.map(|run| run.start).chain([self.at + self.len])).map(|(start, end)| start..end)
+    }
+
+    fn part(&self, Range { start, end }: Range<u64>) -> Slice<D> {
+        Slice { file: self.file.clone(), at: start, len: end - start, contents: Contents::default(), ..*self }
+    }
+
+    /// The ranges to send, in order.
+    pub fn parts(&self) -> impl Iterator<Item = Slice<D>> {
+        self.ranges().map(|range| self.part(range))
+    }
+
+    /// The total length of [`Slice::parts`].
+    pub fn sent_len(&self) -> u64 {
+        self.ranges().map(|range| range.end - range.start).sum()
+    }
+
+    /// Returns the offset at which to read again, if a checked range has no record at or after `from` and more follows it.
+    ///
+    /// # Errors
+    /// A disk read fails.
+    pub fn exhausted(&self, from: Offset) -> io::Result<Option<Offset>> {
+        let Contents { first: Some(first), last: Some(last), has_later_records: false, .. } = self.contents
+        else {
+            return Ok(None);
+        };
+        let (next, end) = (last.last_offset + 1, self.at + self.len);
+        // Corruption shortens a range, and is never passed over. A marker that fills a small fetch is returned, as by Kafka.
+        if !self.has_more() || end < last.position + last.size || first.is_control && end < self.until {
+            return Ok(None);
+        }
+        if first.is_empty || first.is_control {
+            return Ok(Some(next));
+        }
+        if !first.is_sparse || from <= first.base_offset || self.verify_first_checksum().is_err() {
+            return Ok(None);
+        }
+        let candidate =
+            Candidate { batch: self.part(self.at..self.at + first.size), timestamp: i64::MIN, from, next };
+        match candidate.search(&mut { DECOMPRESSED_SIZE_MAX_BYTES }) {
+            Ok(None) => Ok(Some(next)),
+            Ok(Some(_)) | Err(LookupError::Unreadable(_)) => Ok(None),
+            Err(LookupError::Disk(e)) => Err(e),
+        }
+    }
+}
