@@ -198,7 +198,7 @@ impl<E: Env> OffsetApis<'_, E> {
             LATEST if is_stable => at(positions.last_stable, Some(positions.epoch)),
             LATEST if (0..positions.high_watermark.0).contains(&asked.time_of) => {
                 self.env.yield_now().await;
-                let timestamp = partition.time_at(asked.time_of).unwrap_or(-1);
+                let timestamp = partition.arrival_of(asked.time_of).unwrap_or(-1);
                 Ok(Some(FoundRecord {
                     timestamp,
                     offset: positions.high_watermark,

@@ -16,7 +16,7 @@ use crate::{
         compression::DecompressError,
         stream::{RecordHeads, StreamError},
     },
-    types::{LeaderEpoch, Offset},
+    types::{LeaderEpoch, Offset, Timestamp},
 };
 
 /// A byte range of one segment file. It holds whole batches, except that a size limit may truncate the last one.
@@ -201,6 +201,40 @@ impl<D: Disk> Log<D> {
             })?;
             if found.is_some() || seen == LOOKUP_BATCHES_MAX {
                 return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Finds the first batch from `offset` on that a `read_committed` consumer may get. Returns its offset, and when its segment
+    /// was last written. Inside a very long aborted transaction, the search gives up and takes the offset after the marker.
+    ///
+    /// # Errors
+    /// A disk read fails.
+    pub fn next_visible(&self, offset: Offset) -> io::Result<Option<(Offset, Option<Timestamp>)>> {
+        let (from, mut seen) = (offset.max(self.log_start), 0);
+        for segment in &self.segments[self.segment_of(from)..] {
+            self.track_read(segment);
+            let Some(first) = segment.find(&self.disk, from)? else { continue };
+            let mut found = None;
+            segment.walk(&self.disk, first.position, |view, batch| {
+                let overlapping = view
+                    .is_transactional()
+                    .then(|| self.aborted.between(batch.base_offset, batch.last_offset + 1));
+                let aborted = overlapping
+                    .into_iter()
+                    .flatten()
+                    .find(|aborted| Some(aborted.producer) == view.producer_id());
+                seen += 1;
+                if batch.has_records && !view.is_control() && aborted.is_none() {
+                    found = Some(batch.base_offset);
+                } else if seen == LOOKUP_BATCHES_MAX {
+                    found = Some(aborted.map_or(batch.last_offset, |aborted| aborted.last) + 1);
+                }
+                found.is_none()
+            })?;
+            if let Some(offset) = found {
+                return Ok((offset < self.log_end).then_some((offset, segment.file(&self.disk)?.modified()?)));
             }
         }
         Ok(None)

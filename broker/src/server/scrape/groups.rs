@@ -67,8 +67,10 @@ impl<E: Env> Broker<E> {
             gauge("kafka_consumergroup_current_offset_sum", "Sum over the partitions of a topic");
         let mut lags = gauge("kafka_consumergroup_lag", "Consumer lag: records after the committed offset");
         let mut lag_sums = gauge("kafka_consumergroup_lag_sum", "Sum over the partitions of a topic");
-        let mut times =
-            gauge("ottla_group_lag_seconds", "Age of the first record that the group has not committed");
+        let mut times = gauge(
+            "ottla_group_lag_seconds",
+            "Time since the arrival of the first record that the group has not committed",
+        );
         let groups: Vec<GroupOffsets> = self
             .groups
             .running()
@@ -97,7 +99,7 @@ impl<E: Env> Broker<E> {
                     Behind {
                         end,
                         written_ms: (*offset < end && seen <= OFFSETS_MAX)
-                            .then(|| partition.time_at(*offset))
+                            .then(|| partition.arrival_of(*offset))
                             .flatten(),
                     }
                 });

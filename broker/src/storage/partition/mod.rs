@@ -8,6 +8,7 @@
 //! If the topic does not sync every write, and the directory lists the partition as unsynced, a completed
 //! write is enough.
 
+mod arrivals;
 mod checkpoints;
 mod compaction;
 mod metadata_errors;
@@ -86,6 +87,7 @@ pub(crate) struct Partition<E: Env> {
 }
 
 struct Inner<E: Env> {
+    arrivals: arrivals::Arrivals,
     /// The log, or the reason why it is offline.
     log: Result<Log<E::Disk>, Offline>,
     epoch: LeaderEpoch,
@@ -198,6 +200,7 @@ impl<E: Env> Partition<E> {
         high_watermark: Offset,
     ) -> Arc<Partition<E>> {
         let mut inner = Inner {
+            arrivals: Default::default(),
             log,
             epoch: LeaderEpoch(-1),
             leads_since: LeaderEpoch(-1),
@@ -221,6 +224,7 @@ impl<E: Env> Partition<E> {
         if let Ok(log) = &inner.log {
             (inner.checkpointed_start, inner.checkpointed_recovery_point) =
                 (log.log_start(), log.recovery_point());
+            inner.arrivals.note(log.log_end(), env.now());
             inner.high_watermark = high_watermark.clamp(log.log_start(), log.log_end());
         }
         let partition = Arc::new(Partition {
@@ -351,6 +355,9 @@ impl<E: Env> Partition<E> {
     /// Submits the staged batches to the disk and notifies the flusher. A write that does not finish
     /// immediately is completed by a background task.
     fn submit(self: &Arc<Self>, inner: &mut Inner<E>) {
+        if let Ok(log) = &inner.log {
+            inner.arrivals.note(log.log_end(), self.env.now());
+        }
         let began = (inner.writes == 0).then(|| self.env.now());
         inner.writes = (inner.writes + 1) % 16;
         let submitted = match &mut inner.log {
@@ -567,9 +574,16 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Returns the largest timestamp of the batch that contains `offset`, if the batch can be read.
-    pub(crate) fn time_at(&self, offset: i64) -> Option<i64> {
-        self.lock().log.as_ref().ok()?.time_at(Offset(offset)).ok().flatten().filter(|time| 0 <= *time)
+    /// Returns when the first record from `offset` on arrived here, in milliseconds since 1970; aborted records do not count.
+    pub(crate) fn arrival_of(&self, offset: i64) -> Option<i64> {
+        let inner = self.lock();
+        let (visible, last_written) = inner.log.as_ref().ok()?.next_visible(Offset(offset)).ok()??;
+        let noted = inner
+            .arrivals
+            .of(visible)
+            .map(|at| self.env.wall().0 - self.env.now().since(at).as_millis() as i64);
+        // For a record from before this process started, the file's time may be the closer bound.
+        noted.into_iter().chain(last_written.map(|at| at.0)).min()
     }
 
     /// Searches for the first committed record at or after `timestamp`, starting at offset `from`.

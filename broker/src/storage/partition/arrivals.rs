@@ -1,0 +1,61 @@
+//! When records reached this replica. Lag in seconds goes by this, because producers choose timestamps as they like.
+
+use std::time::Duration;
+
+use ottla_core::types::{Mono, Offset};
+
+const SAMPLES_MAX: usize = 48;
+const RESOLUTION: Duration = Duration::from_secs(1);
+
+/// The log end offset at some moments, from the opening of the log on. Older samples are further apart.
+#[derive(Default)]
+pub(super) struct Arrivals(Vec<(Offset, Mono)>);
+
+impl Arrivals {
+    pub(super) fn note(&mut self, end: Offset, now: Mono) {
+        // The log may have been truncated.
+        while self.0.pop_if(|(known, _)| end < *known).is_some() {}
+        match &mut self.0[..] {
+            [.., (known, _)] if *known == end => {}
+            [_, .., (known, at)] if now.since(*at) < RESOLUTION => *known = end,
+            _ => {
+                if self.0.len() == SAMPLES_MAX {
+                    // Drop the sample whose records lose the smallest share of their age.
+                    let loss = |at: &usize| {
+                        self.0[at + 1].1.since(self.0[at - 1].1).div_duration_f64(now.since(self.0[at - 1].1))
+                    };
+                    self.0.remove(
+                        (1..SAMPLES_MAX - 1)
+                            .min_by(|a, b| loss(a).total_cmp(&loss(b)))
+                            .expect("there are samples"),
+                    );
+                } else if !self.0.is_empty() {
+                    self.0.reserve_exact(SAMPLES_MAX - self.0.len());
+                }
+                self.0.push((end, now));
+            }
+        }
+    }
+
+    /// The time by which the record at `offset` had arrived.
+    pub(super) fn of(&self, offset: Offset) -> Option<Mono> {
+        self.0.iter().find(|(end, _)| offset < *end).map(|(_, at)| *at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ages_stay_roughly_right_in_bounded_memory() {
+        const DAY: u64 = 86_400;
+        let (mut arrivals, second) = (Arrivals::default(), |n: u64| Mono(n * 1_000_000_000));
+        (0..=DAY).for_each(|n| arrivals.note(Offset(n as i64 + 1), second(n)));
+        assert_eq!(arrivals.0.len(), SAMPLES_MAX);
+        for age in [1, 10, 300, 3_600, 80_000] {
+            let found = second(DAY).since(arrivals.of(Offset((DAY - age) as i64)).unwrap()).as_secs();
+            assert!(age * 6 / 10 <= found && found <= age, "{found} s for a record of {age} s ago");
+        }
+    }
+}
