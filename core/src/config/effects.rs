@@ -1,17 +1,14 @@
-//! The effect of each setting in a few words, for `ottla serve --check` and the manual.
+//! The effect of each setting, for `ottla serve --check` and the manual.
 
 use std::collections::BTreeMap;
 
-use super::{BrokerConfig, HONOURED, OTTLA_BROKER, Setting, broker_setting, print_property};
-
-/// A line for each setting: its name, a blank, its effect.
-const EFFECTS: &str = include_str!("effects.txt");
+use super::{BrokerConfig, HONOURED, OTTLA_BROKER, Scope, Setting, broker_setting, print_property};
 
 impl Setting {
     /// The effect in this release, if the setting has one.
     pub fn effect(&self) -> Option<&'static str> {
-        let of = |name: &&str| EFFECTS.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-        of(&self.name).or_else(|| self.synonyms.iter().find_map(of))
+        let mut all = [Scope::Broker, Scope::Topic, Scope::Group].into_iter().flat_map(Scope::keys);
+        all.find(|key| key.setting == *self)?.effect.map(|(_, description)| description)
     }
 
     /// The unit of the value, if it has one.

@@ -1,11 +1,10 @@
-//! Settings: Kafka's names, checked when they are read, with one place that says which are honoured.
+//! Configuration, by Kafka's names. Values are checked when they are read.
 //!
-//! A new setting needs a row here, or a line in [`HONOURED`] if Kafka has the setting too, and a line in `effects.txt`.
-//! A part of the broker that reads the latest
-//! settings (`common/settings.rs`) at each use follows changes at run time.
+//! A new key needs one row in [`keys`]. Code that reads the broker's latest settings at each use follows changes at run time.
 
 mod effects;
 pub mod kafka;
+pub mod keys;
 mod properties;
 mod protection;
 mod providers;
@@ -16,11 +15,12 @@ mod unknown;
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
+pub use keys::{HONOURED, OTTLA_BROKER, OTTLA_TOPIC, TOPIC_NOT_HONOURED};
 pub use properties::{decode_text, parse_properties, print_property};
 pub use running::{changes_at_run_time, check_running};
 pub use sources::{Read, VARIABLE_PREFIX};
 
-use self::unknown::unknown;
+use self::{keys::Scope, unknown::unknown};
 use crate::{
     limits::{RECORDS_MAX_BYTES, STRING_LENGTH_MAX_BYTES},
     log::LogConfig,
@@ -143,210 +143,6 @@ impl Setting {
     }
 }
 
-/// Ottla's own settings of the broker.
-pub const OTTLA_BROKER: &[Setting] = &[
-    // The id that Kafka's tool gives when it formats a directory. If it is empty, the quorum generates one.
-    Setting {
-        name: "cluster.id",
-        kind: Kind::String,
-        default: Some(""),
-        check: Check::Any,
-        dynamic: false,
-        synonyms: &[],
-    },
-    Setting {
-        name: "ottla.cores",
-        kind: Kind::Int,
-        default: Some("0"),
-        check: Check::Between(0, 1024),
-        dynamic: false,
-        synonyms: &[],
-    },
-    // Whether a start may format an empty directory; false where one that is empty is a disk that is not mounted.
-    Setting {
-        name: "ottla.format.directory",
-        kind: Kind::Boolean,
-        default: Some("true"),
-        check: Check::Any,
-        dynamic: false,
-        synonyms: &[],
-    },
-    // Groups of the whole broker: a partition of their topic takes its share.
-    Setting {
-        name: "ottla.groups.max",
-        kind: Kind::Int,
-        default: Some("200000"),
-        check: Check::AtLeast(1),
-        dynamic: false,
-        synonyms: &[],
-    },
-    // Where the operator's HTTP endpoints listen; empty is nowhere.
-    Setting {
-        name: "ottla.http.listener",
-        kind: Kind::String,
-        default: Some("127.0.0.1:9644"),
-        check: Check::Any,
-        dynamic: false,
-        synonyms: &[],
-    },
-    // How often all logs are read through to find damage; 0 is never.
-    Setting {
-        name: "ottla.scrub.interval.ms",
-        kind: Kind::Long,
-        default: Some("86400000"),
-        check: Check::AtLeast(0),
-        dynamic: false,
-        synonyms: &[],
-    },
-    Setting {
-        name: "ottla.validate.compressed",
-        kind: Kind::Boolean,
-        default: Some("false"),
-        check: Check::Any,
-        dynamic: false,
-        synonyms: &[],
-    },
-];
-
-/// Ottla's own settings of a topic.
-pub const OTTLA_TOPIC: &[Setting] = &[Setting {
-    name: "ottla.validate.compressed",
-    kind: Kind::Boolean,
-    default: Some("false"),
-    check: Check::Any,
-    dynamic: true,
-    synonyms: &["ottla.validate.compressed"],
-}];
-
-/// Settings whose default in Ottla is not Kafka's.
-const DEFAULTS: &[(&str, &str)] = &[
-    // Acknowledged means synced, unless somebody asks for the page cache.
-    ("log.flush.interval.messages", "1"),
-    ("log.dirs", "./ottla-data"),
-    ("listeners", "PLAINTEXT://127.0.0.1:9092"),
-    ("node.id", "1"),
-    ("process.roles", "broker,controller"),
-    ("controller.listener.names", "CONTROLLER"),
-];
-
-/// The broker's settings that Ottla honours. All others of Kafka's are accepted and named in a warning.
-pub const HONOURED: &[&str] = &[
-    "advertised.listeners",
-    "auto.create.topics.enable",
-    "auto.leader.rebalance.enable",
-    "broker.heartbeat.interval.ms",
-    "broker.id",
-    "broker.rack",
-    "broker.session.timeout.ms",
-    "compression.gzip.level",
-    "compression.type",
-    "compression.zstd.level",
-    "connections.max.idle.ms",
-    "controller.listener.names",
-    "controller.quorum.auto.join.enable",
-    "controller.quorum.bootstrap.servers",
-    "controller.quorum.election.timeout.ms",
-    "controller.quorum.fetch.timeout.ms",
-    "controller.quorum.voters",
-    "default.replication.factor",
-    "delete.topic.enable",
-    "fetch.max.bytes",
-    "follower.replication.throttled.rate",
-    "group.consumer.assignment.interval.ms",
-    "group.consumer.assignors",
-    "group.consumer.heartbeat.interval.ms",
-    "group.consumer.max.assignment.interval.ms",
-    "group.consumer.max.heartbeat.interval.ms",
-    "group.consumer.max.session.timeout.ms",
-    "group.consumer.max.size",
-    "group.consumer.migration.policy",
-    "group.consumer.min.assignment.interval.ms",
-    "group.consumer.min.heartbeat.interval.ms",
-    "group.consumer.min.session.timeout.ms",
-    "group.consumer.session.timeout.ms",
-    "group.coordinator.rebalance.protocols",
-    "group.initial.rebalance.delay.ms",
-    "group.max.session.timeout.ms",
-    "group.max.size",
-    "group.min.session.timeout.ms",
-    "inter.broker.listener.name",
-    "leader.imbalance.check.interval.seconds",
-    "leader.replication.throttled.rate",
-    "listener.security.protocol.map",
-    "listeners",
-    "log.cleaner.backoff.ms",
-    "log.cleaner.dedupe.buffer.size",
-    "log.cleaner.delete.retention.ms",
-    "log.cleaner.enable",
-    "log.cleaner.io.max.bytes.per.second",
-    "log.cleaner.max.compaction.lag.ms",
-    "log.cleaner.min.cleanable.ratio",
-    "log.cleaner.min.compaction.lag.ms",
-    "log.cleanup.policy",
-    "log.dir",
-    "log.dirs",
-    "log.flush.interval.messages",
-    "log.flush.interval.ms",
-    "log.flush.offset.checkpoint.interval.ms",
-    "log.flush.scheduler.interval.ms",
-    "log.index.interval.bytes",
-    "log.index.size.max.bytes",
-    "log.message.timestamp.after.max.ms",
-    "log.message.timestamp.before.max.ms",
-    "log.message.timestamp.type",
-    "log.retention.bytes",
-    "log.retention.check.interval.ms",
-    "log.retention.hours",
-    "log.retention.minutes",
-    "log.retention.ms",
-    "log.roll.hours",
-    "log.roll.jitter.hours",
-    "log.roll.jitter.ms",
-    "log.roll.ms",
-    "log.segment.bytes",
-    "log.segment.delete.delay.ms",
-    "max.connections",
-    "max.connections.per.ip",
-    "max.incremental.fetch.session.cache.slots",
-    "max.request.partition.size.limit",
-    "message.max.bytes",
-    "metadata.log.max.record.bytes.between.snapshots",
-    "metadata.log.max.snapshot.interval.ms",
-    "metadata.log.segment.bytes",
-    "metadata.log.segment.ms",
-    "metadata.max.retention.bytes",
-    "metadata.max.retention.ms",
-    "min.insync.replicas",
-    "node.id",
-    "num.partitions",
-    "offset.metadata.max.bytes",
-    "offsets.commit.timeout.ms",
-    "offsets.retention.check.interval.ms",
-    "offsets.retention.minutes",
-    "offsets.topic.num.partitions",
-    "offsets.topic.replication.factor",
-    "offsets.topic.segment.bytes",
-    "process.roles",
-    "producer.id.expiration.ms",
-    "replica.fetch.max.bytes",
-    "replica.fetch.min.bytes",
-    "replica.fetch.response.max.bytes",
-    "replica.fetch.wait.max.ms",
-    "replica.high.watermark.checkpoint.interval.ms",
-    "replica.lag.time.max.ms",
-    REPLICA_SELECTOR,
-    "replica.socket.timeout.ms",
-    "socket.request.max.bytes",
-    "transaction.abort.timed.out.transaction.cleanup.interval.ms",
-    "transaction.max.timeout.ms",
-    "transaction.state.log.min.isr",
-    "transaction.state.log.num.partitions",
-    "transaction.state.log.replication.factor",
-    "transaction.state.log.segment.bytes",
-    "transactional.id.expiration.ms",
-    "unclean.leader.election.enable",
-];
-
 /// The setting by which Kafka's nodes found each other once. Here it only tells that a node is one of several.
 pub const ZOOKEEPER: &str = "zookeeper.connect";
 
@@ -356,18 +152,6 @@ const REPLICA_SELECTOR: &str = "replica.selector.class";
 /// The least room for the index of a segment.
 const INDEX_BYTES_MIN: u64 = 1024;
 
-/// The topic's settings without effect. Those of tiered storage wait for `remote.storage.enable`, as in Kafka; the others can only
-/// be given their defaults.
-pub const TOPIC_NOT_HONOURED: &[&str] = &[
-    "compression.lz4.level",
-    "local.retention.bytes",
-    "local.retention.ms",
-    "preallocate",
-    "remote.log.copy.disable",
-    "remote.log.delete.on.disable",
-    "remote.storage.enable",
-];
-
 /// Whether a broker goes by its setting of this name.
 pub fn has_effect(name: &str) -> bool {
     name.starts_with("ottla.") || matches!(name, "cluster.id" | ZOOKEEPER) || HONOURED.contains(&name)
@@ -375,12 +159,12 @@ pub fn has_effect(name: &str) -> bool {
 
 /// Finds a broker's setting.
 pub fn broker_setting(name: &str) -> Option<&'static Setting> {
-    kafka::BROKER.iter().chain(kafka::THROTTLES).chain(OTTLA_BROKER).find(|s| s.name == name)
+    Scope::Broker.key(name).map(|key| &key.setting)
 }
 
 /// Finds a topic's setting.
 pub fn topic_setting(name: &str) -> Option<&'static Setting> {
-    kafka::TOPIC.iter().chain(OTTLA_TOPIC).find(|s| s.name == name)
+    Scope::Topic.key(name).map(|key| &key.setting)
 }
 
 /// Finds a group's setting.
@@ -521,7 +305,7 @@ impl BrokerConfig {
     pub fn ignored(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str).filter(|n| {
             let is_idle = !has_effect(n) || *n == REPLICA_SELECTOR && !self.reads_by_rack();
-            is_idle && !DEFAULTS.iter().any(|(name, value)| name == n && self.0[*n] == *value)
+            is_idle && ottla_default(n) != self.given(n)
         })
     }
 
@@ -544,7 +328,7 @@ impl BrokerConfig {
     pub fn get(&self, name: &str) -> Option<&str> {
         // Clients that are sent to this machine's name must find somebody there.
         let is_open = name == "listeners" && self.is_advertised_to_others();
-        let own = || DEFAULTS.iter().find(|(n, _)| *n == name && !is_open).map(|(_, value)| *value);
+        let own = || ottla_default(name).filter(|_| !is_open);
         // Two names for one number.
         let other = || match name {
             "broker.id" => self.given("node.id"),
@@ -601,8 +385,7 @@ impl BrokerConfig {
                 "log.retention.hours" | "log.roll.hours" | "log.roll.jitter.hours" => 3_600_000,
                 _ => 1,
             };
-            let given =
-                self.given(synonym).or_else(|| DEFAULTS.iter().find(|(n, _)| n == synonym).map(|(_, v)| *v));
+            let given = self.given(synonym).or_else(|| ottla_default(synonym));
             if let Some(value) = given {
                 let scaled = value
                     .parse::<i64>()
@@ -663,6 +446,10 @@ impl BrokerConfig {
     }
 }
 
+fn ottla_default(name: &str) -> Option<&'static str> {
+    Scope::Broker.key(name)?.ottla_default
+}
+
 /// The default of a broker's setting.
 pub fn default_of(name: &str) -> Option<&'static str> {
     broker_setting(name).and_then(|s| s.default)
@@ -715,10 +502,6 @@ mod tests {
 
     #[test]
     fn every_name_of_our_own_lists_is_in_the_table() {
-        for name in HONOURED.iter().chain(DEFAULTS.iter().map(|(n, _)| n)) {
-            assert!(broker_setting(name).is_some(), "{name}");
-        }
-        TOPIC_NOT_HONOURED.iter().for_each(|name| assert!(topic_setting(name).is_some(), "{name}"));
         for setting in kafka::TOPIC.iter().chain(OTTLA_TOPIC) {
             setting.synonyms.iter().for_each(|name| assert!(broker_setting(name).is_some(), "{name}"));
         }

@@ -4,21 +4,11 @@ use std::collections::BTreeMap;
 
 use super::{BrokerConfig, ConfigError, broker_setting};
 
-/// Settings that Kafka changes at run time, one broker at a time, and that are read at the start here.
-const READ_AT_START: &[&str] = &[
-    "config.providers",
-    "cordoned.log.dirs",
-    "group.consumer.assignment.interval.ms",
-    "listener.security.protocol.map",
-    "listeners",
-    "metric.reporters",
-    "principal.builder.class",
-];
-
 /// Whether a setting of a broker may change while it runs.
 pub fn changes_at_run_time(name: &str) -> bool {
-    let is_read_at_start =
-        READ_AT_START.contains(&name) || name.starts_with("ssl.") || name.starts_with("sasl.");
+    let is_read_at_start = super::Scope::Broker.key(name).is_some_and(|key| key.is_read_at_start)
+        || name.starts_with("ssl.")
+        || name.starts_with("sasl.");
     broker_setting(name).is_some_and(|setting| setting.dynamic) && !is_read_at_start
 }
 
@@ -104,12 +94,5 @@ mod tests {
             assert!(check_running(name, value).is_err(), "{name}");
         }
         assert_eq!(check_running("max.connections", "1"), Ok(()));
-    }
-
-    #[test]
-    fn every_setting_that_is_read_at_the_start_is_one_that_kafka_changes() {
-        for name in READ_AT_START {
-            assert!(broker_setting(name).is_some_and(|setting| setting.dynamic), "{name}");
-        }
     }
 }

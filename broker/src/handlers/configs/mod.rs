@@ -171,7 +171,10 @@ fn broker_configs(settings: &Settings) -> Vec<Entry> {
             synonyms: broker_synonyms(settings, setting.name),
         }
     };
-    let throttles = kafka::THROTTLES.iter().filter(|setting| settings.config.given(setting.name).is_some());
+    let throttles = kafka::THROTTLES
+        .iter()
+        .chain(kafka::INTERNAL)
+        .filter(|setting| settings.config.given(setting.name).is_some());
     let all = kafka::BROKER.iter().chain(throttles).chain(config::OTTLA_BROKER);
     let mut entries: Vec<Entry> = all.map(entry).collect();
     entries.sort_by(|a, b| a.name.cmp(&b.name));

@@ -1,0 +1,584 @@
+//! The keys of a broker or controller.
+
+use super::{Check::*, Key, Kind::*, Subject::*, row};
+
+/// Ottla's own keys.
+#[rustfmt::skip]
+pub(in crate::config) const OTTLA: &[Key] = &[
+    row("cluster.id", String, Some(""), Any, false)
+        .effect(Node, "The id of the cluster that this node must belong to; the node refuses a log directory with another \
+            id. If it is not set, a new cluster generates one."),
+    row("ottla.cores", Int, Some("0"), Between(0, 1024), false)
+        .effect(Node, "The number of threads that serve connections. 0 starts one for each available CPU core."),
+    row("ottla.format.directory", Boolean, Some("true"), Any, false)
+        .effect(Node, "Whether the node may format an empty log directory at startup. Set it to `false` after the first \
+            start, so that an unmounted disk stops the node from starting without its data."),
+    row("ottla.groups.max", Int, Some("200000"), AtLeast(1), false)
+        .effect(Groups, "The maximum number of groups, divided evenly among the partitions of `__consumer_offsets`. A \
+            partition that has reached its share rejects new groups."),
+    row("ottla.http.listener", String, Some("127.0.0.1:9644"), Any, false)
+        .effect(Network, "The `host:port` of the HTTP server for metrics and health probes. An empty value turns the server \
+            off."),
+    row("ottla.scrub.interval.ms", Long, Some("86400000"), AtLeast(0), false)
+        .effect(Durability, "How often the broker reads all its logs in the background to find corruption. 0 turns scrubbing off."),
+    row("ottla.validate.compressed", Boolean, Some("false"), Any, false)
+        .effect(Records, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. With \
+            `false`, most are checked only by header, checksum and counts, which saves CPU."),
+];
+
+/// The rates of a reassignment.
+#[rustfmt::skip]
+pub(in crate::config) const THROTTLES: &[Key] = &[
+    row("follower.replication.throttled.rate", Long, None, AtLeast(0), true)
+        .effect(Replication, "The maximum rate at which this broker fetches data for its replicas that are catching up. It applies \
+            to the replicas in each topic's `follower.replication.throttled.replicas`."),
+    row("leader.replication.throttled.rate", Long, None, AtLeast(0), true)
+        .effect(Replication, "The maximum rate at which this broker sends data to followers that are catching up. It applies to \
+            the replicas in each topic's `leader.replication.throttled.replicas`."),
+    row("replica.alter.log.dirs.io.max.bytes.per.second", Long, None, AtLeast(0), true),
+];
+
+/// Keys that Kafka reads and does not document.
+#[rustfmt::skip]
+pub(in crate::config) const INTERNAL: &[Key] = &[
+    row("producer.id.expiration.check.interval.ms", Int, Some("600000"), AtLeast(1), false)
+        .effect(Transactions, "The longest time between two checks for producer ids that are past `producer.id.expiration.ms`."),
+];
+
+/// Kafka's keys.
+#[rustfmt::skip]
+pub(in crate::config) const KAFKA: &[Key] = &[
+    row("add.partitions.to.txn.retry.backoff.max.ms", Int, Some("100"), AtLeast(0), false),
+    row("add.partitions.to.txn.retry.backoff.ms", Int, Some("20"), AtLeast(1), false),
+    row("advertised.listeners", List, None, Any, false)
+        .effect(Network, "The addresses that clients and other nodes are told to connect to, each as `NAME://host:port`. Set \
+            it when they cannot use the addresses in `listeners`, as with containers or NAT."),
+    row("alter.config.policy.class.name", Class, None, Any, false),
+    row("alter.log.dirs.replication.quota.window.num", Int, Some("11"), AtLeast(1), false),
+    row("alter.log.dirs.replication.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("authorizer.class.name", String, Some(""), Any, false),
+    row("auto.create.topics.enable", Boolean, Some("true"), Any, false)
+        .effect(Topics, "Whether a missing topic is created when a client asks for its metadata and allows creation, as most \
+            producers do."),
+    row("auto.leader.rebalance.enable", Boolean, Some("true"), Any, false)
+        .effect(Replication, "Whether the controller periodically returns the leadership of each partition to its preferred \
+            replica, if that replica is in sync."),
+    row("background.threads", Int, Some("10"), AtLeast(1), true),
+    row("broker.heartbeat.interval.ms", Int, Some("2000"), Any, false)
+        .effect(Quorum, "How often a broker sends a heartbeat to the active controller. Keep it well below \
+            `broker.session.timeout.ms`."),
+    row("broker.id", Int, Some("-1"), Any, false)
+        .effect(Node, "The older name of `node.id`. If both are set, they must be equal."),
+    row("broker.rack", String, None, Any, false)
+        .effect(Node, "The rack or availability zone of this broker. The replicas of a new partition are spread over as \
+            many racks as possible."),
+    row("broker.session.timeout.ms", Int, Some("9000"), Any, false)
+        .effect(Quorum, "The controller fences a broker that has sent no heartbeat for this long, and elects new leaders for \
+            its partitions."),
+    row("client.quota.callback.class", Class, None, Any, false),
+    row("compression.gzip.level", Int, Some("-1"), Level, true)
+        .effect(Records, "The level that the broker uses when it recompresses a batch with gzip. -1 selects the codec's \
+            default."),
+    row("compression.lz4.level", Int, Some("9"), Between(1, 17), true),
+    row("compression.type", String, Some("producer"), OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), true)
+        .effect(Records, "The codec of stored batches. `producer` stores them as they arrive; any other value makes the broker \
+            recompress those that use a different codec."),
+    row("compression.zstd.level", Int, Some("3"), Between(-131072, 22), true)
+        .effect(Records, "The level that the broker uses when it recompresses a batch with zstd. Higher levels save space and \
+            cost more CPU."),
+    row("config.providers", List, Some(""), Any, true).read_at_start(),
+    row("connection.failed.authentication.delay.ms", Int, Some("100"), AtLeast(0), false),
+    row("connections.max.idle.ms", Long, Some("600000"), Any, false)
+        .effect(Network, "The broker closes a connection that has been idle for this long. A negative value keeps idle \
+            connections open."),
+    row("connections.max.reauth.ms", Long, Some("0"), Any, false),
+    row("controlled.shutdown.enable", Boolean, Some("true"), Any, false),
+    row("controller.listener.names", List, None, Any, false).ottla_default("CONTROLLER")
+        .effect(Quorum, "The names of the listeners that carry the traffic of the controller quorum."),
+    row("controller.quorum.append.linger.ms", Int, Some("25"), AtLeast(0), false),
+    row("controller.quorum.auto.join.enable", Boolean, Some("false"), Any, false)
+        .effect(Quorum, "Whether a controller that is not a voter adds itself to the voters, for example after its disk was \
+            replaced. Turn it off before you remove that voter."),
+    row("controller.quorum.bootstrap.servers", List, Some(""), Any, false)
+        .effect(Quorum, "The `host:port` addresses of the controllers, through which a node finds the quorum. A new cluster \
+            forms once all of them are running."),
+    row("controller.quorum.election.backoff.max.ms", Int, Some("1000"), AtLeast(0), false),
+    row("controller.quorum.election.timeout.ms", Int, Some("1000"), AtLeast(0), false)
+        .effect(Quorum, "How long a candidate waits for a majority of votes before it tries again. The actual wait is \
+            randomized to avoid repeated ties."),
+    row("controller.quorum.fetch.max.bytes", Int, Some("1048576"), AtLeast(1), false),
+    row("controller.quorum.fetch.snapshot.max.bytes", Int, Some("1048576"), AtLeast(1), false),
+    row("controller.quorum.fetch.timeout.ms", Int, Some("2000"), AtLeast(0), false)
+        .effect(Quorum, "A voter that has not heard from the active controller for about this long starts an election."),
+    row("controller.quorum.request.timeout.ms", Int, Some("2000"), AtLeast(0), false),
+    row("controller.quorum.retry.backoff.ms", Int, Some("20"), AtLeast(0), false),
+    row("controller.quorum.voters", List, Some(""), Any, false)
+        .effect(Quorum, "The initial voters of the quorum, each as `id@host:port`. It is an alternative to \
+            `controller.quorum.bootstrap.servers`."),
+    row("controller.quota.window.num", Int, Some("11"), AtLeast(1), false),
+    row("controller.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("controller.socket.timeout.ms", Int, Some("30000"), Any, false),
+    row("cordoned.log.dirs", List, Some(""), Any, true).read_at_start(),
+    row("create.topic.policy.class.name", Class, None, Any, false),
+    row("default.replication.factor", Int, Some("1"), Any, false)
+        .effect(Topics, "The replication factor of a topic that is created without one. Give brokers and controllers the same \
+            value; 3 is usual in production."),
+    row("delegation.token.expiry.check.interval.ms", Long, Some("3600000"), AtLeast(1), false),
+    row("delegation.token.expiry.time.ms", Long, Some("86400000"), AtLeast(1), false),
+    row("delegation.token.max.lifetime.ms", Long, Some("604800000"), AtLeast(1), false),
+    row("delegation.token.secret.key", Password, None, Any, false),
+    row("delete.records.purgatory.purge.interval.requests", Int, Some("1"), Any, false),
+    row("delete.topic.enable", Boolean, Some("true"), Any, false)
+        .effect(Topics, "Whether topics can be deleted. With `false`, every request to delete one is rejected."),
+    row("early.start.listeners", List, None, Any, false),
+    row("fetch.max.bytes", Int, Some("57671680"), AtLeast(1024), false)
+        .effect(Network, "The maximum amount of record data in a fetch response, whatever the client asks for. The first batch \
+            is returned even if it is larger."),
+    row("fetch.purgatory.purge.interval.requests", Int, Some("1000"), Any, false),
+    row("follower.fetch.last.tiered.offset.enable", Boolean, Some("false"), Any, true),
+    row("group.consumer.assignment.interval.ms", Int, Some("1000"), AtLeast(0), true)
+        .effect(Groups, "In the consumer protocol, the minimum time between two computations of a group's assignment. Changes \
+            within that time are handled together."),
+    row("group.consumer.assignors", List, Some("uniform,range"), SomeOf(&["uniform", "range"]), false)
+        .effect(Groups, "The assignors available in the consumer protocol. A group uses the one that most members request, or \
+            else the first in this list."),
+    row("group.consumer.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false)
+        .effect(Groups, "In the consumer protocol, how often members send a heartbeat. They learn of a new assignment from \
+            its response."),
+    row("group.consumer.max.assignment.interval.ms", Int, Some("15000"), AtLeast(0), false)
+        .effect(Groups, "The highest value to which a group can set its own `consumer.assignment.interval.ms`."),
+    row("group.consumer.max.heartbeat.interval.ms", Int, Some("15000"), AtLeast(1), false)
+        .effect(Groups, "The highest value to which a group can set its own `consumer.heartbeat.interval.ms`."),
+    row("group.consumer.max.session.timeout.ms", Int, Some("60000"), AtLeast(1), false)
+        .effect(Groups, "The highest value to which a group can set its own `consumer.session.timeout.ms`."),
+    row("group.consumer.max.size", Int, Some("2147483647"), AtLeast(1), false)
+        .effect(Groups, "The maximum number of members of a group that uses the consumer protocol."),
+    row("group.consumer.migration.policy", String, Some("bidirectional"), Any, false)
+        .effect(Groups, "Whether a group with members may change its protocol: `upgrade` (classic to consumer), `downgrade`, \
+            `bidirectional` or `disabled`."),
+    row("group.consumer.min.assignment.interval.ms", Int, Some("0"), AtLeast(0), false)
+        .effect(Groups, "The lowest value to which a group can set its own `consumer.assignment.interval.ms`."),
+    row("group.consumer.min.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false)
+        .effect(Groups, "The lowest value to which a group can set its own `consumer.heartbeat.interval.ms`."),
+    row("group.consumer.min.session.timeout.ms", Int, Some("45000"), AtLeast(1), false)
+        .effect(Groups, "The lowest value to which a group can set its own `consumer.session.timeout.ms`."),
+    row("group.consumer.session.timeout.ms", Int, Some("45000"), AtLeast(1), false)
+        .effect(Groups, "In the consumer protocol, a member that sends no heartbeat for this long is removed, and its \
+            partitions go to the other members."),
+    row("group.coordinator.append.linger.ms", Int, Some("-1"), AtLeast(-1), false),
+    row("group.coordinator.background.threads", Int, Some("2"), AtLeast(1), false),
+    row("group.coordinator.cached.buffer.max.bytes", Int, Some("1048588"), AtLeast(524288), true),
+    row("group.coordinator.rebalance.protocols", List, Some("classic,consumer,streams"), OneOf(&["consumer", "classic", "share", "streams"]), false)
+        .effect(Groups, "The enabled group protocols; leave out `consumer` to turn that protocol off. `classic` is always \
+            served, and `share` and `streams` have no effect."),
+    row("group.coordinator.threads", Int, Some("4"), AtLeast(1), false),
+    row("group.initial.rebalance.delay.ms", Int, Some("3000"), Any, false)
+        .effect(Groups, "How long an empty classic group waits for more members after the first one joins, so that consumers \
+            that start together cause one rebalance."),
+    row("group.max.session.timeout.ms", Int, Some("1800000"), Any, false)
+        .effect(Groups, "The longest `session.timeout.ms` that a member of a classic group may request."),
+    row("group.max.size", Int, Some("2147483647"), AtLeast(1), false)
+        .effect(Groups, "The maximum number of members of a classic group."),
+    row("group.min.session.timeout.ms", Int, Some("6000"), Any, false)
+        .effect(Groups, "The shortest `session.timeout.ms` that a member of a classic group may request."),
+    row("group.share.assignment.interval.ms", Int, Some("1000"), AtLeast(0), true),
+    row("group.share.assignors", List, Some("simple"), Any, false),
+    row("group.share.delivery.count.limit", Int, Some("5"), Between(2, 10), false),
+    row("group.share.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false),
+    row("group.share.max.assignment.interval.ms", Int, Some("15000"), AtLeast(0), false),
+    row("group.share.max.delivery.count.limit", Int, Some("10"), Between(5, 25), false),
+    row("group.share.max.heartbeat.interval.ms", Int, Some("15000"), AtLeast(1), false),
+    row("group.share.max.partition.max.record.locks", Int, Some("4000"), Between(2000, 10000), false),
+    row("group.share.max.record.lock.duration.ms", Int, Some("60000"), Between(30000, 3600000), false),
+    row("group.share.max.session.timeout.ms", Int, Some("60000"), AtLeast(1), false),
+    row("group.share.max.share.sessions", Int, Some("2000"), AtLeast(1), false),
+    row("group.share.max.size", Int, Some("200"), Between(1, 1000), false),
+    row("group.share.min.assignment.interval.ms", Int, Some("0"), AtLeast(0), false),
+    row("group.share.min.delivery.count.limit", Int, Some("2"), Between(2, 5), false),
+    row("group.share.min.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false),
+    row("group.share.min.partition.max.record.locks", Int, Some("100"), Between(100, 2000), false),
+    row("group.share.min.record.lock.duration.ms", Int, Some("15000"), Between(1000, 30000), false),
+    row("group.share.min.session.timeout.ms", Int, Some("45000"), AtLeast(1), false),
+    row("group.share.partition.max.record.locks", Int, Some("2000"), Between(100, 10000), false),
+    row("group.share.record.lock.duration.ms", Int, Some("30000"), Between(1000, 3600000), false),
+    row("group.share.session.timeout.ms", Int, Some("45000"), AtLeast(1), false),
+    row("group.streams.assignment.interval.ms", Int, Some("1000"), AtLeast(0), true),
+    row("group.streams.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false),
+    row("group.streams.initial.rebalance.delay.ms", Int, Some("3000"), AtLeast(0), false),
+    row("group.streams.max.assignment.interval.ms", Int, Some("15000"), AtLeast(0), false),
+    row("group.streams.max.heartbeat.interval.ms", Int, Some("15000"), AtLeast(1), false),
+    row("group.streams.max.session.timeout.ms", Int, Some("60000"), AtLeast(1), false),
+    row("group.streams.max.size", Int, Some("2147483647"), AtLeast(1), false),
+    row("group.streams.max.standby.replicas", Int, Some("2"), AtLeast(0), false),
+    row("group.streams.min.assignment.interval.ms", Int, Some("0"), AtLeast(0), false),
+    row("group.streams.min.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false),
+    row("group.streams.min.session.timeout.ms", Int, Some("45000"), AtLeast(1), false),
+    row("group.streams.num.standby.replicas", Int, Some("0"), AtLeast(0), false),
+    row("group.streams.session.timeout.ms", Int, Some("45000"), AtLeast(1), false),
+    row("initial.broker.registration.timeout.ms", Int, Some("60000"), Any, false),
+    row("inter.broker.listener.name", String, None, Any, false)
+        .effect(Network, "The listener that brokers use to reach each other, mainly for replication. If it is not set, they \
+            use the one named `PLAINTEXT`."),
+    row("kafka.metrics.polling.interval.secs", Int, Some("10"), AtLeast(1), false),
+    row("kafka.metrics.reporters", List, Some(""), Any, false),
+    row("leader.imbalance.check.interval.seconds", Long, Some("300"), AtLeast(1), false)
+        .effect(Replication, "How often the controller returns leadership to preferred replicas, if `auto.leader.rebalance.enable` \
+            is on."),
+    row("listener.security.protocol.map", String, Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), Any, true).read_at_start()
+        .effect(Network, "Maps listener names to security protocols, as `NAME:PROTOCOL`. Every listener in use must map to \
+            `PLAINTEXT`."),
+    row("listeners", List, Some("PLAINTEXT://:9092"), Any, true).ottla_default("PLAINTEXT://127.0.0.1:9092").read_at_start()
+        .effect(Network, "The addresses to listen on, each as `NAME://host:port`. An empty host or `0.0.0.0` means all \
+            interfaces."),
+    row("log.cleaner.backoff.ms", Long, Some("15000"), AtLeast(0), true)
+        .effect(Compaction, "How long the log cleaner pauses before it looks again for partitions to compact."),
+    row("log.cleaner.dedupe.buffer.size", Long, Some("134217728"), Any, true)
+        .effect(Compaction, "The memory for the log cleaner's table of keys, which needs 24 bytes for each key. Keys that do not \
+            fit are left for later runs."),
+    row("log.cleaner.delete.retention.ms", Long, Some("86400000"), AtLeast(0), true)
+        .effect(Compaction, "The minimum time that a tombstone stays after compaction first reaches it. A consumer or replica \
+            that falls further behind can miss the deletion."),
+    row("log.cleaner.enable", Boolean, Some("true"), Any, false)
+        .effect(Compaction, "Whether this broker compacts logs. With `false`, compacted topics grow without bound, including the \
+            internal ones."),
+    row("log.cleaner.io.buffer.load.factor", Double, Some("0.9"), Any, true),
+    row("log.cleaner.io.buffer.size", Int, Some("524288"), AtLeast(0), true),
+    row("log.cleaner.io.max.bytes.per.second", Double, Some("1.7976931348623157E308"), Any, true)
+        .effect(Compaction, "The maximum rate at which compaction reads; by default there is no limit. Values below 65536 count \
+            as 65536."),
+    row("log.cleaner.max.compaction.lag.ms", Long, Some("9223372036854775807"), AtLeast(1), true)
+        .effect(Compaction, "A partition with uncompacted records older than this is compacted whatever its dirty ratio. It takes \
+            effect only once a later write has rolled their segment."),
+    row("log.cleaner.min.cleanable.ratio", Double, Some("0.5"), Between(0, 1), true)
+        .effect(Compaction, "A partition is compacted when more than this share of its compactable bytes has never been \
+            compacted. A lower value saves disk space and costs more I/O."),
+    row("log.cleaner.min.compaction.lag.ms", Long, Some("0"), AtLeast(0), true)
+        .effect(Compaction, "Records younger than this are not compacted, so a consumer that lags by less sees every update."),
+    row("log.cleaner.threads", Int, Some("1"), AtLeast(0), true),
+    row("log.cleanup.policy", List, Some("delete"), OneOf(&["compact", "delete"]), true)
+        .effect(Retention, "How old records are removed: `delete` removes segments by age or size, `compact` keeps the latest \
+            record of each key, and `compact,delete` does both."),
+    row("log.dir", List, Some("/tmp/kafka-logs"), Any, false)
+        .effect(Node, "The data directory, used only if `log.dirs` is not set."),
+    row("log.dir.failure.timeout.ms", Long, Some("30000"), AtLeast(1), false),
+    row("log.dirs", List, None, Any, false).ottla_default("./ottla-data")
+        .effect(Node, "The directory that holds all data of this node. Unlike Kafka, Ottla accepts only one."),
+    row("log.flush.interval.messages", Long, Some("9223372036854775807"), AtLeast(1), true).ottla_default("1")
+        .effect(Durability, "The number of records after which a partition is synced to disk. With 1, records are synced before \
+            they are acknowledged; with more, a power loss can lose acknowledged records."),
+    row("log.flush.interval.ms", Long, None, Any, true)
+        .effect(Durability, "The longest time that a record stays in the page cache before a sync starts. It matters only if \
+            `log.flush.interval.messages` is above 1."),
+    row("log.flush.offset.checkpoint.interval.ms", Int, Some("60000"), AtLeast(0), false)
+        .effect(Durability, "How often the recovery points of the logs are checkpointed. A restart after a crash checks the \
+            records after that point, and compaction handles only those before it."),
+    row("log.flush.scheduler.interval.ms", Long, Some("9223372036854775807"), Any, false)
+        .effect(Durability, "The longest time before records are synced, used only if `log.flush.interval.ms` is not set."),
+    row("log.flush.start.offset.checkpoint.interval.ms", Int, Some("60000"), AtLeast(0), false),
+    row("log.index.interval.bytes", Int, Some("4096"), AtLeast(0), true)
+        .effect(Segments, "The amount of record data between two index entries. A smaller value makes indexes larger and the \
+            scan for an offset shorter."),
+    row("log.index.size.max.bytes", Int, Some("10485760"), AtLeast(4), true)
+        .effect(Segments, "The maximum size of a segment's offset index or time index; a full index rolls the segment. Values \
+            below 1024 count as 1024."),
+    row("log.local.retention.bytes", Long, Some("-2"), AtLeast(-2), true),
+    row("log.local.retention.ms", Long, Some("-2"), AtLeast(-2), true),
+    row("log.message.timestamp.after.max.ms", Long, Some("3600000"), AtLeast(0), true)
+        .effect(Records, "With `CreateTime`, a timestamp further ahead of the broker's clock than this is rejected with \
+            `INVALID_TIMESTAMP`."),
+    row("log.message.timestamp.before.max.ms", Long, Some("9223372036854775807"), AtLeast(0), true)
+        .effect(Records, "With `CreateTime`, a timestamp further behind the broker's clock than this is rejected with \
+            `INVALID_TIMESTAMP`."),
+    row("log.message.timestamp.type", String, Some("CreateTime"), OneOf(&["CreateTime", "LogAppendTime"]), true)
+        .effect(Records, "Whether records keep the producer's timestamp (`CreateTime`) or get the time at which the leader \
+            appends them (`LogAppendTime`)."),
+    row("log.preallocate", Boolean, Some("false"), Any, true),
+    row("log.retention.bytes", Long, Some("-1"), Any, true)
+        .effect(Retention, "Under the `delete` policy, the oldest segments of each partition are deleted as long as this much \
+            data remains. -1 means no size limit."),
+    row("log.retention.check.interval.ms", Long, Some("300000"), AtLeast(1), false)
+        .effect(Retention, "How often the broker looks for segments that have exceeded their retention time or size."),
+    row("log.retention.hours", Int, Some("168"), Age, false)
+        .effect(Retention, "The retention time in hours, used only if neither `log.retention.ms` nor `log.retention.minutes` is \
+            set. -1 means no time limit."),
+    row("log.retention.minutes", Int, None, Age, false)
+        .effect(Retention, "The retention time in minutes, used only if `log.retention.ms` is not set. -1 means no time limit."),
+    row("log.retention.ms", Long, None, Age, true)
+        .effect(Retention, "Under the `delete` policy, a segment is deleted once its newest record is older than this. -1 means \
+            no time limit."),
+    row("log.roll.hours", Int, Some("168"), AtLeast(1), false)
+        .effect(Segments, "The age in hours at which a segment is rolled, used only if `log.roll.ms` is not set."),
+    row("log.roll.jitter.hours", Int, Some("0"), AtLeast(0), false)
+        .effect(Segments, "The jitter of segment rolling in hours, used only if `log.roll.jitter.ms` is not set."),
+    row("log.roll.jitter.ms", Long, None, Any, true)
+        .effect(Segments, "Each segment rolls earlier than `log.roll.ms` by a varying time of up to this much, so that \
+            partitions do not all roll at once."),
+    row("log.roll.ms", Long, None, AtLeast(1), true)
+        .effect(Segments, "A write rolls a new segment if its timestamp is more than this much later than that of the active \
+            segment's first batch."),
+    row("log.segment.bytes", Int, Some("1073741824"), AtLeast(1048576), true)
+        .effect(Segments, "The size at which a partition rolls a new segment. Retention and compaction work on whole segments, \
+            so smaller ones free disk space sooner."),
+    row("log.segment.delete.delay.ms", Long, Some("60000"), AtLeast(0), true)
+        .effect(Segments, "How long the files of a deleted segment stay on disk before they are removed."),
+    row("max.connection.creation.rate", Int, Some("2147483647"), AtLeast(0), true),
+    row("max.connections", Int, Some("2147483647"), AtLeast(0), true)
+        .effect(Network, "The maximum number of open connections. A few more are accepted from other nodes and from \
+            administration tools."),
+    row("max.connections.per.ip", Int, Some("2147483647"), AtLeast(0), true)
+        .effect(Network, "The maximum number of open connections from one IP address."),
+    row("max.connections.per.ip.overrides", String, Some(""), Any, true),
+    row("max.incremental.fetch.session.cache.slots", Int, Some("1000"), AtLeast(0), false)
+        .effect(Network, "The maximum number of fetch sessions that the broker caches. A client without a session must list \
+            all its partitions in every fetch."),
+    row("max.request.partition.size.limit", Int, Some("2000"), AtLeast(1), false)
+        .effect(Network, "The maximum number of partitions in one DescribeTopicPartitions response. Clients get the rest with \
+            further requests."),
+    row("message.max.bytes", Int, Some("1048588"), AtLeast(0), true)
+        .effect(Records, "The maximum size of a record batch, after compression. A larger one is rejected with \
+            `MESSAGE_TOO_LARGE`."),
+    row("metadata.log.dir", String, None, Any, false),
+    row("metadata.log.max.record.bytes.between.snapshots", Long, Some("20971520"), AtLeast(1), false)
+        .effect(Quorum, "A node writes a new metadata snapshot once the metadata log has grown by this many bytes."),
+    row("metadata.log.max.snapshot.interval.ms", Long, Some("3600000"), AtLeast(0), false)
+        .effect(Quorum, "A node writes a new metadata snapshot after this long if the metadata has changed. 0 turns off \
+            snapshots by time."),
+    row("metadata.log.segment.bytes", Int, Some("1073741824"), AtLeast(8388608), false)
+        .effect(Quorum, "The size at which the metadata log rolls a new segment."),
+    row("metadata.log.segment.ms", Long, Some("604800000"), Any, false)
+        .effect(Quorum, "The age at which the metadata log rolls a new segment."),
+    row("metadata.max.idle.interval.ms", Int, Some("500"), AtLeast(0), false),
+    row("metadata.max.retention.bytes", Long, Some("104857600"), Any, false)
+        .effect(Quorum, "Above this size, old metadata snapshots and log segments are deleted, provided that a newer snapshot \
+            covers them. -1 means no size limit."),
+    row("metadata.max.retention.ms", Long, Some("604800000"), Any, false)
+        .effect(Quorum, "After this long, old metadata snapshots and log segments are deleted, provided that a newer snapshot \
+            covers them. -1 means no time limit."),
+    row("metric.reporters", List, Some("org.apache.kafka.common.metrics.JmxReporter"), Any, true).read_at_start(),
+    row("metrics.num.samples", Int, Some("2"), AtLeast(1), false),
+    row("metrics.recording.level", String, Some("INFO"), Any, false),
+    row("metrics.sample.window.ms", Long, Some("30000"), AtLeast(1), false),
+    row("min.insync.replicas", Int, Some("1"), AtLeast(1), true)
+        .effect(Durability, "The number of replicas that must be in sync to commit a record, or all replicas of a partition that \
+            has fewer. Below it, `acks=all` writes are rejected and consumers see no new records."),
+    row("node.id", Int, None, AtLeast(0), false).ottla_default("1")
+        .effect(Node, "The id of this node, unique in the cluster. It is stored in the log directory and cannot change \
+            afterwards."),
+    row("num.io.threads", Int, Some("8"), AtLeast(1), true),
+    row("num.network.threads", Int, Some("3"), AtLeast(1), true),
+    row("num.partitions", Int, Some("1"), AtLeast(1), false)
+        .effect(Topics, "The number of partitions of a topic that is created without one. Give brokers and controllers the \
+            same value."),
+    row("num.recovery.threads.per.data.dir", Int, Some("2"), AtLeast(1), true),
+    row("num.replica.alter.log.dirs.threads", Int, None, Any, false),
+    row("num.replica.fetchers", Int, Some("1"), AtLeast(1), true),
+    row("offset.metadata.max.bytes", Int, Some("4096"), Any, false)
+        .effect(Groups, "The maximum size of the metadata string that a client can commit with an offset."),
+    row("offsets.commit.timeout.ms", Int, Some("5000"), AtLeast(1), false)
+        .effect(Groups, "How long the group coordinator waits for a write, such as an offset commit, to be replicated before \
+            the request fails."),
+    row("offsets.load.buffer.size", Int, Some("5242880"), AtLeast(1), false),
+    row("offsets.retention.check.interval.ms", Long, Some("600000"), AtLeast(1), false)
+        .effect(Groups, "How often the group coordinator removes expired offsets."),
+    row("offsets.retention.minutes", Int, Some("10080"), AtLeast(1), false)
+        .effect(Groups, "How long committed offsets are retained for topics that no member subscribes to. The time counts \
+            from the commit or, in an empty classic group, from when the last member left."),
+    row("offsets.topic.compression.codec", Int, Some("0"), Any, false),
+    row("offsets.topic.num.partitions", Int, Some("50"), AtLeast(1), false)
+        .effect(Groups, "The number of partitions with which `__consumer_offsets` is created. Changing it later does not \
+            alter the topic."),
+    row("offsets.topic.replication.factor", Short, Some("3"), AtLeast(1), false)
+        .effect(Groups, "The replication factor with which `__consumer_offsets` is created. The default is lowered to fit a \
+            smaller cluster; with an explicit value, groups are unavailable until there are that many brokers."),
+    row("offsets.topic.segment.bytes", Int, Some("104857600"), AtLeast(1), false)
+        .effect(Groups, "The segment size with which `__consumer_offsets` is created. The effective size is between 1 and 4 \
+            MiB, so that a new coordinator loads quickly."),
+    row("principal.builder.class", Class, Some("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"), Any, true).read_at_start(),
+    row("process.roles", List, None, OneOf(&["broker", "controller"]), false).ottla_default("broker,controller")
+        .effect(Node, "Whether this node is a `broker`, which stores partitions and serves clients, a `controller`, which \
+            maintains the cluster's metadata, or both."),
+    row("producer.id.expiration.ms", Int, Some("86400000"), AtLeast(1), true)
+        .effect(Records, "How long a partition remembers the sequence numbers of an idle producer. Keep it above the \
+            producers' `delivery.timeout.ms`, or a late retry can be stored twice."),
+    row("producer.purgatory.purge.interval.requests", Int, Some("1000"), Any, false),
+    row("queued.max.request.bytes", Long, Some("-1"), Any, false),
+    row("queued.max.requests", Int, Some("500"), AtLeast(1), false),
+    row("quota.window.num", Int, Some("11"), AtLeast(1), false),
+    row("quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("remote.fetch.max.wait.ms", Int, Some("500"), AtLeast(1), true),
+    row("remote.list.offsets.request.timeout.ms", Long, Some("30000"), AtLeast(1), true),
+    row("remote.log.index.file.cache.total.size.bytes", Long, Some("1073741824"), AtLeast(1), true),
+    row("remote.log.manager.copier.thread.pool.size", Int, Some("10"), AtLeast(1), true),
+    row("remote.log.manager.copy.max.bytes.per.second", Long, Some("9223372036854775807"), AtLeast(1), true),
+    row("remote.log.manager.copy.quota.window.num", Int, Some("11"), AtLeast(1), false),
+    row("remote.log.manager.copy.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("remote.log.manager.expiration.thread.pool.size", Int, Some("10"), AtLeast(1), true),
+    row("remote.log.manager.fetch.max.bytes.per.second", Long, Some("9223372036854775807"), AtLeast(1), true),
+    row("remote.log.manager.fetch.quota.window.num", Int, Some("11"), AtLeast(1), false),
+    row("remote.log.manager.fetch.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("remote.log.manager.follower.thread.pool.size", Int, Some("2"), AtLeast(1), true),
+    row("remote.log.manager.task.interval.ms", Long, Some("30000"), AtLeast(1), false),
+    row("remote.log.manager.thread.pool.size", Int, Some("2"), AtLeast(1), false),
+    row("remote.log.metadata.custom.metadata.max.bytes", Int, Some("128"), AtLeast(0), false),
+    row("remote.log.metadata.manager.class.name", String, Some("org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager"), Any, false),
+    row("remote.log.metadata.manager.class.path", String, None, Any, false),
+    row("remote.log.metadata.manager.impl.prefix", String, Some("rlmm.config."), Any, false),
+    row("remote.log.metadata.manager.listener.name", String, None, Any, false),
+    row("remote.log.reader.max.pending.tasks", Int, Some("100"), AtLeast(1), false),
+    row("remote.log.reader.threads", Int, Some("10"), AtLeast(1), true),
+    row("remote.log.storage.manager.class.name", String, None, Any, false),
+    row("remote.log.storage.manager.class.path", String, None, Any, false),
+    row("remote.log.storage.manager.impl.prefix", String, Some("rsm.config."), Any, false),
+    row("remote.log.storage.system.enable", Boolean, Some("false"), Any, false),
+    row("replica.fetch.backoff.ms", Int, Some("1000"), AtLeast(0), false),
+    row("replica.fetch.max.bytes", Int, Some("1048576"), AtLeast(0), false)
+        .effect(Replication, "How much data a follower requests for each partition in one fetch. A larger batch is still \
+            replicated."),
+    row("replica.fetch.min.bytes", Int, Some("1"), Any, false)
+        .effect(Replication, "How much data the leader waits for before it responds to a follower's fetch, for at most \
+            `replica.fetch.wait.max.ms`."),
+    row("replica.fetch.response.max.bytes", Int, Some("10485760"), AtLeast(0), false)
+        .effect(Replication, "How much data a follower requests in one fetch, over all partitions. A larger batch is still \
+            replicated."),
+    row("replica.fetch.wait.max.ms", Int, Some("500"), Any, false)
+        .effect(Replication, "How long the leader may hold a follower's fetch while it waits for records. Keep it well below \
+            `replica.lag.time.max.ms`."),
+    row("replica.high.watermark.checkpoint.interval.ms", Long, Some("5000"), Any, false)
+        .effect(Replication, "How often the high watermarks of the partitions are written to disk."),
+    row("replica.lag.time.max.ms", Long, Some("30000"), Any, false)
+        .effect(Replication, "A follower that has not caught up for this long is removed from the in-sync replicas. Until then, it \
+            delays `acks=all` writes."),
+    row("replica.selector.class", String, None, Any, false)
+        .effect(Replication, "With `org.apache.kafka.common.replica.RackAwareReplicaSelector`, consumers that set `client.rack` \
+            read from an in-sync replica in their rack. Other values have no effect."),
+    row("replica.socket.receive.buffer.bytes", Int, Some("65536"), Any, false),
+    row("replica.socket.timeout.ms", Int, Some("30000"), Any, false)
+        .effect(Replication, "How long a follower waits for a complete fetch response. It reconnects sooner if nothing at all \
+            arrives for `replica.fetch.wait.max.ms` plus 2.5 seconds."),
+    row("replication.quota.window.num", Int, Some("11"), AtLeast(1), false),
+    row("replication.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("request.timeout.ms", Int, Some("30000"), Any, false),
+    row("sasl.client.callback.handler.class", Class, None, Any, false),
+    row("sasl.enabled.mechanisms", List, Some("GSSAPI"), Any, true),
+    row("sasl.jaas.config", Password, None, Any, true),
+    row("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Any, true),
+    row("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Any, true),
+    row("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), Any, true),
+    row("sasl.kerberos.service.name", String, None, Any, true),
+    row("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Any, true),
+    row("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Any, true),
+    row("sasl.login.callback.handler.class", Class, None, Any, false),
+    row("sasl.login.class", Class, None, Any, false),
+    row("sasl.login.connect.timeout.ms", Int, None, Any, false),
+    row("sasl.login.read.timeout.ms", Int, None, Any, false),
+    row("sasl.login.refresh.buffer.seconds", Short, Some("300"), Any, true),
+    row("sasl.login.refresh.min.period.seconds", Short, Some("60"), Any, true),
+    row("sasl.login.refresh.window.factor", Double, Some("0.8"), Any, true),
+    row("sasl.login.refresh.window.jitter", Double, Some("0.05"), Any, true),
+    row("sasl.login.retry.backoff.max.ms", Long, Some("10000"), Any, false),
+    row("sasl.login.retry.backoff.ms", Long, Some("100"), Any, false),
+    row("sasl.mechanism.controller.protocol", String, Some("GSSAPI"), Any, false),
+    row("sasl.mechanism.inter.broker.protocol", String, Some("GSSAPI"), Any, true),
+    row("sasl.oauthbearer.assertion.algorithm", String, Some("RS256"), Any, false),
+    row("sasl.oauthbearer.assertion.claim.aud", String, None, Any, false),
+    row("sasl.oauthbearer.assertion.claim.exp.seconds", Int, Some("300"), Between(0, 86400), false),
+    row("sasl.oauthbearer.assertion.claim.iss", String, None, Any, false),
+    row("sasl.oauthbearer.assertion.claim.jti.include", Boolean, Some("false"), Any, false),
+    row("sasl.oauthbearer.assertion.claim.nbf.seconds", Int, Some("60"), Between(0, 3600), false),
+    row("sasl.oauthbearer.assertion.claim.sub", String, None, Any, false),
+    row("sasl.oauthbearer.assertion.file", String, None, Any, false),
+    row("sasl.oauthbearer.assertion.private.key.file", String, None, Any, false),
+    row("sasl.oauthbearer.assertion.private.key.passphrase", Password, None, Any, false),
+    row("sasl.oauthbearer.assertion.template.file", String, None, Any, false),
+    row("sasl.oauthbearer.client.credentials.client.id", String, None, Any, false),
+    row("sasl.oauthbearer.client.credentials.client.secret", Password, None, Any, false),
+    row("sasl.oauthbearer.clock.skew.seconds", Int, Some("30"), Any, false),
+    row("sasl.oauthbearer.expected.audience", List, Some(""), Any, false),
+    row("sasl.oauthbearer.expected.issuer", String, None, Any, false),
+    row("sasl.oauthbearer.jwks.endpoint.refresh.ms", Long, Some("3600000"), Any, false),
+    row("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Long, Some("10000"), Any, false),
+    row("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Long, Some("100"), Any, false),
+    row("sasl.oauthbearer.jwks.endpoint.url", String, None, Any, false),
+    row("sasl.oauthbearer.jwt.retriever.class", Class, Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever"), Any, false),
+    row("sasl.oauthbearer.jwt.validator.class", Class, Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator"), Any, false),
+    row("sasl.oauthbearer.scope", String, None, Any, false),
+    row("sasl.oauthbearer.scope.claim.name", String, Some("scope"), Any, false),
+    row("sasl.oauthbearer.sub.claim.name", String, Some("sub"), Any, false),
+    row("sasl.oauthbearer.token.endpoint.url", String, None, Any, false),
+    row("sasl.server.callback.handler.class", Class, None, Any, false),
+    row("sasl.server.max.receive.size", Int, Some("524288"), Any, false),
+    row("security.inter.broker.protocol", String, Some("PLAINTEXT"), OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), false),
+    row("security.providers", String, None, Any, false),
+    row("share.coordinator.append.linger.ms", Int, Some("-1"), AtLeast(-1), false),
+    row("share.coordinator.cached.buffer.max.bytes", Int, Some("1048588"), AtLeast(524288), true),
+    row("share.coordinator.load.buffer.size", Int, Some("5242880"), AtLeast(1), false),
+    row("share.coordinator.snapshot.update.records.per.snapshot", Int, Some("500"), Between(0, 500), false),
+    row("share.coordinator.state.topic.compression.codec", Int, Some("0"), Any, false),
+    row("share.coordinator.state.topic.min.isr", Short, Some("2"), AtLeast(1), false),
+    row("share.coordinator.state.topic.num.partitions", Int, Some("50"), AtLeast(1), false),
+    row("share.coordinator.state.topic.replication.factor", Short, Some("3"), AtLeast(1), false),
+    row("share.coordinator.state.topic.segment.bytes", Int, Some("104857600"), AtLeast(1), false),
+    row("share.coordinator.threads", Int, Some("1"), AtLeast(1), false),
+    row("share.coordinator.write.timeout.ms", Int, Some("5000"), AtLeast(1), false),
+    row("share.fetch.purgatory.purge.interval.requests", Int, Some("1000"), Any, false),
+    row("socket.connection.setup.timeout.max.ms", Long, Some("30000"), Any, false),
+    row("socket.connection.setup.timeout.ms", Long, Some("10000"), Any, false),
+    row("socket.listen.backlog.size", Int, Some("50"), AtLeast(1), false),
+    row("socket.receive.buffer.bytes", Int, Some("102400"), Any, false),
+    row("socket.request.max.bytes", Int, Some("104857600"), AtLeast(1), false)
+        .effect(Network, "The maximum size of a request. The broker closes a connection that sends a larger one."),
+    row("socket.send.buffer.bytes", Int, Some("102400"), Any, false),
+    row("ssl.allow.dn.changes", Boolean, Some("false"), Any, false),
+    row("ssl.allow.san.changes", Boolean, Some("false"), Any, false),
+    row("ssl.cipher.suites", List, Some(""), Any, true),
+    row("ssl.client.auth", String, Some("none"), OneOf(&["required", "requested", "none"]), true),
+    row("ssl.enabled.protocols", List, Some("TLSv1.2,TLSv1.3"), Any, true),
+    row("ssl.endpoint.identification.algorithm", String, Some("https"), Any, true),
+    row("ssl.engine.factory.class", Class, None, Any, true),
+    row("ssl.key.password", Password, None, Any, true),
+    row("ssl.keymanager.algorithm", String, Some("SunX509"), Any, true),
+    row("ssl.keystore.certificate.chain", Password, None, Any, true),
+    row("ssl.keystore.key", Password, None, Any, true),
+    row("ssl.keystore.location", String, None, Any, true),
+    row("ssl.keystore.password", Password, None, Any, true),
+    row("ssl.keystore.type", String, Some("JKS"), Any, true),
+    row("ssl.principal.mapping.rules", String, Some("DEFAULT"), Any, false),
+    row("ssl.protocol", String, Some("TLSv1.3"), Any, true),
+    row("ssl.provider", String, None, Any, true),
+    row("ssl.secure.random.implementation", String, None, Any, true),
+    row("ssl.trustmanager.algorithm", String, Some("PKIX"), Any, true),
+    row("ssl.truststore.certificates", Password, None, Any, true),
+    row("ssl.truststore.location", String, None, Any, true),
+    row("ssl.truststore.password", Password, None, Any, true),
+    row("ssl.truststore.type", String, Some("JKS"), Any, true),
+    row("telemetry.max.bytes", Int, Some("1048576"), AtLeast(1), false),
+    row("transaction.abort.timed.out.transaction.cleanup.interval.ms", Int, Some("10000"), AtLeast(1), false)
+        .effect(Transactions, "How often the transaction coordinator looks for transactions that have timed out, and aborts them."),
+    row("transaction.max.timeout.ms", Int, Some("900000"), AtLeast(1), false)
+        .effect(Transactions, "The longest `transaction.timeout.ms` that a producer may request. A longer one is rejected with \
+            `INVALID_TRANSACTION_TIMEOUT`."),
+    row("transaction.partition.verification.enable", Boolean, Some("true"), Any, true),
+    row("transaction.remove.expired.transaction.cleanup.interval.ms", Int, Some("3600000"), AtLeast(1), false)
+        .effect(Transactions, "The longest time between two checks for transactional ids that are past \
+            `transactional.id.expiration.ms`."),
+    row("transaction.state.log.load.buffer.size", Int, Some("5242880"), AtLeast(1), false),
+    row("transaction.state.log.min.isr", Int, Some("2"), AtLeast(1), false)
+        .effect(Transactions, "The `min.insync.replicas` with which `__transaction_state` is created."),
+    row("transaction.state.log.num.partitions", Int, Some("50"), AtLeast(1), false)
+        .effect(Transactions, "The number of partitions with which `__transaction_state` is created. Changing it later does not \
+            alter the topic."),
+    row("transaction.state.log.replication.factor", Short, Some("3"), AtLeast(1), false)
+        .effect(Transactions, "The replication factor with which `__transaction_state` is created. The default is lowered to fit a \
+            smaller cluster; with an explicit value, transactions are unavailable until there are that many \
+            brokers."),
+    row("transaction.state.log.segment.bytes", Int, Some("104857600"), AtLeast(1), false)
+        .effect(Transactions, "The segment size with which `__transaction_state` is created. The effective size is between 1 and 4 \
+            MiB, so that a new coordinator loads quickly."),
+    row("transaction.two.phase.commit.enable", Boolean, Some("false"), Any, false),
+    row("transactional.id.expiration.ms", Int, Some("604800000"), AtLeast(1), false)
+        .effect(Transactions, "The coordinator forgets a transactional id that has no open transaction and has not been used for \
+            this long."),
+    row("unclean.leader.election.enable", Boolean, Some("false"), Any, true)
+        .effect(Durability, "Whether an out-of-sync replica may become leader when no replica with all committed records is \
+            available. The partition then comes back sooner, but can lose acknowledged records."),
+];
