@@ -20,7 +20,7 @@ use ottla_core::{
 pub(crate) struct ComparedClock {
     /// The last answer of the controller.
     compared: Mutex<Option<Compared>>,
-    /// The time by which the offsets of idle groups expire: retention's, as of its last run.
+    /// The time by which the offsets of idle groups expire: retention's, as of its last check of the clock.
     expiry: Mutex<Option<Expiry>>,
     /// How far retention does not believe this node's wall clock, in milliseconds.
     doubted_ms: AtomicI64,

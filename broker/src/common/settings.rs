@@ -165,6 +165,7 @@ pub(crate) struct Intervals {
     pub(crate) checkpoint: Duration,
     pub(crate) high_watermarks: Duration,
     pub(crate) retention: Duration,
+    pub(crate) producer_expiry: Duration,
     /// Between two searches for damage; zero for none.
     pub(crate) scrub: Duration,
 }
@@ -244,6 +245,7 @@ impl Settings {
                 checkpoint: ms(config, "log.flush.offset.checkpoint.interval.ms"),
                 high_watermarks: ms(config, "replica.high.watermark.checkpoint.interval.ms"),
                 retention: ms(config, "log.retention.check.interval.ms"),
+                producer_expiry: ms(config, "producer.id.expiration.check.interval.ms"),
                 scrub: Duration::from_millis(config.number("ottla.scrub.interval.ms") as u64),
             },
             compaction: CompactionSettings::read(config),
@@ -339,7 +341,8 @@ impl TransactionSettings {
                 expiration_ms: number("transactional.id.expiration.ms"),
                 ids_max: TRANSACTIONAL_IDS_MAX.div_ceil(partitions as usize),
             },
-            sweep_interval: ms(config, "transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+            sweep_interval: ms(config, "transaction.abort.timed.out.transaction.cleanup.interval.ms")
+                .min(ms(config, "transaction.remove.expired.transaction.cleanup.interval.ms")),
             topic: InternalTopic {
                 name: TRANSACTIONS_TOPIC,
                 partitions,

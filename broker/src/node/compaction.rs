@@ -126,7 +126,9 @@ impl<E: Env> Cleaner<E> {
         let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
         resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
         let ratio = |partition: Arc<Partition<E>>| {
-            let dirty_ratio = partition.dirty_ratio(now, &expiry).filter(|dirty_ratio| dirty_ratio.is_due)?;
+            let dirty_ratio = partition
+                .dirty_ratio_after_checkpoint(now, &expiry)
+                .filter(|dirty_ratio| dirty_ratio.is_due)?;
             Some((dirty_ratio.ratio, partition))
         };
         let rested = self.replicas.all().into_iter().filter(|partition| self.is_rested(partition, resting));
@@ -140,6 +142,16 @@ impl<E: Env> Cleaner<E> {
             let why = "compaction is disabled until the upgrade is finalized: run `ottla cluster finalize` \
                  (docs/operations/upgrade.md)";
             return self.metrics.warn_once(why, self.env.now());
+        }
+        // Only what a checkpoint covers may be compacted. If this one fails, the runs end at the last.
+        let is_uncovered = |p: &Arc<Partition<E>>| {
+            self.may_compact(p, resting)
+                && p.dirty_ratio(now, &expiry) != p.dirty_ratio_after_checkpoint(now, &expiry)
+        };
+        let uncovered: Vec<_> =
+            due.iter().map(|(_, partition)| partition.clone()).filter(is_uncovered).collect();
+        if !uncovered.is_empty() {
+            self.replicas.flusher.checkpoint_some(&uncovered).await;
         }
         due.sort_by(|(a, _), (b, _)| b.total_cmp(a));
         for (_, partition) in &due {

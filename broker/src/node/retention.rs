@@ -23,8 +23,10 @@ const CLOCK_FILE: &str = ".ottla-clock";
 /// How old the time in the file may be.
 const WRITE_INTERVAL_MS: i64 = 60_000;
 
-/// How often a node looks whether its clock was set back: what it writes until that is noted would look old.
-const WATCH_INTERVAL: Duration = Duration::from_secs(10);
+/// How often the clock is checked, and with it the time by which tombstones, offsets and ids expire moves on.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// How often retention runs while the disk is full: an operator may have lowered it to free space.
+const FULL_DISK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The clock that retention uses, and what the directory has of it.
 pub(crate) struct KeptClock {
@@ -127,23 +129,17 @@ impl<E: Env> Broker<E> {
         // A directory without a time of its own uses the other brokers': all may have started with one wrong time.
         let mut is_new = kept.written.is_none() && self.has_others();
         self.clock.set_doubted(kept.clock.doubted_ms(self.env.wall()));
+        let producers_interval = self.settings.latest().intervals.producer_expiry;
+        let tick = WATCH_INTERVAL.min(interval).min(producers_interval);
+        let (mut retained_at, mut expired_at, mut has_retained) = (self.env.now(), self.env.now(), true);
         loop {
             let steady = kept.clock.steady();
             let is_old = |written: Timestamp| WRITE_INTERVAL_MS <= steady.0.saturating_sub(written.0).abs();
-            if !is_new && kept.written.is_none_or(is_old) {
+            if !is_new && std::mem::take(&mut has_retained) && kept.written.is_none_or(is_old) {
                 kept.write(&self.disk).await;
             }
-            let due = self.env.now() + interval;
-            while let left = due.since(self.env.now())
-                && !left.is_zero()
-            {
-                self.env.sleep(left.min(WATCH_INTERVAL)).await;
-                kept.watch(&self.env, &self.disk, self.clock.skew_ms(&self.env)).await;
-                // An operator may have lowered the retention of a topic to make room.
-                if self.replicas.room().is_full() {
-                    break;
-                }
-            }
+            self.env.next_tick(tick).await;
+            kept.watch(&self.env, &self.disk, self.clock.skew_ms(&self.env)).await;
             let clock = &mut kept.clock;
             if is_new {
                 match self.clock.doubted_by_others() {
@@ -172,6 +168,25 @@ impl<E: Env> Broker<E> {
             if let Some(time) = time {
                 self.clock.set_expiry(time.expiry());
             }
+            let now = self.env.now();
+            let is_due = |last: Mono, interval: Duration| interval <= now.since(last) + tick / 2;
+            if let Some(time) =
+                time.filter(|_| is_due(expired_at, producers_interval) && self.quorum.is_recent())
+            {
+                expired_at = now;
+                let expiration_ms = self.settings.latest().producer_expiration_ms;
+                self.replicas
+                    .all()
+                    .iter()
+                    .for_each(|partition| partition.expire_producers(time, expiration_ms));
+            }
+            if !is_due(
+                retained_at,
+                if self.replicas.room().is_full() { interval.min(FULL_DISK_INTERVAL) } else { interval },
+            ) {
+                continue;
+            }
+            (retained_at, has_retained) = (now, true);
             // A quorum whose disks are full may need the room to elect a controller.
             if self.quorum.is_recent() || self.replicas.room().is_full() {
                 self.replicas.retain(time).await;

@@ -662,8 +662,13 @@ impl Shard for TransactionCoordinator {
 
     fn loaded(&mut self, now: Now) {
         let open = self.stored.iter().filter(|(_, known)| known.status == Status::Ongoing);
+        // The timeout counts from the stored start. A clock that is behind never makes it longer.
+        let left_ms = |known: &Transaction| {
+            let elapsed_ms = now.wall.0.saturating_sub(known.started.0).max(0);
+            (i64::from(known.timeout_ms) - elapsed_ms).max(0) as i32
+        };
         let open: Vec<(String, Mono)> =
-            open.map(|(id, known)| (id.clone(), after(now, known.timeout_ms))).collect();
+            open.map(|(id, known)| (id.clone(), after(now, left_ms(known)))).collect();
         open.into_iter().for_each(|(id, at)| self.is_due(&id, Some(at)));
     }
 }

@@ -40,6 +40,13 @@ impl<E: Env> Partition<E> {
         Some((log.size_bytes(), (inner.high_watermark - log.log_end()).max(0)))
     }
 
+    /// Forgets the producers that have been idle for `expiration_ms`.
+    pub(crate) fn expire_producers(&self, time: RetentionTime, expiration_ms: i64) {
+        if let Ok(log) = &mut self.lock().log {
+            log.expire_producers(time, expiration_ms);
+        }
+    }
+
     /// Expires idle producers and, on the leader, applies retention. Nothing expires by age if `time` is
     /// `None`. Returns whether any segments now lie below the log start offset.
     pub(crate) fn retain(&self, time: Option<RetentionTime>, producer_expiration_ms: i64) -> bool {
