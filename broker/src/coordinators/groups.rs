@@ -129,7 +129,23 @@ impl<E: Env> Groups<E> {
     pub(crate) fn coordinator(&self, group: &str) -> Result<Arc<GroupDriver<E>>, Unanswered> {
         match self.is_settling.load(Ordering::Relaxed) && !self.common.channel.reach.is_deposed() {
             true => Err(Unanswered::Loading),
-            false => self.coordinators.of(group),
+            false => self.coordinators.of(group).inspect(|driver| self.prepare(driver)),
+        }
+    }
+
+    /// Gives a coordinator the settings that change at run time, and logs if it refuses new groups.
+    fn prepare(&self, driver: &GroupDriver<E>) {
+        let (settings, mut is_full) = (self.common.settings.latest(), false);
+        driver.configure(|coordinator| {
+            coordinator.set_assignment_interval(settings.groups.config.consumer.assignment_interval_ms);
+            is_full = coordinator.is_full();
+        });
+        if is_full {
+            let share = settings.groups.config.groups_max;
+            let why = format!(
+                "a partition of {OFFSETS_TOPIC} has reached its share of ottla.groups.max ({share}) and refuses new groups: delete unused groups, or raise the limit"
+            );
+            self.common.metrics.warn_once(&why, self.common.env.now());
         }
     }
 

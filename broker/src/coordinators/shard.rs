@@ -279,6 +279,13 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         self.loads.load(Ordering::Relaxed)
     }
 
+    /// Changes the shard's configuration. Its durable state changes only by records.
+    pub(crate) fn configure(&self, change: impl FnOnce(&mut S)) {
+        if let State::Active(active) = &mut *self.lock() {
+            change(&mut active.shard);
+        }
+    }
+
     /// Looks at the shard as it is, committed or not. For metrics and checks.
     pub(crate) fn look<T>(&self, look: impl FnOnce(&S) -> T) -> Option<T> {
         match &*self.lock() {

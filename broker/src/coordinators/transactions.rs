@@ -166,13 +166,18 @@ impl<E: Env> Transactions<E> {
         self.coordinators.unmade()
     }
 
+    /// Whether the cluster is still at a format version without transactions.
+    pub(crate) fn awaits_upgrade(&self) -> bool {
+        !self.common.channel.quorum.image().is_finalized()
+    }
+
     /// Makes the topic if it is not there.
     ///
     /// # Errors
     /// The reason why the topic cannot be made.
     pub(crate) async fn ensure_topic(&self) -> Result<(), String> {
         // A broker of the first release would write no markers, and serve aborted records.
-        if !self.common.channel.quorum.image().is_finalized()
+        if self.awaits_upgrade()
             && let Err(why) = self.common.channel.finalize().await
         {
             let why = format!("Transactions are available once all nodes are upgraded. {why}");
@@ -208,6 +213,13 @@ impl<E: Env> Transactions<E> {
                     prepared
                         .into_iter()
                         .for_each(|prepared| self.carry_out(&driver, prepared, Found::ByRequest));
+                    if identity == Err(ErrorCode::PolicyViolation) {
+                        let why = format!(
+                            "a partition of {TRANSACTIONS_TOPIC} has reached its share of the limit of {} transactional ids: reuse ids, or lower transactional.id.expiration.ms",
+                            ottla_core::limits::TRANSACTIONAL_IDS_MAX
+                        );
+                        self.common.metrics.warn_once(&why, self.common.env.now());
+                    }
                     return Ok(identity);
                 }
                 Answer::NeedsProducer => match self.producer_ids.next().await {

@@ -183,7 +183,7 @@ pub const MEANT: &[Meant] = &[
         id: "fixed-settings",
         kafka: "lists some broker settings as dynamic",
         ottla: "lists those as read-only",
-        why: "`listeners`, their security settings and the default assignment interval are read only at startup",
+        why: "`listeners` and their security settings are read only at startup",
         matches: |d| asks(d, "DescribeConfigs") && d.path.ends_with("read_only") && d.other == "true",
     },
     Meant {

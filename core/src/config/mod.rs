@@ -2,6 +2,7 @@
 //!
 //! A new key needs one row in [`keys`]. Code that reads the broker's latest settings at each use follows changes at run time.
 
+mod canonical;
 mod effects;
 pub mod kafka;
 pub mod keys;
@@ -15,6 +16,7 @@ mod unknown;
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
+pub use canonical::canonical_topic_value;
 pub use keys::{HONOURED, OTTLA_BROKER, OTTLA_TOPIC, TOPIC_NOT_HONOURED};
 pub use properties::{decode_text, parse_properties, print_property};
 pub use running::{changes_at_run_time, check_running};
@@ -146,6 +148,9 @@ impl Setting {
 /// The setting by which Kafka's nodes found each other once. Here it only tells that a node is one of several.
 pub const ZOOKEEPER: &str = "zookeeper.connect";
 
+/// A node reports its version under this name, but only to a DescribeConfigs request that asks for it.
+pub const RELEASE: &str = "ottla.release";
+
 /// The setting that names a Java class: only Kafka's own has its effect here.
 const REPLICA_SELECTOR: &str = "replica.selector.class";
 
@@ -216,16 +221,13 @@ pub fn check_together(configs: &BTreeMap<String, String>) -> Result<(), ConfigEr
 /// # Errors
 /// There is no such setting, or it cannot have that value.
 pub fn check_topic(name: &str, value: &str) -> Result<(), ConfigError> {
+    let value = &canonical_topic_value(name, value);
     known_topic_setting(name)?.check(value)?;
     let is_on = value.trim().eq_ignore_ascii_case("true");
     let why = match name {
         // The records would fill the local disk. Kafka without tiered storage refuses with these words.
         "remote.storage.enable" if is_on => {
             "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
-        }
-        "preallocate" if is_on => "segments are not preallocated: remove this setting",
-        "compression.lz4.level" if value.trim().parse() != Ok(9) => {
-            "only the default LZ4 level is supported: remove this setting, or use zstd"
         }
         _ => return Ok(()),
     };

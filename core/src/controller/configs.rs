@@ -229,6 +229,11 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
         return refuse(ErrorCode::InvalidRequest, "Default topic resources are not allowed.");
     }
     TopicName::new(topic).or_else(|why| refuse(ErrorCode::InvalidTopicException, why))?;
+    let canonical = |(name, value): (String, Option<String>)| {
+        let value = value.map(|value| config::canonical_topic_value(&name, &value));
+        (name, value)
+    };
+    let values: Values = values.into_iter().map(canonical).collect();
     for (name, value) in &values {
         // Only new values are checked: an earlier release may have taken others, and deleting an unknown setting changes nothing.
         let now = image.topic(topic).and_then(|topic| topic.configs.get(name));

@@ -121,6 +121,16 @@ impl TopicImage {
     }
 }
 
+/// Only reported to clients: no decision depends on it, so it does not make two images differ.
+#[derive(Clone, Debug, Default)]
+struct LastLeaders(BTreeMap<(Uuid, PartitionIndex), NodeId>);
+
+impl PartialEq for LastLeaders {
+    fn eq(&self, _: &LastLeaders) -> bool {
+        true
+    }
+}
+
 /// Topics, brokers and counters. A copy shares the topics with what it was copied from.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Image {
@@ -133,6 +143,8 @@ pub struct Image {
     min_in_sync: i32,
     cluster_id: Option<ClusterId>,
     founder: Option<Uuid>,
+    /// The last leader of each partition that has none. Snapshots do not hold it.
+    last_leaders: LastLeaders,
     /// The levels of features that were changed, each with the number of its change.
     features: BTreeMap<String, (i16, i64)>,
     /// The settings of all else than topics, by Kafka's number for what it is and by its name.
@@ -303,6 +315,7 @@ impl Image {
         let name = topic.name.to_string();
         let of_brokers = self.configs.range((BROKER, String::new())..(BROKER + 1, String::new()));
         Image {
+            last_leaders: LastLeaders::default(),
             names: [(topic.id, name.clone())].into(),
             topics: [(name, Arc::new(topic.clone()))].into(),
             brokers: self.brokers.clone(),
@@ -360,10 +373,14 @@ impl Image {
                 });
                 self.partition_count += 1;
             }
-            Record::PartitionChange(r) => self.change_partition(r),
+            Record::PartitionChange(r) => {
+                self.note_last_leader(r);
+                self.change_partition(r);
+            }
             Record::RemoveTopic(r) => {
                 let name = self.names.remove(&uuid(&r.id)).expect("META-1: a topic is removed once");
                 let topic = self.topics.remove(&name).expect("META-1: names and topics agree");
+                self.last_leaders.0.retain(|(id, _), _| *id != topic.id);
                 self.partition_count -= topic.partitions.len();
             }
             Record::TopicConfig(r) => {
@@ -473,6 +490,21 @@ impl Image {
         }
         partition.partition_epoch.0 += 1;
         partition.check();
+    }
+
+    fn note_last_leader(&mut self, change: &records::PartitionChange) {
+        let key @ (topic, index) = (uuid(&change.topic_id), PartitionIndex(change.index));
+        match (change.leader, self.partition(topic, index).and_then(|partition| partition.leader)) {
+            (Some(0..), _) => drop(self.last_leaders.0.remove(&key)),
+            (Some(_), Some(last)) => drop(self.last_leaders.0.insert(key, last)),
+            _ => {}
+        }
+    }
+
+    /// The last leader of a partition that has none. After a snapshot was loaded, an eligible replica stands in for it.
+    pub fn last_leader(&self, topic: Uuid, index: PartitionIndex) -> Option<NodeId> {
+        let partition = self.partition(topic, index).filter(|partition| partition.leader.is_none())?;
+        self.last_leaders.0.get(&(topic, index)).copied().or(partition.eligible.first().copied().map(NodeId))
     }
 
     /// The records that make this image of an empty one.

@@ -95,7 +95,12 @@ fn create_topic(
             format!("Topic '{name}' collides with existing topic: {other}"),
         );
     }
-    for (key, value) in &new.configs {
+    // Of several values for one key, the last counts.
+    let canonical = |(name, value): &(String, Option<String>)| {
+        (name.clone(), value.as_ref().map(|value| config::canonical_topic_value(name, value)))
+    };
+    let configs: BTreeMap<String, Option<String>> = new.configs.iter().map(canonical).collect();
+    for (key, value) in &configs {
         let Some(value) = value else {
             return refuse(
                 ErrorCode::InvalidConfig,
@@ -104,7 +109,7 @@ fn create_topic(
         };
         config::check_topic(key, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
     }
-    let given = new.configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
+    let given = configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
     let given: BTreeMap<String, String> = given.collect();
     config::check_together(&given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
     let replicas = if new.assignments.is_empty() {
@@ -116,12 +121,8 @@ fn create_topic(
     // Without it, retention would remove offsets and transactions that are still needed.
     let policy = (is_internal(&new.name) && !given.contains_key(POLICY))
         .then(|| (POLICY.to_owned(), Some("compact".to_owned())));
-    records.extend(new.configs.iter().chain(&policy).map(|(name, value)| {
-        Record::TopicConfig(records::TopicConfig {
-            topic_id: id.0.to_vec(),
-            name: name.clone(),
-            value: value.clone(),
-        })
+    records.extend(configs.into_iter().chain(policy).map(|(name, value)| {
+        Record::TopicConfig(records::TopicConfig { topic_id: id.0.to_vec(), name, value })
     }));
     for (index, nodes) in replicas.into_iter().enumerate() {
         records.push(partition(image, id, &given, PartitionIndex(index as i32), nodes)?);

@@ -168,10 +168,12 @@ impl ClassicGroup {
         }
     }
 
-    /// Begins a rebalance of a group that was just made of one of the other protocol.
+    /// Stores a group that was just converted from the consumer protocol, and rebalances it unless it is stable.
     pub(super) fn begin_again(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
         out.decision.records.push(self.record());
-        self.rebalance(config, now, out);
+        if self.state != State::Stable {
+            self.rebalance(config, now, out);
+        }
     }
 
     /// Returns the group's state.

@@ -18,8 +18,14 @@ use crate::{
 };
 
 impl GroupCoordinator {
-    pub(super) fn is_full(&self) -> bool {
+    /// Whether this coordinator has its share of `ottla.groups.max`.
+    pub fn is_full(&self) -> bool {
         self.config.groups_max <= self.groups.len()
+    }
+
+    /// Changes the default of `group.consumer.assignment.interval.ms`, also for existing groups.
+    pub fn set_assignment_interval(&mut self, ms: i64) {
+        self.config.consumer.assignment_interval_ms = ms;
     }
 
     pub(super) fn join(&mut self, now: Now, ticket: Ticket, name: String, join: Join, out: &mut Out<'_>) {
@@ -50,7 +56,7 @@ impl GroupCoordinator {
                 let before = self.before(&name);
                 let joined = self.with_consumers(&name, now, out, |group| group.join(&join, &join.image));
                 let joined = joined.unwrap_or(Err(ErrorCode::UnknownMemberId));
-                let joined = joined.unwrap_or_else(refused);
+                let joined = joined.unwrap_or_else(|code| Joined::refused(code, ""));
                 out.reply(ticket, joined);
                 if let Some(before) = before {
                     self.downgrade(now, &name, before, out);

@@ -105,7 +105,17 @@ impl GroupCoordinator {
         }
         let none = std::sync::Arc::default();
         let image = live.image.as_ref().unwrap_or(&none);
-        let made = StoredGroup { generation: before.epoch, since: now.wall, ..as_classic(stored, image) };
+        // A static member may have replaced the last consumer without changing any assignment. Then no rebalance is needed.
+        let has_target = |id: &String| {
+            stored.current(id).epoch == before.epoch
+                && stored.current(id).state == stored::MemberState::Stable
+        };
+        let is_settled = stored.epoch == before.epoch
+            && stored.target_epoch == before.epoch
+            && stored.members.keys().all(has_target);
+        let leader = stored.members.keys().next().filter(|_| is_settled).cloned();
+        let made =
+            StoredGroup { leader, generation: before.epoch, since: now.wall, ..as_classic(stored, image) };
         let mut group = Box::new(ClassicGroup::restore(name, &made, now));
         for (id, member) in &stored.members {
             let protocols = member.classic.iter().flat_map(|classic| classic.protocols.clone());

@@ -109,6 +109,20 @@ impl<E: Env> ConfigApis<'_, E> {
             }
             well_formed.clone()?;
             let decided = decide(image, subject(*kind, name, &settings.config)?, configs)?;
+            for record in &decided {
+                // A broker's default for groups has the bounds of a group's own value.
+                if let Record::Config(change) = record
+                    && let ("group.consumer.assignment.interval.ms", Some(value)) =
+                        (&*change.name, &change.value)
+                {
+                    let checked = ottla_core::config::check_group(
+                        &settings.config,
+                        "consumer.assignment.interval.ms",
+                        value,
+                    );
+                    checked.or_else(|e| refuse(ErrorCode::InvalidRequest, format!("group.{}", e.why)))?;
+                }
+            }
             if !validate_only {
                 let set = decided.iter().filter_map(|record| match record {
                     Record::TopicConfig(config) if config.value.is_some() => Some(config.name.as_str()),

@@ -344,6 +344,16 @@ impl<E: Env> ConfigApis<'_, E> {
             _ => self.entries(resource)?.iter().map(|entry| describe(entry, with_synonyms)).collect(),
         };
         if let Some(wanted) = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty()) {
+            if resource.resource_type == BROKER {
+                let (name, value) = (config::RELEASE.into(), Some(env!("CARGO_PKG_VERSION").into()));
+                configs.push(DescribeConfigsResourceResult {
+                    name,
+                    value,
+                    read_only: true,
+                    config_source: Source::Default as i8,
+                    ..Default::default()
+                });
+            }
             configs.retain(|config| wanted.contains(&config.name));
         }
         Ok(configs)

@@ -132,7 +132,10 @@ impl<E: Env> GroupApis<'_, E> {
             error_message: message(why),
             ..Default::default()
         };
+        // Creating the topic would finalize an upgrade, and tools that only read ask too. InitProducerId does both.
+        let has_no_transactions = key_type == TRANSACTION && !self.quorum.image().is_finalized();
         let (topic, made) = match key_type {
+            TRANSACTION if has_no_transactions => (TRANSACTIONS_TOPIC, Ok(())),
             GROUP => (OFFSETS_TOPIC, self.groups.ensure_topic().await),
             TRANSACTION => (TRANSACTIONS_TOPIC, self.transactions.ensure_topic().await),
             SHARE if 6 <= version => {
@@ -149,6 +152,9 @@ impl<E: Env> GroupApis<'_, E> {
         let image = self.quorum.image();
         let partitions = image.topic(topic).map_or(&[][..], |topic| &topic.partitions);
         let leader = match partitions.len() {
+            0 if has_no_transactions => {
+                image.brokers().find(|broker| broker.is_active()).map(|broker| broker.node)
+            }
             0 => None,
             count => partitions[partition_of(key, count as i32) as usize].leader,
         };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_core::types::{PartitionIndex, Uuid};
 use ottla_core::{
     controller::{PartitionImage, TopicImage},
     env::Env,
@@ -81,7 +82,7 @@ impl<E: Env> MetadataApis<'_, E> {
                 .enumerate()
                 .skip(first)
                 .take(room)
-                .map(|(at, p)| partition(&view, at, p))
+                .map(|(at, p)| partition(&view, topic.id, at, p))
                 .collect();
             room -= partitions.len();
             let reached = first + partitions.len();
@@ -110,17 +111,20 @@ fn failed(code: ErrorCode, name: &Str) -> Topic {
     Topic { error_code: code.code(), name: Some(name.clone()), ..Default::default() }
 }
 
-fn partition(view: &View<'_>, index: usize, p: &PartitionImage) -> Partition {
+fn partition(view: &View<'_>, topic: Uuid, index: usize, p: &PartitionImage) -> Partition {
     let told = view.partition(index, p);
     Partition {
-        error_code: told.error_code,
+        // Unlike Metadata, this API has no error for a missing leader.
+        error_code: ErrorCode::None.code(),
         partition_index: told.partition_index,
         leader_id: told.leader_id,
         leader_epoch: told.leader_epoch,
         replica_nodes: told.replica_nodes,
         isr_nodes: told.isr_nodes,
         eligible_leader_replicas: Some(p.eligible.clone()),
-        last_known_elr: Some(Vec::new()),
+        last_known_elr: Some(
+            view.image.last_leader(topic, PartitionIndex(index as i32)).iter().map(|node| node.0).collect(),
+        ),
         offline_replicas: told.offline_replicas,
     }
 }

@@ -808,8 +808,9 @@ impl<E: Env> Inner<E> {
     ) -> Result<Appended, ErrorCode> {
         let log = self.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
         let log_start = log.log_start();
-        let append_time = if log.config().log_append_time { now.0 } else { -1 };
-        let view = BatchView::new(&batch).expect("it was checked");
+        let view = BatchView::new(&batch).expect("the batch was checked");
+        // The batch was stamped when it was checked, which may be a moment before `now`.
+        let append_time = if log.config().log_append_time { view.max_timestamp() } else { -1 };
         match log.producers().judge(&view) {
             Verdict::Refuse(code) => Err(code),
             Verdict::Append if !self.verified.may_append(&view, log.producers(), guard) => {
