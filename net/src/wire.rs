@@ -334,6 +334,8 @@ impl Reader {
 pub struct Writer<'a> {
     out: &'a mut BytesMut,
     flexible: bool,
+    /// Within [`Writer::checked`], the length of the last string that was too long, or 0.
+    oversized: Option<usize>,
 }
 
 macro_rules! puts {
@@ -348,7 +350,17 @@ macro_rules! puts {
 impl<'a> Writer<'a> {
     /// Appends to `out`.
     pub fn new(out: &'a mut BytesMut, flexible: bool) -> Self {
-        Self { out, flexible }
+        Self { out, flexible, oversized: None }
+    }
+
+    /// Runs `write`, in which a string that is too long is an error instead of a panic.
+    ///
+    /// # Errors
+    /// The length of such a string. What was written must be discarded.
+    pub fn checked(&mut self, write: impl FnOnce(&mut Self)) -> Result<(), usize> {
+        self.oversized = Some(0);
+        write(self);
+        self.oversized.take().filter(|length| 0 < *length).map_or(Ok(()), Err)
     }
 
     /// Says whether what follows is flexible.
@@ -391,10 +403,10 @@ impl<'a> Writer<'a> {
     /// # Panics
     /// The string is longer than Kafka's format can say (32,767 bytes).
     pub fn nullable_string(&mut self, value: Option<&str>) {
-        assert!(
-            value.map_or(0, str::len) <= STRING_LENGTH_MAX_BYTES,
-            "a string of the wire has at most 32,767 bytes"
-        );
+        if let Some(length) = value.map(str::len).filter(|length| STRING_LENGTH_MAX_BYTES < *length) {
+            *self.oversized.as_mut().expect("a string of the wire has at most 32,767 bytes") = length;
+            return;
+        }
         self.length(value.map(str::len), true);
         self.out.put_slice(value.unwrap_or_default().as_bytes());
     }

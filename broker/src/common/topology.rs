@@ -113,6 +113,7 @@ fn parse_listeners(config: &BrokerConfig, setting: &str) -> Result<Vec<(String, 
         let (name, address) = item.split_once("://").ok_or_else(form)?;
         let (host, port) = address.rsplit_once(':').ok_or_else(form)?;
         check_protocol(config, setting, item, name)?;
+        check_host(setting, item, host)?;
         let port: u16 = port.parse().map_err(|_| form())?;
         Ok((name.to_owned(), host.trim_matches(['[', ']']).to_owned(), port))
     };
@@ -138,6 +139,7 @@ fn parse_voters(config: &BrokerConfig) -> Result<VoterSet, StartError> {
         let (id, address) = item.split_once('@').ok_or_else(wrong)?;
         let id: i32 = id.parse().ok().filter(|id| 0 <= *id).ok_or_else(wrong)?;
         let (host, port) = host_and_port(address).ok_or_else(wrong)?;
+        check_host("controller.quorum.voters", &item, &host)?;
         if voters.get(NodeId(id)).is_some() {
             return refused(format!("controller.quorum.voters: node {id} is named twice"));
         }
@@ -154,6 +156,13 @@ fn parse_bootstrap(config: &BrokerConfig) -> Result<Vec<String>, StartError> {
             "controller.quorum.bootstrap.servers: '{voter}' is not of the form host:port{}",
             if voter.contains('@') { ": ids belong to controller.quorum.voters" } else { "" }
         ));
+    }
+    for server in &servers {
+        check_host(
+            "controller.quorum.bootstrap.servers",
+            server,
+            server.rsplit_once(':').map_or(server, |(host, _)| host),
+        )?;
     }
     match servers.iter().find(|server| host_and_port(server).is_none()) {
         None => Ok(servers),
@@ -455,6 +464,16 @@ impl Topology {
         }
         mistakes.end().map(|()| endpoints)
     }
+}
+
+/// Refuses a host with a character that no name or address has.
+fn check_host(setting: &str, item: &str, host: &str) -> Result<(), StartError> {
+    let advice = match host.chars().find(|c| !c.is_ascii_alphanumeric() && !"-._:%[]".contains(*c)) {
+        None => return Ok(()),
+        Some(' ' | ';' | '\t') => "separate several addresses with commas",
+        Some(_) => "write a host name or an IP address",
+    };
+    refused(format!("{setting}: '{item}' has no valid host: {advice}"))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 
 mod canonical;
 mod effects;
+mod file;
 pub mod kafka;
 pub mod keys;
 mod properties;
@@ -17,6 +18,7 @@ mod unknown;
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 pub use canonical::canonical_topic_value;
+pub use file::{ConfigFile, FILE_MAX_BYTES};
 pub use keys::{HONOURED, OTTLA_BROKER, OTTLA_TOPIC, TOPIC_NOT_HONOURED};
 pub use properties::{decode_text, parse_properties, print_property};
 pub use running::{changes_at_run_time, check_running};

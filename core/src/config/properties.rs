@@ -29,6 +29,11 @@ pub fn decode_text(bytes: &[u8]) -> String {
 /// # Errors
 /// The number of the line that has `\u` without four hexadecimal digits behind it.
 pub fn parse_properties(text: &str) -> Result<Vec<(String, String)>, usize> {
+    Ok(parse_numbered(text)?.into_iter().map(|(_, name, value)| (name, value)).collect())
+}
+
+/// The same, each with the number of its first line.
+pub(super) fn parse_numbered(text: &str) -> Result<Vec<(usize, String, String)>, usize> {
     // A line ends with LF, CR or both.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut lines = text.split('\n').map(|line| line.trim_start_matches(BLANK)).zip(1usize..);
@@ -48,7 +53,7 @@ pub fn parse_properties(text: &str) -> Result<Vec<(String, String)>, usize> {
         }
         if !line.is_empty() {
             let (name, value) = split(&line);
-            found.push((unescape(name).ok_or(number)?, unescape(value).ok_or(number)?));
+            found.push((number, unescape(name).ok_or(number)?, unescape(value).ok_or(number)?));
         }
     }
     Ok(found)

@@ -222,7 +222,7 @@ fn is_refused(name: &str, value: &str) -> bool {
 }
 
 /// Whether a broker's setting keeps strangers out. Programs that are clients have variables for `ssl.*` and `sasl.*`, too.
-fn protects_listeners(name: &str, value: &str) -> bool {
+pub(super) fn protects_listeners(name: &str, value: &str) -> bool {
     let is_protocol = matches!(
         name,
         "listener.security.protocol.map"

@@ -95,7 +95,11 @@ fn nearest(name: &str) -> Option<&'static str> {
     let most = ((name.len() + 1) / 4).min(3);
     let all = kafka::BROKER.iter().chain(OTTLA_BROKER).map(|s| s.name);
     let all = all.chain(["super.users", "allow.everyone.if.no.acl.found"]);
-    all.map(|n| (distance(n, name), n)).min().filter(|(d, _)| *d <= most).map(|(_, n)| n)
+    all.filter(|n| n.len().abs_diff(name.len()) <= most)
+        .map(|n| (distance(n, name), n))
+        .min()
+        .filter(|(d, _)| *d <= most)
+        .map(|(_, n)| n)
 }
 
 /// How many letters must change (Levenshtein).

@@ -177,6 +177,19 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
         }
         ErrorCode::MessageTooLarge => "the batch is larger than the topic's max.message.bytes",
         ErrorCode::InvalidTransactionTimeout => "the timeout exceeds the brokers' transaction.max.timeout.ms",
+        ErrorCode::GroupMaxSizeReached => {
+            "the group has reached group.max.size, or its coordinator its share of ottla.groups.max: see the broker's log"
+        }
+        ErrorCode::PolicyViolation => {
+            "a policy or limit of the broker refuses this, such as ottla.groups.max or the limit on transactional ids: see its log"
+        }
+        ErrorCode::OffsetMetadataTooLarge => {
+            "the offset's metadata exceeds the brokers' offset.metadata.max.bytes"
+        }
+        ErrorCode::RecordListTooLarge => "the batch is larger than the topic's segment.bytes",
+        ErrorCode::InvalidTimestamp => {
+            "a timestamp is beyond the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms"
+        }
         ErrorCode::NonEmptyGroup => "the group has members: stop its consumers first",
         ErrorCode::GroupIdNotFound => "there is no such group",
         ErrorCode::CoordinatorLoadInProgress => {

@@ -1,5 +1,6 @@
 //! `ottla serve`: settings from flags, environment and file; then a broker until it is told to stop.
 
+use std::io::Read as _;
 use std::{
     backtrace::{Backtrace, BacktraceStatus},
     cell::Cell,
@@ -14,6 +15,7 @@ use std::{
 
 use clap::Args;
 use ottla_broker::{StartError, real};
+use ottla_core::config::{ConfigFile, FILE_MAX_BYTES};
 use ottla_core::{
     config::{BrokerConfig, Read},
     env::{Env, net::is_loopback, until},
@@ -72,19 +74,34 @@ impl SettingsArguments {
 
     /// Collects the settings, with warnings about the file's. Every mistake in them has a sentence of its own.
     pub(super) fn read(&self) -> Result<Read, Vec<String>> {
-        settings(self)
+        settings(self, false)
     }
 }
 
-fn settings(arguments: &SettingsArguments) -> Result<Read, Vec<String>> {
-    let read = |name| fs::read(name).map_err(|e| vec![format!("--config {name}: {e}")]);
+/// With `is_check`, a line that cannot do what it was meant to is a mistake. A start only warns, since it may have data already.
+fn settings(arguments: &SettingsArguments, is_check: bool) -> Result<Read, Vec<String>> {
+    let read = |name| {
+        let mut bytes = Vec::new();
+        let read = fs::File::open(name)
+            .and_then(|file| file.take(FILE_MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
+        read.map(|_| bytes).map_err(|e| vec![format!("--config {name}: {e}")])
+    };
     let name = arguments.config.as_deref().or(arguments.file.as_deref());
     let bytes = name.map(read).transpose()?;
     let file = name.zip(bytes.as_deref());
+    let prefix = format!("--config {}: ", name.unwrap_or_default());
+    let lines = ConfigFile::read(bytes.as_deref().unwrap_or_default())
+        .map_err(|why| vec![format!("{prefix}{why}")])?;
     let environment =
         env::vars_os().map(|(n, v)| (n.to_string_lossy().into_owned(), v.to_string_lossy().into_owned()));
     let Read { mut config, mut warnings, mut mistakes, origins } =
         BrokerConfig::read(file, environment, &arguments.settings);
+    let faults = lines.faults().into_iter().map(|fault| format!("{prefix}{fault}"));
+    if is_check {
+        mistakes.extend(faults)
+    } else {
+        warnings.extend(faults)
+    }
     warnings.extend(use_metadata_dir(&mut config));
     let host = uname().nodename().to_string_lossy().into_owned();
     // A name that nobody finds leads clients nowhere: then the first start asks for an address. Later starts do not depend on
@@ -99,12 +116,19 @@ fn settings(arguments: &SettingsArguments) -> Result<Read, Vec<String>> {
             ));
         }
     }
-    if mistakes.is_empty() {
+    if mistakes.is_empty() && (!is_check || real::check(&config).is_ok()) {
         return Ok(Read { config, warnings, mistakes, origins });
     }
     // The next start should not bring the next mistakes.
     let others = real::check(&config).err().map(|e| e.to_string()).unwrap_or_default();
     mistakes.extend(others.lines().map(str::to_owned));
+    for mistake in &mut mistakes {
+        let key = mistake.strip_prefix(&prefix).unwrap_or(mistake).split(':').next().unwrap_or_default();
+        let is_from_file = mistake.starts_with(&prefix) || origins.get(key).map(String::as_str) == name;
+        if let Some(line) = lines.line_of(key).filter(|_| is_from_file) {
+            *mistake += &format!(" (line {line} of {})", name.unwrap_or_default());
+        }
+    }
     mistakes.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
     Err(mistakes)
 }
@@ -150,7 +174,7 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         Output::Text => log.say(To::Error, format!("ottla: {why}\n")),
         Output::Json => tracing::error!("{why}"),
     };
-    let Read { config, warnings, origins, .. } = match arguments.settings.read() {
+    let Read { config, warnings, origins, .. } = match settings(&arguments.settings, arguments.check) {
         Ok(read) => read,
         Err(mistakes) => {
             mistakes.iter().for_each(|mistake| fail(mistake));

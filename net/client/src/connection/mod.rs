@@ -417,8 +417,17 @@ impl<E: Env> Connection<E> {
         };
         let flexible = is_flexible(key, version);
         let mut w = Writer::new(&mut state.out, false);
-        header.encode(&mut w, flexible);
-        request.encode(&mut w, version);
+        let encoded = w.checked(|w| {
+            header.encode(w, flexible);
+            request.encode(w, version);
+        });
+        if let Err(length) = encoded {
+            state.out.truncate(start);
+            let limit = ottla_base::limits::STRING_LENGTH_MAX_BYTES;
+            return Err(ClientError::Misuse(format!(
+                "a name or value of {length} bytes exceeds the protocol's limit of {limit} bytes"
+            )));
+        }
         let length = (state.out.len() - start - 4) as i32;
         state.out[start..start + 4].copy_from_slice(&length.to_be_bytes());
         if state.waiting.is_empty() && (answered || state.taken == state.given) {

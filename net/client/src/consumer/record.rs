@@ -133,12 +133,27 @@ pub(super) fn read_batch(
     }
     let codec = view.codec().ok_or(ClientError::Decode)?;
     let payload = bytes.slice(ottla_base::record::HEADER_BYTES..);
-    let plain = match compression::decompress(codec, &payload, DECOMPRESSED_SIZE_MAX_BYTES)
-        .map_err(|_| ClientError::Decode)?
-    {
-        std::borrow::Cow::Borrowed(_) => payload.clone(),
-        std::borrow::Cow::Owned(plain) => Bytes::from(plain),
+    let unreadable = |why: compression::DecompressError| {
+        let batch = format!("the batch at offset {} of {topic}-{partition}", view.base_offset());
+        match why {
+            compression::DecompressError::TooLarge => {
+                let limit = DECOMPRESSED_SIZE_MAX_BYTES >> 20;
+                let next = view.last_offset() + 1;
+                ClientError::Broker(
+                    ErrorCode::MessageTooLarge,
+                    format!(
+                        "{batch} decompresses to more than the limit of {limit} MiB; the next starts at {next}"
+                    ),
+                )
+            }
+            _ => ClientError::Decode,
+        }
     };
+    let plain =
+        match compression::decompress(codec, &payload, DECOMPRESSED_SIZE_MAX_BYTES).map_err(unreadable)? {
+            std::borrow::Cow::Borrowed(_) => payload.clone(),
+            std::borrow::Cow::Owned(plain) => Bytes::from(plain),
+        };
     let append_time = view.attributes() & batch::attributes::LOG_APPEND_TIME != 0;
     for record in batch::records(&plain).filter(|_| !view.is_control()) {
         let offset = view.base_offset().0 + record.offset_delta;
