@@ -12,6 +12,7 @@ add() {
 }
 is_given() { [[ $settings =~ [$'\n\r'][[:blank:]]*($1)[[:blank:]=:] ]]; }
 
+advertised=${KAFKA_ADVERTISED_LISTENERS:-}
 for variable in "${!KAFKA_@}"; do
   case $variable in
   # Options of the JVM, and what Kubernetes tells of a service named kafka.
@@ -33,7 +34,11 @@ is_given 'ottla\.http\.listener' || add ottla.http.listener 0.0.0.0:9644
 # Compose files for Kafka rely on the id that its image has by default.
 is_given 'cluster\.id' || add cluster.id "${CLUSTER_ID:-5L6g3nShT-eMCtK--X86sw}"
 if ! is_given listeners && [ -z "${OTTLA_LISTENERS:-}" ]; then
-  add listeners PLAINTEXT://:9092
+  # As in Kafka's image, each advertised port is listened on, at all addresses.
+  listeners=
+  IFS=, read -ra addresses <<<"${advertised:-PLAINTEXT://:9092}"
+  for address in "${addresses[@]}"; do listeners+=",${address%%://*}://:${address##*:}"; done
+  add listeners "${listeners#,}"
   is_given 'advertised\.listeners' || add advertised.listeners PLAINTEXT://localhost:9092
 fi
 

@@ -2,7 +2,7 @@
 """Makes a package of a built `ottla` in this directory: `package.py deb|image|wheel PROGRAM`.
 
 The deb holds the program, a service for systemd, man pages and completions; the wheel only the program.
-The image holds the program, and `bash`, `sleep` and the C library of the machine that made it."""
+The image holds the program, and `bash`, a few core utilities and the C library of the machine that made it."""
 
 from __future__ import annotations
 
@@ -43,19 +43,21 @@ set -e
 getent passwd ottla >/dev/null || adduser --system --group --home /var/lib/ottla --no-create-home ottla
 install -d -o ottla -g ottla -m 0750 /var/lib/ottla
 if [ -d /run/systemd/system ]; then
-  systemctl daemon-reload
-  systemctl --no-block try-restart ottla.service
+  systemctl --system daemon-reload
+  # A node that waits for its controllers must not hold up the upgrade. systemd goes on with the restart.
+  if [ -n "${2:-}" ]; then timeout 60 deb-systemd-invoke try-restart ottla.service || true; fi
 fi
 """,
     "prerm": """\
 #!/bin/sh
 set -e
-if [ "$1" = remove ] && [ -d /run/systemd/system ]; then systemctl disable --now ottla.service; fi
+if [ "$1" = remove ] && [ -d /run/systemd/system ]; then deb-systemd-invoke stop ottla.service; fi
 """,
     "postrm": """\
 #!/bin/sh
 set -e
-if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+if [ -d /run/systemd/system ]; then systemctl --system daemon-reload; fi
+if [ "$1" = remove ]; then rm -f /etc/systemd/system/multi-user.target.wants/ottla.service; fi
 if [ "$1" = purge ]; then echo "ottla: the records in /var/lib/ottla are still there; remove them yourself"; fi
 """,
 }
@@ -66,10 +68,11 @@ def said(program: Path, *arguments: str) -> bytes:
     return subprocess.run([program, *arguments], check=True, stdout=subprocess.PIPE).stdout
 
 
-def commands(program: Path) -> list[str]:
-    """The names of the program's commands."""
-    listed = said(program, "--help").decode().split("Commands:\n")[1].split("\n\n")[0]
-    return [name for name in re.findall(r"^  (\S+)", listed, re.MULTILINE) if name != "help"]
+def commands(program: Path, *above: str) -> list[tuple[str, ...]]:
+    """The program's commands at every depth, each as its words."""
+    listed = said(program, *above, "--help").decode().partition("Commands:\n")[2].split("\n\n")[0]
+    names = [name for name in re.findall(r"^  (\S+)", listed, re.MULTILINE) if name != "help"]
+    return [command for name in names for command in [(*above, name), *commands(program, *above, name)]]
 
 
 def version(program: Path) -> str:
@@ -90,20 +93,22 @@ def deb(program: Path, out: Path) -> Path:
     package = out / f"ottla_{version(program)}_{architecture}.deb"
     with tempfile.TemporaryDirectory() as name:
         root = Path(name)
-        root.chmod(0o755)
         put(root / "usr/bin/ottla", program.read_bytes(), 0o755)
         put(root / "usr/lib/systemd/system/ottla.service", said(program, "generate", "systemd"))
         put(root / "etc/ottla/server.properties", SETTINGS.encode())
         put(root / "usr/share/man/man1/ottla.1", said(program, "generate", "man"))
         for command in commands(program):
-            put(root / f"usr/share/man/man1/ottla-{command}.1", said(program, "generate", "man", command))
+            put(root / f"usr/share/man/man1/ottla-{'-'.join(command)}.1", said(program, "generate", "man", *command))
+        pages = [page for page in (MANUAL.parent / "docs").rglob("*") if page.suffix in (".md", ".png", ".svg")]
+        for page in [MANUAL, MANUAL.with_name("CHANGELOG.md"), *pages]:
+            put(root / "usr/share/doc/ottla" / page.relative_to(MANUAL.parent), page.read_bytes())
         places = {
             "bash": "usr/share/bash-completion/completions/ottla",
             "zsh": "usr/share/zsh/vendor-completions/_ottla",
             "fish": "usr/share/fish/vendor_completions.d/ottla.fish",
         }
         for shell, place in places.items():
-            put(root / place, said(program, "generate", "completions", shell))
+            put(root / place, said(program, "generate", "completions", shell, "--names"))
         put(root / "usr/share/doc/ottla/copyright", (HERE.parents[1] / "LICENSE").read_bytes())
         put(root / "DEBIAN/conffiles", b"/etc/ottla/server.properties\n")
         for script, text in SCRIPTS.items():
@@ -115,6 +120,8 @@ def deb(program: Path, out: Path) -> Path:
             " Every client and tool of Apache Kafka works with it unmodified.\n"
         )
         put(root / "DEBIAN/control", control.encode())
+        for directory in root.glob("**/"):
+            directory.chmod(0o755)
         subprocess.run(["dpkg-deb", "--build", "--root-owner-group", root, package], check=True, stdout=subprocess.DEVNULL)
     return package
 
@@ -178,8 +185,11 @@ def tar(files: dict[str, bytes | str], directories: dict[str, tuple[int, int]]) 
 
 
 def layer(program: Path) -> bytes:
-    """All files of the image. Testcontainers starts a node through `sh`, `sleep` and `bash`."""
-    programs = {"usr/bin/ottla": program, "bin/bash": Path("/bin/bash"), "bin/sleep": Path("/bin/sleep")}
+    """All files of the image. Testcontainers starts a node with scripts that it writes into the container."""
+    if tuple(map(int, platform.libc_ver()[1].split(".")[:2])) < (2, 34):
+        sys.exit("an image made with glibc before 2.34 could resolve no host names: make it on a newer system, such as Debian 12")
+    tools = ("bin/bash", "bin/chmod", "bin/sleep", "usr/bin/env")
+    programs = {"usr/bin/ottla": program} | {tool: Path("/", tool) for tool in tools}
     libraries = re.findall(r"\s(/\S+) \(0x", said(Path("ldd"), *map(str, programs.values())).decode())
     licenses = [Path("/usr/share/doc", name, "copyright") for name in ("bash", "coreutils", "libc6", "libgcc-s1", "libtinfo6")]
     copied = programs | {str(path)[1:]: path for path in [*map(Path, libraries), *filter(Path.exists, licenses)]}
@@ -188,12 +198,14 @@ def layer(program: Path) -> bytes:
         "bin/sh": "bash",
         "etc/kafka/docker/run": (HERE / "container.sh").read_bytes(),
         "etc/confluent/docker/run": "/etc/kafka/docker/run",
+        "etc/confluent/docker/launch": "/etc/kafka/docker/run",
         "etc/passwd": f"root:x:0:0::/:/bin/sh\nottla:x:{USER}:{USER}::/var/lib/kafka:/bin/sh\n".encode(),
         "etc/group": f"root:x:0:\nottla:x:{USER}:\n".encode(),
         "etc/nsswitch.conf": b"hosts: files dns\n",
         "usr/share/doc/ottla/copyright": (HERE.parents[1] / "LICENSE").read_bytes(),
     }
-    return tar(files, {"tmp": (0, 0o1777), "var/lib/kafka/data": (USER, 0o770), "mnt/shared/config": (0, 0o755)})
+    writable = dict.fromkeys(("var/lib/kafka/data", "opt/kafka"), (USER, 0o770))
+    return tar(files, writable | {"tmp": (0, 0o1777), "mnt/shared/config": (0, 0o755)})
 
 
 def image(program: Path, out: Path) -> Path:

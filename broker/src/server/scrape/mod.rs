@@ -57,7 +57,10 @@ impl<E: Env> Broker<E> {
         };
         self.tell_process(&usage, &before, &now, &mut text);
         self.tell_counts(&mut text);
-        self.tell_partitions(&mut text).await;
+        // Dashboards count brokers by these series.
+        if self.settings.latest().config.list("process.roles").iter().any(|role| role == "broker") {
+            self.tell_partitions(&mut text).await;
+        }
         self.tell_cluster(&mut text);
         self.tell_groups(&mut text).await;
         let text = Bytes::from(text);
@@ -336,8 +339,12 @@ impl<E: Env> Broker<E> {
                 "End offset of the metadata log on this node",
                 end.0,
             ),
-            Family::gauge("kafka_server_raftmetrics_current_state", "Role of this node in the quorum")
-                .with(&label("state", &self.quorum.role().to_lowercase()), 1),
+            Family::gauge("kafka_server_raftmetrics_current_state", "Role of this node in the quorum").with(
+                &["current_state", "state"]
+                    .map(|name| label(name, &self.quorum.role().to_lowercase()))
+                    .join(","),
+                1,
+            ),
         ] {
             family.write(out);
         }

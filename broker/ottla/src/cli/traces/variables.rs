@@ -27,12 +27,15 @@ impl Exporter {
         let otlp = |name| {
             get(&format!("EXPORTER_OTLP_TRACES_{name}")).or_else(|| get(&format!("EXPORTER_OTLP_{name}")))
         };
-        let is_chosen = get("TRACES_EXPORTER").map(|all| all.split(',').any(|one| one.trim() == "otlp"));
+        let is_chosen = get("TRACES_EXPORTER")
+            .map(|all| all.split(',').any(|one| one.trim().eq_ignore_ascii_case("otlp")));
         let is_disabled = get("SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         if is_disabled || !is_chosen.unwrap_or(otlp("ENDPOINT").is_some()) {
             return Ok(None);
         }
-        if let Some(other) = otlp("PROTOCOL").filter(|protocol| protocol != "http/protobuf") {
+        if let Some(other) =
+            otlp("PROTOCOL").filter(|protocol| !protocol.eq_ignore_ascii_case("http/protobuf"))
+        {
             return Err(format!(
                 "OTEL_EXPORTER_OTLP_PROTOCOL is {other}: use http/protobuf, usually with port 4318"
             ));
@@ -44,23 +47,30 @@ impl Exporter {
         let url = url.ok_or(
             "OTEL_EXPORTER_OTLP_ENDPOINT: use http://HOST:PORT; for TLS, run a collector on this host",
         )?;
-        let sampler = get("TRACES_SAMPLER").unwrap_or_else(|| "always_on".into());
+        // The specification asks for a warning and the default where a value is invalid.
+        let ignore = |name: &str, value: &str, expected: &str| {
+            tracing::warn!("OTEL_{name}={value} is ignored: expected {expected}")
+        };
+        let number = |name: &str, value: Option<String>, most: f64| {
+            let value = value?;
+            let number = value.trim().parse().ok().filter(|number| (0.0..=most).contains(number));
+            if number.is_none() {
+                ignore(name, &value, &format!("a number from 0 to {most}"));
+            }
+            number
+        };
+        let sampler = get("TRACES_SAMPLER").map_or("always_on".into(), |name| name.to_lowercase());
         // Kafka's requests name no parent.
         let ratio = match sampler.trim_start_matches("parentbased_") {
-            "always_on" => Some(1.0),
+            "always_on" => 1.0,
             "always_off" => return Ok(None),
-            "traceidratio" => get("TRACES_SAMPLER_ARG").map_or(Some(1.0), |ratio| ratio.parse().ok()),
+            "traceidratio" => number("TRACES_SAMPLER_ARG", get("TRACES_SAMPLER_ARG"), 1.0).unwrap_or(1.0),
             _ => {
-                return Err(format!(
-                    "OTEL_TRACES_SAMPLER is {sampler}: use always_on, always_off or traceidratio"
-                ));
+                ignore("TRACES_SAMPLER", &sampler, "always_on, always_off or traceidratio");
+                1.0
             }
         };
-        let time = |name: &str, ms: Option<String>, default| {
-            let ms = ms.map_or(Some(default), |ms| ms.parse::<u32>().ok().filter(|ms| 0 < *ms));
-            ms.map(|ms| Duration::from_millis(ms.into()))
-                .ok_or(format!("{name}: expected a positive number of milliseconds"))
-        };
+        let ms = |name, value, default| number(name, value, u32::MAX.into()).map_or(default, |ms| ms as u64);
         let mut resource = pairs(Some(format!("service.name=ottla,service.instance.id={node}")));
         resource.extend(pairs(get("RESOURCE_ATTRIBUTES")));
         resource.extend(get("SERVICE_NAME").map(|name| ("service.name".into(), name)));
@@ -69,11 +79,13 @@ impl Exporter {
             path: url.path_and_query().map_or_else(|| "/".into(), ToString::to_string),
             headers: pairs(otlp("HEADERS")),
             resource,
-            ratio: ratio
-                .filter(|ratio| (0.0..=1.0).contains(ratio))
-                .ok_or("OTEL_TRACES_SAMPLER_ARG: expected a ratio from 0 to 1")?,
-            delay: time("OTEL_BSP_SCHEDULE_DELAY", get("BSP_SCHEDULE_DELAY"), 5_000)?,
-            timeout: time("OTEL_EXPORTER_OTLP_TIMEOUT", otlp("TIMEOUT"), 10_000)?,
+            ratio,
+            delay: Duration::from_millis(ms("BSP_SCHEDULE_DELAY", get("BSP_SCHEDULE_DELAY"), 5_000).max(1)),
+            timeout: Duration::from_millis(match ms("EXPORTER_OTLP_TIMEOUT", otlp("TIMEOUT"), 10_000) {
+                // No limit.
+                0 => u32::MAX.into(),
+                ms => ms,
+            }),
         }))
     }
 }
@@ -106,6 +118,12 @@ mod tests {
             read("EXPORTER_OTLP_ENDPOINT=http://c/x/ EXPORTER_OTLP_HEADERS=a=b%20c=").unwrap().unwrap();
         assert_eq!([&found.address, &found.path, &found.headers["a"]], ["c:80", "/x/v1/traces", "b c="]);
         assert_eq!(read("EXPORTER_OTLP_TRACES_ENDPOINT=http://c:1").unwrap().unwrap().path, "/");
+        let lenient =
+            read("TRACES_EXPORTER=OTLP TRACES_SAMPLER=x BSP_SCHEDULE_DELAY=5s EXPORTER_OTLP_TIMEOUT=0")
+                .unwrap()
+                .unwrap();
+        assert_eq!((lenient.ratio, lenient.delay.as_secs()), (1.0, 5));
+        assert!(86_400 < lenient.timeout.as_secs());
         for off in [
             "SERVICE_NAME=a",
             "TRACES_EXPORTER=otlp SDK_DISABLED=true",
@@ -113,9 +131,7 @@ mod tests {
         ] {
             assert!(read(off).unwrap().is_none(), "{off}");
         }
-        for wrong in
-            ["EXPORTER_OTLP_PROTOCOL=grpc", "EXPORTER_OTLP_ENDPOINT=https://c", "BSP_SCHEDULE_DELAY=5s"]
-        {
+        for wrong in ["EXPORTER_OTLP_PROTOCOL=grpc", "EXPORTER_OTLP_ENDPOINT=https://c"] {
             assert!(
                 read(&format!("TRACES_EXPORTER=otlp {wrong}"))
                     .unwrap_err()
