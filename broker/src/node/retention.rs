@@ -11,7 +11,7 @@ use ottla_core::{
     },
     log::{
         checkpoint::RECOVERY_POINT_FILE,
-        retention_clock::{ClockStatus, Jump, Lag, Lags, RetentionClock},
+        retention_clock::{ClockStatus, Expiry, Jump, Lag, Lags, RetentionClock, RetentionTime},
     },
     types::{Mono, Timestamp},
 };
@@ -123,6 +123,33 @@ impl<E: Env> Broker<E> {
         self.quorum.image().brokers().any(|broker| broker.node != self.node && broker.is_active())
     }
 
+    /// Reads the clocks, and publishes the time by which tombstones, offsets and ids expire. Returns the clock's status, and the
+    /// time if it can be trusted; `None` while a new directory waits to hear of the other brokers' clocks.
+    fn observe_clock(
+        &self,
+        clock: &mut RetentionClock,
+        is_new: bool,
+    ) -> Option<(ClockStatus, Option<RetentionTime>)> {
+        let (wall, skew_ms) = (self.env.wall(), self.clock.skew_ms(&self.env));
+        match self.clock.doubted_by_others() {
+            Some(ms) if is_new => clock.doubt(wall, ms),
+            None if is_new && self.has_others() => return None,
+            _ => {}
+        }
+        let status = clock.observe(self.env.now(), wall, skew_ms);
+        let time = match status {
+            // All nodes have lost power, say, and one of them has a wrong clock since then.
+            _ if skew_ms.is_none() && self.has_others() => None,
+            ClockStatus::Believed | ClockStatus::Jumped | ClockStatus::BehindPeers { .. } => {
+                Some(clock.time(wall))
+            }
+            ClockStatus::NotSet | ClockStatus::AheadOfPeers { .. } => None,
+        };
+        // An earlier time is withdrawn too: it may be from before there were peers to contradict it.
+        self.clock.set_expiry(time.map_or(Expiry::by(Timestamp(0)), RetentionTime::expiry));
+        Some((status, time))
+    }
+
     /// Removes what is old, again and again for as long as the node lives.
     pub(crate) async fn run_retention(self: Arc<Self>, mut kept: KeptClock, interval: Duration) {
         let mut belief = ClockStatus::Believed;
@@ -131,62 +158,40 @@ impl<E: Env> Broker<E> {
         self.clock.set_doubted(kept.clock.doubted_ms(self.env.wall()));
         let producers_interval = self.settings.latest().intervals.producer_expiry;
         let tick = WATCH_INTERVAL.min(interval).min(producers_interval);
-        let (mut retained_at, mut expired_at, mut has_retained) = (self.env.now(), self.env.now(), true);
+        let mut producers_expired_at = self.env.now();
         loop {
             let steady = kept.clock.steady();
             let is_old = |written: Timestamp| WRITE_INTERVAL_MS <= steady.0.saturating_sub(written.0).abs();
-            if !is_new && std::mem::take(&mut has_retained) && kept.written.is_none_or(is_old) {
+            if !is_new && kept.written.is_none_or(is_old) {
                 kept.write(&self.disk).await;
             }
-            self.env.next_tick(tick).await;
-            kept.watch(&self.env, &self.disk, self.clock.skew_ms(&self.env)).await;
-            let clock = &mut kept.clock;
-            if is_new {
-                match self.clock.doubted_by_others() {
-                    Some(ms) => clock.doubt(self.env.wall(), ms),
-                    None if self.has_others() => continue,
-                    None => {}
+            let began = self.env.now();
+            let is_due = |last: Mono, interval: Duration| interval <= self.env.now().since(last) + tick / 2;
+            while !(is_due(began, interval)
+                || self.replicas.room().is_full() && is_due(began, FULL_DISK_INTERVAL))
+            {
+                self.env.next_tick(tick).await;
+                kept.watch(&self.env, &self.disk, self.clock.skew_ms(&self.env)).await;
+                // Between two runs a copy observes, so that a clock that is wrong for a moment leaves no trace.
+                if let Some((_, Some(time))) = self.observe_clock(&mut kept.clock.clone(), is_new)
+                    && is_due(producers_expired_at, producers_interval)
+                    && self.quorum.is_recent()
+                {
+                    producers_expired_at = self.env.now();
+                    let expiration_ms = self.settings.latest().producer_expiration_ms;
+                    self.replicas
+                        .all()
+                        .iter()
+                        .for_each(|partition| partition.expire_producers(time, expiration_ms));
                 }
-                is_new = false;
             }
-            let wall = self.env.wall();
-            let skew_ms = self.clock.skew_ms(&self.env);
-            let observed = clock.observe(self.env.now(), wall, skew_ms);
-            self.clock.set_doubted(clock.doubted_ms(wall));
+            let Some((observed, time)) = self.observe_clock(&mut kept.clock, is_new) else { continue };
+            is_new = false;
+            self.clock.set_doubted(kept.clock.doubted_ms(self.env.wall()));
             let before = std::mem::replace(&mut belief, observed);
             if std::mem::discriminant(&before) != std::mem::discriminant(&belief) {
-                log_belief(belief, wall, clock.steady());
+                log_belief(belief, self.env.wall(), kept.clock.steady());
             }
-            let time = match belief {
-                // All nodes have lost power, say, and one of them has a wrong clock since then.
-                _ if skew_ms.is_none() && self.has_others() => None,
-                ClockStatus::Believed | ClockStatus::Jumped | ClockStatus::BehindPeers { .. } => {
-                    Some(clock.time(wall))
-                }
-                ClockStatus::NotSet | ClockStatus::AheadOfPeers { .. } => None,
-            };
-            if let Some(time) = time {
-                self.clock.set_expiry(time.expiry());
-            }
-            let now = self.env.now();
-            let is_due = |last: Mono, interval: Duration| interval <= now.since(last) + tick / 2;
-            if let Some(time) =
-                time.filter(|_| is_due(expired_at, producers_interval) && self.quorum.is_recent())
-            {
-                expired_at = now;
-                let expiration_ms = self.settings.latest().producer_expiration_ms;
-                self.replicas
-                    .all()
-                    .iter()
-                    .for_each(|partition| partition.expire_producers(time, expiration_ms));
-            }
-            if !is_due(
-                retained_at,
-                if self.replicas.room().is_full() { interval.min(FULL_DISK_INTERVAL) } else { interval },
-            ) {
-                continue;
-            }
-            (retained_at, has_retained) = (now, true);
             // A quorum whose disks are full may need the room to elect a controller.
             if self.quorum.is_recent() || self.replicas.room().is_full() {
                 self.replicas.retain(time).await;

@@ -9,7 +9,7 @@
 
 use std::io;
 
-use super::{Log, lookup::Slice, segment};
+use super::{Log, contents::Found, lookup::Slice, segment};
 use crate::{
     env::{Disk, File},
     limits::ANSWER_SIZE_MAX_BYTES,
@@ -27,19 +27,6 @@ const SHORT_BYTES: usize = 1024;
 const LONG_BATCH_BYTES: usize = WINDOW_BYTES / 4;
 /// The range size from which the range is prefetched, so that headers are not read from the device one by one.
 const PREFETCH_MIN_BYTES: u64 = 64 * 1024;
-
-/// What a batch's header says.
-#[derive(Clone, Copy)]
-pub(super) struct Found {
-    pub(super) position: u64,
-    pub(super) size: u64,
-    pub(super) base_offset: Offset,
-    pub(super) last_offset: Offset,
-    pub(super) is_empty: bool,
-    pub(super) is_control: bool,
-    /// Some of its offsets have no record.
-    pub(super) is_sparse: bool,
-}
 
 /// Reads headers one after the other.
 struct Headers<'a, F> {

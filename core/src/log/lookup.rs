@@ -5,8 +5,8 @@ use std::{io, sync::atomic::Ordering};
 use super::{
     Log,
     aborted::Aborted,
+    contents::Contents,
     segment::{Placed, Segment},
-    sparse::Contents,
 };
 use crate::{
     env::{Disk, File},

@@ -14,6 +14,7 @@
 pub mod aborted;
 pub mod checkpoint;
 pub mod compaction;
+mod contents;
 pub mod contiguity;
 pub mod index;
 pub mod leader_epochs;

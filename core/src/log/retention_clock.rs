@@ -18,7 +18,7 @@
 //! | jumped ahead by more than an hour | the rule above applies, even if other brokers agree |
 //! | more than an hour behind the other brokers | their time is used to expire group offsets and validate producer timestamps |
 //! | set late, as on machines without a battery | records, offsets and transactional ids from before it was set age by elapsed time |
-//! | was right while most others stepped back | their timestamps are corrected if this broker saw the step (it checks every 10 s) |
+//! | was right while most others stepped back | their timestamps are corrected if this broker saw the step (it checks every second) |
 //! | was ahead for a while | records beyond `message.timestamp.after.max.ms` age by elapsed time and do not block the deletion of later records |
 
 use crate::types::{Mono, Timestamp};

@@ -6,38 +6,10 @@
 use std::{io, ops::Range};
 
 use super::{
-    contiguity::Found,
+    contents::{Contents, RUNS_MAX},
     lookup::{Candidate, LookupError, Slice},
 };
 use crate::{env::Disk, limits::DECOMPRESSED_SIZE_MAX_BYTES, types::Offset};
-
-/// A consumer's range ends after this many runs of empty batches, because each costs a read of its own.
-const RUNS_MAX: usize = 256;
-
-/// A summary of the whole batches in a range.
-#[derive(Clone, Default)]
-pub(super) struct Contents {
-    first: Option<Found>,
-    last: Option<Found>,
-    /// A batch after the first has a producer's records.
-    has_later_records: bool,
-    /// The positions of runs of empty batches, each without its last batch.
-    runs: Vec<Range<u64>>,
-    omits_runs: bool,
-}
-
-impl Contents {
-    pub(super) fn add(&mut self, batch: Found) {
-        let Some(last) = self.last.replace(batch) else { return self.first = Some(batch) };
-        self.has_later_records |= !batch.is_empty && !batch.is_control;
-        if last.is_empty && batch.is_empty && self.runs.len() <= RUNS_MAX {
-            match self.runs.last_mut().filter(|run| run.end == last.position) {
-                Some(run) => run.end = batch.position,
-                None => self.runs.push(last.position..batch.position),
-            }
-        }
-    }
-}
 
 impl<D: Disk> Slice<D> {
     /// Whether more could be read after this range.
@@ -92,14 +64,20 @@ impl<D: Disk> Slice<D> {
         };
         let (next, end) = (last.last_offset + 1, self.at + self.len);
         // Corruption shortens a range, and is never passed over. A marker that fills a small fetch is returned, as by Kafka.
-        if !self.has_more() || end < last.position + last.size || first.is_control && end < self.until {
+        let has_more = self.is_followed || last.position + last.size < self.until;
+        let is_one_marker = first.is_control && self.len == first.size && end < self.until;
+        if !has_more || end < last.position + last.size || is_one_marker {
             return Ok(None);
         }
-        if first.is_empty || first.is_control {
+        let has_no_records = first.is_empty || first.is_control;
+        let is_corrupt = |at: u64, size: u64| self.part(at..at + size).verify_first_checksum().is_err();
+        let may_be_exhausted = has_no_records || first.is_sparse && first.base_offset < from;
+        if !may_be_exhausted || is_corrupt(first.position, first.size) || is_corrupt(last.position, last.size)
+        {
+            return Ok(None);
+        }
+        if has_no_records {
             return Ok(Some(next));
-        }
-        if !first.is_sparse || from <= first.base_offset || self.verify_first_checksum().is_err() {
-            return Ok(None);
         }
         let candidate =
             Candidate { batch: self.part(self.at..self.at + first.size), timestamp: i64::MIN, from, next };

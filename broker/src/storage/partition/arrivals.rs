@@ -1,11 +1,9 @@
 //! When records reached this replica. Lag in seconds goes by this, because producers choose timestamps as they like.
 
-use std::time::Duration;
-
 use ottla_core::types::{Mono, Offset};
 
 const SAMPLES_MAX: usize = 48;
-const RESOLUTION: Duration = Duration::from_secs(1);
+const RESOLUTION_NS: u64 = 1_000_000_000;
 
 /// The log end offset at some moments, from the opening of the log on. Older samples are further apart.
 #[derive(Default)]
@@ -17,7 +15,9 @@ impl Arrivals {
         while self.0.pop_if(|(known, _)| end < *known).is_some() {}
         match &mut self.0[..] {
             [.., (known, _)] if *known == end => {}
-            [_, .., (known, at)] if now.since(*at) < RESOLUTION => *known = end,
+            [_, .., (known, at)] if now.0 / RESOLUTION_NS == at.0 / RESOLUTION_NS => {
+                (*known, *at) = (end, now)
+            }
             _ => {
                 if self.0.len() == SAMPLES_MAX {
                     // Drop the sample whose records lose the smallest share of their age.
