@@ -18,7 +18,7 @@ pub(crate) fn read(mut lines: Lines<'_>, options: &Options, sink: &mut dyn Sink)
             continue;
         }
         let json: &RawValue = serde_json::from_str(text).map_err(|e| {
-            let advice = "Write one value per line, as `jq -c` does, or use --format lines or whole";
+            let advice = "Write one value per line, as `jq -c .` does, or `jq -c '.[]'` for an array; or use --format lines or whole";
             Error::at(
                 line,
                 format!("{} is not valid JSON at column {}. {advice}", shown(text.as_bytes()), e.column()),

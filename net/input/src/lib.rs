@@ -85,6 +85,11 @@ impl Options {
         self.key_field.iter().chain(&self.timestamp_field).chain(&self.number_fields).map(String::as_str)
     }
 
+    /// The fields that are given by name, not by a column's number.
+    fn column_names(&self) -> impl Iterator<Item = &str> {
+        self.named_fields().filter(|name| name.parse::<usize>().is_err())
+    }
+
     fn unless_null<'a>(&self, value: &'a [u8]) -> Option<&'a [u8]> {
         self.null.as_ref().is_none_or(|null| null.as_bytes() != value).then_some(value)
     }
@@ -185,6 +190,9 @@ pub fn read(source: &mut dyn Read, name: &str, options: &Options, sink: &mut dyn
         options.delimiter.as_ref().filter(|_| !matches!(format, Format::Csv | Format::Tsv))
     {
         lines = lines.ending_at(delimiter);
+    }
+    if options.format.is_none() && options.key_separator.is_some() && name.contains(".csv") {
+        sink.note("-k reads plain lines, so a header becomes a record: --key-field reads CSV".into());
     }
     match format {
         Format::Csv => table::read(lines, b',', options, sink),

@@ -67,7 +67,13 @@ pub(crate) fn read(mut lines: Lines<'_>, options: &Options, sink: &mut dyn Sink)
                     format!("{} has no '{separator}' (--key-separator){hint}", shown(text)),
                 ));
             }
-            (_, None) => (None, text),
+            (_, None) => {
+                if options.format.is_none() && !has_noted_key && splits_quoted_field(",", &[], text) {
+                    has_noted_key = true;
+                    sink.note(format!("line {line} ends inside quotes, and is a record of its own: --format csv keeps such a row whole"));
+                }
+                (None, text)
+            }
         };
         sink.record(Record { line, key, value: options.unless_null(value), ..Record::default() })?;
     }
@@ -77,9 +83,9 @@ pub(crate) fn read(mut lines: Lines<'_>, options: &Options, sink: &mut dyn Sink)
 /// Whether the key or the value has a field that opens a quote and never closes it.
 fn splits_quoted_field(separator: &str, key: &[u8], value: &[u8]) -> bool {
     let is_open = |part: &[u8]| {
-        let is_odd = memchr::memchr_iter(b'"', part).count() % 2 == 1;
+        let is_odd = || memchr::memchr_iter(b'"', part).count() % 2 == 1;
         let last = memchr::memrchr(b'"', part);
-        is_odd && last.is_some_and(|at| at == 0 || part[..at].ends_with(separator.as_bytes()))
+        last.is_some_and(|at| at == 0 || part[..at].ends_with(separator.as_bytes())) && is_odd()
     };
     matches!(separator, "," | ";") && (is_open(key) || is_open(value))
 }

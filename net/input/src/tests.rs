@@ -115,6 +115,13 @@ fn lines_and_json_give_the_same_records_however_they_are_saved() {
 }
 
 #[test]
+fn a_column_number_is_not_searched_for_in_the_rows() {
+    let found = load("id, name\n2, \"Doe, Jo\" \n3, Al\n", "", &keyed("2")).unwrap();
+    assert_eq!(found.records, ["Doe, Jo=2,\"Doe, Jo\"", "Al=3,Al"]);
+    assert!(found.notes.contains("--no-header"));
+}
+
+#[test]
 fn rows_become_json_with_the_types_that_are_named() {
     let options =
         Options { to_json: true, number_fields: vec!["n".into()], null: Some("NA".into()), ..keyed("zip") };
@@ -130,11 +137,13 @@ fn ambiguous_or_broken_input_names_its_remedy() {
         (b"1,2\n3,4\n", Options::default(), "--no-header"),
         (b"a,b\n1,\"open\n2,x\n", keyed("a"), "line 2: a quote is not closed"),
         (b"a,b\n1,\"open\n2,\"x\"\n", keyed("a"), "line 2: text follows"),
-        (b"a,b\r1,2\r3\r", keyed("a"), "line 3: '3' has 1 fields"),
+        (b"a,b\r1,2\r3\r", keyed("a"), "line 3: line 1 has 2 fields"),
         (b"a,b\n1,Z\xfcrich\n", keyed("a"), "--encoding"),
         (b"a,b\n1,2\n", keyed("c"), "the header has 'a', 'b'"),
         (b"\"Doe, J\",1\n", split(","), "--key-field"),
         (b"1,\"two\nlines, here\"\n", split(","), "--key-field"),
+        (b"a\tb\n1\t\"Hi\" she said\n", keyed("a"), "text follows"),
+        (b"name\nDoe, Jo\nRoe, Al\nPoe, Ed\n", Options::default(), "--skip-lines"),
         (b"PK\x03\x04", Options::default(), "ZIP"),
         (b"\x1f\x8b\x08\0\0\0\0\0\0\x03\x4b", Options::default(), "cannot read"),
     ] {

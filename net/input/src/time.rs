@@ -36,6 +36,9 @@ impl TimeFormat {
 
     pub(crate) fn parse(&self, text: &str) -> Result<i64, String> {
         let text = text.trim();
+        if text.is_empty() {
+            return Err("the timestamp is empty: fill it in, or leave out --timestamp-field".into());
+        }
         let number = || text.parse::<i64>().ok();
         let found = match self.pattern.as_deref() {
             Some("s") => text.parse::<f64>().ok().filter(|s| s.is_finite()).map(|s| (s * 1e3).round() as i64),

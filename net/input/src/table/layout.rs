@@ -39,11 +39,10 @@ impl Reading {
 
     /// The index of the first row that has every column that the options name.
     fn named_header(&self, options: &Options) -> Option<usize> {
-        options.named_fields().next().filter(|_| !options.no_header)?;
-        let has_all = |row| options.named_fields().all(|name| column(row, name).is_some());
+        options.column_names().next().filter(|_| !options.no_header)?;
+        let has_all = |row| options.column_names().all(|name| column(row, name).is_some());
         // A title may be the name of a column.
-        let width = self.usual(filled).1;
-        let wide = self.rows.iter().position(|(_, row)| has_all(row) && width <= filled(row));
+        let wide = self.rows.iter().position(|(_, row)| has_all(row) && 1 < filled(row));
         wide.or_else(|| self.rows.iter().position(|(_, row)| has_all(row)))
     }
 
@@ -56,9 +55,13 @@ impl Reading {
             field.iter().any(u8::is_ascii_digit) && field.iter().all(|b| b"0123456789+-.,:/ ".contains(b))
         };
         let is_narrow = |(_, row): &(u64, ByteRecord)| filled(row) <= 1.max(width / 2);
+        // A name directly above values such as `Smith, Anna` looks like a title above two columns.
+        let may_be_one_column = *line == 2
+            && self.rows[0].1.len() == 1
+            && (width == 2 || header[header.len() - 1].starts_with(b" "));
         let why = match header.iter().find(is_number) {
             Some(field) => format!("{} looks like data, not like the name of a column", shown(field)),
-            None if 0 < at && (count < 2 || !self.rows[..at].iter().all(is_narrow)) => {
+            None if 0 < at && (count < 2 || may_be_one_column || !self.rows[..at].iter().all(is_narrow)) => {
                 "it has more fields than the rows above it".into()
             }
             None => return Ok(at),

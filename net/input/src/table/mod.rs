@@ -28,13 +28,14 @@ pub(crate) fn read(
     let header =
         if options.no_header { (1..=row.len()).map(|n| n.to_string()).collect() } else { row.clone() };
     let columns = Columns::of(&header, options).map_err(|why| Error::at(first, why))?;
-    if !options.no_header && options.skip_lines.is_none() && options.named_fields().next().is_none() {
+    if !options.no_header && options.skip_lines.is_none() && options.column_names().next().is_none() {
         sink.note(format!(
             "line {first} is read as the header: {}. If it is data, use --no-header",
             shown(rows.text())
         ));
     }
     let (mut unread, mut value) = (options.no_header.then_some(first), Vec::new());
+    let mut has_noted_key = false;
     while let Some(line) = unread.take().map_or_else(|| rows.next(&mut row), |line| Ok(Some(line)))? {
         let width = columns.names.len();
         if !options.no_header && 1 < width && row == header {
@@ -44,7 +45,7 @@ pub(crate) fn read(
         if row.len() < width || width < filled(&row) {
             let (text, count) = (shown(rows.text()), row.len());
             let why = format!(
-                "{text} has {count} fields, but line {first} has {width}: correct the row, or check --delimiter"
+                "line {first} has {width} fields, but {text} has {count}: correct the row, or check --delimiter"
             );
             return Err(Error::at(line, why));
         }
@@ -61,6 +62,11 @@ pub(crate) fn read(
             columns.write_json(&row, options, &mut value).map_err(|why| Error::at(line, why))?;
         } else if !is_canonical {
             write_row(&row, canonical, &mut value);
+        }
+        if columns.key.is_some_and(|at| options.unless_null(&row[at]) == Some(b""))
+            && !std::mem::replace(&mut has_noted_key, true)
+        {
+            sink.note(format!("line {line} has an empty key: --null '' gives such rows no key"));
         }
         let time = columns.timestamp.map(|at| options.time_format.parse(&String::from_utf8_lossy(&row[at])));
         sink.record(Record {
@@ -167,7 +173,7 @@ impl Columns {
                 }
                 (Some(text), true) => {
                     return Err(format!(
-                        "{} in {name} is not a number such as -1234.5: if it means 'missing', name it with --null",
+                        "{} in {name} is not a number such as -1234.5: write it so, or name it with --null if it means 'missing'",
                         shown(text)
                     ));
                 }

@@ -55,6 +55,7 @@ enum State {
     Unquoted,
     Quoted,
     AfterQuote,
+    Padding,
 }
 
 impl Checked<'_> {
@@ -68,19 +69,26 @@ impl Checked<'_> {
             if !text.is_ascii() && str::from_utf8(text).is_err() {
                 return Err(Error::at(number, NOT_UTF8));
             }
-            for &byte in if text.contains(&b'"') { text } else { &[] } {
+            let (plain, with_quotes) = text.split_at(if text.contains(&b'"') { 0 } else { text.len() });
+            self.row.extend_from_slice(plain);
+            for &byte in with_quotes {
+                // Spaces around a quoted field are padding.
+                if state == State::FieldStart && byte == b'"' && self.separator != b' ' {
+                    while self.row.pop_if(|last| *last == b' ').is_some() {}
+                }
                 state = match (state, byte) {
                     (State::Quoted, b'"') => State::AfterQuote,
                     (State::Quoted, _) | (State::FieldStart | State::AfterQuote, b'"') => State::Quoted,
                     _ if byte == self.separator => State::FieldStart,
-                    (State::AfterQuote, b' ') => State::Unquoted,
-                    (State::AfterQuote, _) => {
+                    (State::FieldStart, b' ') => State::FieldStart,
+                    (State::AfterQuote | State::Padding, b' ') => State::Padding,
+                    (State::AfterQuote | State::Padding, _) => {
                         return Err(Error::at(self.line, format!("text follows a closing quote: {ADVICE}")));
                     }
                     (State::FieldStart | State::Unquoted, _) => State::Unquoted,
                 };
+                self.row.extend((state != State::Padding).then_some(byte));
             }
-            self.row.extend_from_slice(text);
             self.row.push(b'\n');
             if state != State::Quoted || self.max_bytes < self.row.len() {
                 break;
