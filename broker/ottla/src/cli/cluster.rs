@@ -46,6 +46,20 @@ pub(super) struct ClusterArguments {
 enum ClusterCommand {
     /// Shows the brokers, their leader and replica counts, and any problems.
     Status(StatusArguments),
+    /// Shows the brokers' configuration in force, with the origin of each value.
+    Config {
+        #[command(flatten)]
+        connect: Connect,
+        /// The broker to show (default: all active brokers).
+        #[arg(long, value_name = "ID")]
+        node: Option<i32>,
+        /// Also shows the values that are at their defaults.
+        #[arg(long)]
+        all: bool,
+        /// Shows the log levels instead.
+        #[arg(long)]
+        loggers: bool,
+    },
     /// Changes settings of running brokers.
     Alter {
         #[command(flatten)]
@@ -59,6 +73,9 @@ enum ClusterCommand {
         /// Removes a dynamic setting, restoring the value that the broker was started with.
         #[arg(long = "delete-config", value_name = "NAME")]
         deleted: Vec<String>,
+        /// Sets a log level until the next restart, as LEVEL or LOGGER=LEVEL.
+        #[arg(long = "log-level", value_name = "LEVEL")]
+        log_levels: Vec<String>,
     },
     /// Restarts a stopped node of a local cluster.
     Start {
@@ -94,6 +111,7 @@ impl ClusterArguments {
             Some(
                 ClusterCommand::Unregister { connect, .. }
                 | ClusterCommand::Alter { connect, .. }
+                | ClusterCommand::Config { connect, .. }
                 | ClusterCommand::Finalize { connect },
             ) => Some(connect),
             Some(ClusterCommand::Start { .. }) | None => None,
@@ -148,17 +166,35 @@ struct Local {
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Output) -> Result<(), Failure> {
+    if arguments.command.is_none()
+        && let Ok(other) = std::env::var("OTTLA_BOOTSTRAP")
+        && !other.contains(&format!(":{}", arguments.local.port))
+    {
+        super::terminal::note(format_args!(
+            "starting a local cluster; for the one at {other} (OTTLA_BOOTSTRAP), run `ottla cluster status`"
+        ));
+    }
     match arguments.command {
         Some(ClusterCommand::Status(arguments)) => status::main(&env, &arguments, output).await,
-        Some(ClusterCommand::Alter { connect, node, configs, deleted }) => {
+        Some(ClusterCommand::Config { connect, node, all, loggers }) => {
+            super::configuration::print_brokers(&connect.client(&env).await?, node, all, loggers, output)
+                .await
+        }
+        Some(ClusterCommand::Alter { connect, node, configs, deleted, log_levels }) => {
             let configs = settings(&configs)?;
-            if configs.is_empty() && deleted.is_empty() {
-                return Err("nothing to change: specify --config or --delete-config".into());
+            if configs.is_empty() && deleted.is_empty() && log_levels.is_empty() {
+                return Err("nothing to change: specify --config, --delete-config or --log-level".into());
             }
             let has_effect = |name: &str| config::HONOURED.contains(&name) || name.starts_with("ottla.");
             note_settings(&configs, &deleted, config::broker_setting, has_effect)?;
             let client = connect.client(&env).await?;
-            client.alter_broker_configs(node, &changes(&configs, &deleted)?).await?;
+            let changes = changes(&configs, &deleted)?;
+            if !changes.is_empty() {
+                client.alter_broker_configs(node, &changes).await?;
+            }
+            if !log_levels.is_empty() {
+                super::configuration::set_log_levels(&client, node, &log_levels).await?;
+            }
             let who = node.map_or("all brokers".to_owned(), |node| format!("broker {node}"));
             match output {
                 Output::Text => writeln!(stdout(), "altered {who}")?,

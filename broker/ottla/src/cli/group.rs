@@ -1,16 +1,16 @@
 //! `ottla group`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Write as _, stdout};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use ottla_client::{Client, ClientError, group_admin::Offsets};
+use ottla_client::{Client, ClientError, Env, group_admin::Offsets};
 use ottla_core::errors::ErrorCode;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, consume::warn_of_seconds, offset_at, printable, topic::missing};
+use super::{Connect, Failure, Output, check_partition, complete, offset_at, printable, topic::missing};
 
 /// How long a partition may take to have a leader that tells its end.
 const END_WITHIN: Duration = Duration::from_secs(1);
@@ -30,20 +30,26 @@ enum GroupCommand {
     /// Describes a group: its members, their assignments and their lag.
     Describe {
         /// The group's name.
+        #[arg(add = complete::groups())]
         name: String,
     },
     /// Deletes a group without members, and its offsets.
     Delete {
         /// The group's name.
+        #[arg(add = complete::groups())]
         name: String,
     },
     /// Previews new offsets for a group without members. Add --execute to commit them.
     ResetOffsets {
         /// The group's name.
+        #[arg(add = complete::groups())]
         name: String,
         /// The topic to reset; can be repeated (default: all topics with committed offsets).
-        #[arg(long)]
+        #[arg(long, add = complete::topics())]
         topic: Vec<String>,
+        /// The partitions to reset, comma-separated (default: all).
+        #[arg(long, short, value_delimiter = ',', requires = "topic")]
+        partition: Vec<i32>,
         #[command(flatten)]
         target: Target,
         /// Commits the offsets.
@@ -61,15 +67,18 @@ struct Target {
     /// Resets to the end of the partition.
     #[arg(long)]
     to_latest: bool,
-    /// Resets to the first record at or after a time, in milliseconds since the Unix epoch.
-    #[arg(long, value_name = "MS")]
-    to_time: Option<i64>,
+    /// Resets to the first record at or after a time: a date, an offset such as -1h, or milliseconds since 1970.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    to_time: Option<String>,
     /// Resets to this offset.
     #[arg(long, value_name = "OFFSET")]
     to_offset: Option<i64>,
     /// Shifts the offsets by this many records; negative values go back.
     #[arg(long, value_name = "N", allow_hyphen_values = true)]
     shift_by: Option<i64>,
+    /// Resets to the offsets in a CSV file with the columns topic, partition and offset, as kafka-consumer-groups exports it.
+    #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath, conflicts_with = "topic")]
+    from_file: Option<String>,
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Output) -> Result<(), Failure> {
@@ -85,18 +94,18 @@ pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Outpu
                 e => e.to_string(),
             })?;
             match output {
-                Output::Text => writeln!(stdout(), "deleted {name}")?,
+                Output::Text => writeln!(stdout(), "deleted {}", printable(&name))?,
                 Output::Json => writeln!(stdout(), "{}", json!({ "deleted": name }))?,
             }
             Ok(())
         }
-        GroupCommand::ResetOffsets { name, topic, target, execute } => {
+        GroupCommand::ResetOffsets { name, topic, partition, target, execute } => {
             let group = client.describe_group(&name).await;
             if group.is_ok_and(|group| !group.members.is_empty()) {
                 return Err(format!("{name} has members: stop them before resetting its offsets").into());
             }
             let committed = client.committed(&name).await?;
-            let rows = targets(&client, &committed, &topic, &target).await?;
+            let rows = targets(&client, &committed, &topic, &partition, &target).await?;
             if rows.is_empty() {
                 return Err(format!("{name} has no committed offsets: specify topics with --topic").into());
             }
@@ -138,7 +147,7 @@ async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Resu
     let group = client.describe_group(name).await?;
     let committed = client.committed(name).await?;
     // Partitions that members read are listed even if nothing was committed for them yet.
-    let mut owners = std::collections::BTreeMap::new();
+    let mut owners = BTreeMap::new();
     for member in &group.members {
         for (topic, partitions) in &member.assigned {
             for partition in partitions {
@@ -175,7 +184,8 @@ async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Resu
     }
     writeln!(
         stdout(),
-        "{name}  {}  {}  {}  {}",
+        "{}  {}  {}  {}  {}",
+        printable(name),
         group.kind,
         group.state,
         super::counted(group.members.len(), "member"),
@@ -194,7 +204,8 @@ async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Resu
     for ((topic, partition), offset, end, lag, owner) in rows {
         writeln!(
             stdout(),
-            "{topic:<30} {partition:>9} {:>12} {:>12} {:>10}  {}",
+            "{:<30} {partition:>9} {:>12} {:>12} {:>10}  {}",
+            printable(&topic),
             text(&offset),
             text(&end),
             text(&lag),
@@ -215,22 +226,41 @@ async fn targets(
     client: &Client<TokioEnv>,
     committed: &Offsets,
     topics: &[String],
+    partitions: &[i32],
     target: &Target,
 ) -> Result<Vec<Row>, Failure> {
     let mut places: BTreeSet<(String, i32)> = BTreeSet::new();
-    if topics.is_empty() {
+    let listed = target
+        .from_file
+        .as_deref()
+        .map(|file| super::offsets_file::read(file).map_err(|e| format!("{file}: {e}")))
+        .transpose()?;
+    if topics.is_empty() && listed.is_none() {
         places.extend(committed.keys().cloned());
     }
-    for topic in topics {
+    let mut named: BTreeMap<&String, Vec<i32>> =
+        topics.iter().map(|topic| (topic, partitions.to_vec())).collect();
+    listed
+        .iter()
+        .flat_map(Offsets::keys)
+        .for_each(|(topic, partition)| named.entry(topic).or_default().push(*partition));
+    for (topic, partitions) in named {
         let metadata = client.describe_topics(Some(&[topic])).await?;
         let found = metadata.topics.first().ok_or("the broker's response does not include the topic")?;
         ottla_client::check(found.error_code, found.name.as_ref()).map_err(|e| missing(topic, e))?;
         let count = found.partitions.len() as i32;
-        places.extend((0..count).map(|partition| (topic.clone(), partition)));
+        partitions
+            .iter()
+            .try_for_each(|partition| check_partition(topic, *partition, found.partitions.len()))?;
+        places.extend(
+            (0..count)
+                .filter(|partition| partitions.is_empty() || partitions.contains(partition))
+                .map(|partition| (topic.clone(), partition)),
+        );
     }
-    if let Some(time) = target.to_time {
-        warn_of_seconds("--to-time ", time);
-    }
+    let time =
+        target.to_time.as_ref().map(|text| ottla_input::time::parse_argument(text, client.env().wall().0));
+    let time = time.transpose().map_err(|why| format!("--to-time: {why}"))?;
     let mut rows = Vec::new();
     for place in places {
         let (topic, partition) = (&place.0, place.1);
@@ -241,12 +271,12 @@ async fn targets(
             start
         } else if target.to_latest {
             end
-        } else if let Some(time) = target.to_time {
+        } else if let Some(time) = time {
             match offset_at(client, topic, partition, time).await? {
                 -1 => end,
                 offset => offset,
             }
-        } else if let Some(offset) = target.to_offset {
+        } else if let Some(offset) = target.to_offset.or_else(|| listed.as_ref()?.get(&place).copied()) {
             offset
         } else {
             // Without a committed offset, shift from the start.

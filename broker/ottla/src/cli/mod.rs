@@ -2,22 +2,28 @@
 
 mod bench;
 mod cluster;
+mod complete;
+mod configuration;
+mod connect;
 mod consume;
 mod doctor;
+mod elect;
 mod finalize;
 mod generate;
 mod group;
-mod lines;
 mod log;
+mod offsets_file;
 mod owner;
-mod placement;
-mod printer;
 mod produce;
+mod profile;
 mod quorum;
+mod reassign;
 mod restore;
 mod serve;
+mod sizes;
 mod status;
 mod supervisor;
+mod terminal;
 mod topic;
 mod traces;
 mod txn;
@@ -31,13 +37,15 @@ use std::{
 };
 
 use clap::{
-    Args, Parser, Subcommand, ValueEnum,
+    CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum,
     error::{ContextKind, ErrorKind},
+    parser::ValueSource,
 };
-use ottla_client::{Client, ClientConfig, ClientError, connection::Connection};
-use ottla_core::env::{Env, until};
-use ottla_net::{env::TokioEnv, messages::ApiKey};
+use ottla_client::{Client, ClientError};
+use ottla_net::env::TokioEnv;
 use serde_json::json;
+
+use self::connect::{Connect, client_at, name_unreachable};
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM_COMMIT"), ")");
 
@@ -49,7 +57,7 @@ struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// Output format of results.
-    #[arg(long, global = true, value_enum, default_value_t = Output::Text)]
+    #[arg(long, short = 'o', global = true, value_enum, default_value_t = Output::Text)]
     output: Output,
     /// Format of the broker's log messages.
     #[arg(long, global = true, value_enum, default_value_t = Output::Text)]
@@ -57,6 +65,9 @@ struct Arguments {
     /// Bootstrap broker addresses, for commands that connect to a cluster.
     #[arg(long, short = 'b')]
     bootstrap: Option<String>,
+    /// The profile of the cluster to connect to; see `ottla profile`.
+    #[arg(long, global = true, value_name = "NAME", add = complete::profiles())]
+    profile: Option<String>,
 }
 
 #[derive(Subcommand)]
@@ -69,18 +80,18 @@ enum Command {
     Group(group::GroupArguments),
     /// Lists, describes and aborts transactions, and finds hanging ones.
     Txn(txn::TxnArguments),
-    /// Writes lines of standard input as records, without their ends (LF, or CR and LF): `ottla produce flights < flights.csv`.
-    Produce(produce::ProduceArguments),
-    /// Reads records.
+    /// Writes lines, CSV or JSON Lines as records: `ottla produce flights flights.csv --key-field carrier`.
+    Produce(Box<produce::ProduceArguments>),
+    /// Prints, searches or exports records.
     Consume(consume::ConsumeArguments),
     /// Runs a local cluster, or inspects and manages any cluster.
     Cluster(cluster::ClusterArguments),
     /// Shows the metadata quorum's leader, voters and replication progress.
     Quorum(quorum::QuorumArguments),
     /// Reassigns partitions to other brokers.
-    Reassign(placement::ReassignArguments),
+    Reassign(reassign::ReassignArguments),
     /// Runs preferred or unclean leader elections.
-    Elect(placement::ElectArguments),
+    Elect(elect::ElectArguments),
     /// Turns backups of log directories into a new cluster.
     Restore(restore::RestoreArguments),
     /// Prints files for other programs: Prometheus, Grafana, systemd, shells and man.
@@ -91,6 +102,8 @@ enum Command {
     Health(status::health::HealthArguments),
     /// Checks whether this machine suits a broker, and says what to change.
     Doctor(doctor::DoctorArguments),
+    /// Saves the addresses of clusters under names.
+    Profile(profile::ProfileArguments),
 }
 
 impl Command {
@@ -108,7 +121,11 @@ impl Command {
             Command::Elect(arguments) => Some(&mut arguments.connect),
             Command::Bench(arguments) => Some(&mut arguments.connect),
             Command::Health(arguments) => Some(&mut arguments.connect),
-            Command::Serve(_) | Command::Restore(_) | Command::Generate(_) | Command::Doctor(_) => None,
+            Command::Serve(_)
+            | Command::Restore(_)
+            | Command::Generate(_)
+            | Command::Doctor(_)
+            | Command::Profile(_) => None,
         }
     }
 }
@@ -117,94 +134,6 @@ impl Command {
 enum Output {
     Text,
     Json,
-}
-
-/// Where the brokers are.
-#[derive(Args, Clone)]
-struct Connect {
-    /// Bootstrap broker addresses, comma-separated. The default port is 9092.
-    #[arg(long, short = 'b', global = true, env = "OTTLA_BOOTSTRAP", default_value = "127.0.0.1:9092")]
-    bootstrap: String,
-}
-
-impl Connect {
-    /// A client of the brokers. One that was started in the line before gets a moment.
-    ///
-    /// # Errors
-    /// No broker can be reached, or brokers take connections and do not answer.
-    async fn client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
-        self.client_of(env, false).await
-    }
-
-    /// The same for a command that `asks_controllers` at their own port too.
-    async fn client_of(&self, env: &TokioEnv, asks_controllers: bool) -> Result<Client<TokioEnv>, Failure> {
-        // A system takes a number for an address: 9092 is 0.0.35.132.
-        let is_number = |address: &&str| !address.is_empty() && address.bytes().all(|b| b.is_ascii_digit());
-        if let Some(port) = self.bootstrap.split(',').map(str::trim).find(is_number) {
-            return Err(format!("-b {port}: include the host, as in 127.0.0.1:{port}").into());
-        }
-        if let Some(host) = ["http://", "https://"].iter().find_map(|web| self.bootstrap.strip_prefix(web)) {
-            return Err(format!("-b {}: Kafka's protocol is not HTTP: use {host}", self.bootstrap).into());
-        }
-        let config = ClientConfig::new(&self.bootstrap);
-        if config.bootstrap.iter().all(|address| address.contains("://")) {
-            config.check().map_err(|e| format!("-b: {e}: use host:port of a PLAINTEXT listener"))?;
-        }
-        let client = Client::new(env.clone(), config);
-        let reached = client.retry_for(STARTED_WITHIN, || client.describe_topics(Some(&[])));
-        match until(env.sleep(ANSWERED_WITHIN), reached).await {
-            Some(Err(e @ ClientError::Connect(_))) => {
-                // A plain `ottla` beside a local cluster would begin an empty one on the port of its first node.
-                let start = match std::path::Path::new(cluster::DIR).is_dir() {
-                    true => {
-                        "the cluster of this directory with `ottla cluster`, or its node 1 with `ottla cluster start 1`"
-                    }
-                    false => "one with `ottla`",
-                };
-                Err(format!("{e}. Specify a running broker with -b or OTTLA_BOOTSTRAP, or start {start}")
-                    .into())
-            }
-            Some(Err(ClientError::Unsupported(ApiKey::Metadata))) if !asks_controllers => Err(format!(
-                "{}: this is a controller port: use the client port, 9092 by default",
-                self.bootstrap
-            )
-            .into()),
-            Some(Err(ClientError::Disconnected)) => Err(format!(
-                "{}: the program on that port closed the connection: use the client port, 9092 by default",
-                self.bootstrap
-            )
-            .into()),
-            // The command itself tells what else is wrong.
-            Some(_) => Ok(client),
-            None => Err(format!(
-                "no response from {} within {} s. A broker that is waiting for its controllers accepts \
-                 connections but does not respond: check its log, or /readyz on its ottla.http.listener",
-                self.bootstrap,
-                ANSWERED_WITHIN.as_secs()
-            )
-            .into()),
-        }
-    }
-}
-
-/// Names, after a while, the brokers that cannot be reached where they say: a client tries them for long before it gives up.
-fn name_unreachable(client: &Client<TokioEnv>) {
-    let client = client.clone();
-    client.env().clone().spawn("name-unreachable", async move {
-        client.env().sleep(SAID_AFTER).await;
-        let Ok(cluster) = client.describe_cluster().await else { return };
-        for broker in cluster.brokers.iter().filter(|broker| !broker.is_fenced) {
-            let (node, address) = (broker.broker_id, format!("{}:{}", broker.host, broker.port));
-            if let Err(e) = Connection::open(client.env(), &address, &ClientConfig::new(&address)).await {
-                // The reader of standard error may be gone.
-                let _ = writeln!(
-                    io::stderr(),
-                    "node {node} cannot be reached at {address}, its advertised address \
-                     (advertised.listeners): {e}"
-                );
-            }
-        }
-    });
 }
 
 /// Whether a topic has a partition: a client would wait for one that may come.
@@ -217,12 +146,8 @@ fn check_partition(topic: &str, partition: i32, count: usize) -> Result<(), Fail
     }
 }
 
-/// How long a broker may take to start.
-const STARTED_WITHIN: Duration = Duration::from_secs(3);
 /// The time after which a command that waits says why.
 const SAID_AFTER: Duration = Duration::from_secs(5);
-/// How long a broker may take for its first answer.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(8);
 
 /// The usage or the settings are wrong.
 const EXIT_USAGE: u8 = 2;
@@ -246,7 +171,7 @@ async fn offset_at(
 /// Reports a failure on standard error, in the form that results have.
 fn report(output: Output, why: &str) {
     let line = match output {
-        Output::Text => format!("ottla: {why}"),
+        Output::Text => format!("ottla: {}", why.lines().map(printable).collect::<Vec<_>>().join("\n")),
         Output::Json => json!({ "error": why }).to_string(),
     };
     // The reader of standard error may be gone too.
@@ -257,7 +182,7 @@ fn report(output: Output, why: &str) {
 fn misused(mut error: clap::Error) -> ExitCode {
     let arguments: Vec<String> = env::args_os().map(|a| a.to_string_lossy().into_owned()).collect();
     let is_json = arguments.iter().any(|argument| argument == "--output=json")
-        || arguments.windows(2).any(|pair| pair == ["--output", "json"]);
+        || arguments.windows(2).any(|pair| pair == ["--output", "json"] || pair == ["-o", "json"]);
     // Help is asked for, and no error.
     if is_json && error.use_stderr() {
         report(Output::Json, error.to_string().trim_start_matches("error: ").trim_end());
@@ -276,20 +201,32 @@ fn misused(mut error: clap::Error) -> ExitCode {
 }
 
 pub(crate) fn main() -> ExitCode {
-    let read = Arguments::try_parse();
-    let Arguments { command, output, log_format, bootstrap } = match read {
-        Ok(arguments) => arguments,
+    clap_complete::CompleteEnv::with_factory(Arguments::command).var(complete::VARIABLE).complete();
+    let read = Arguments::command()
+        .try_get_matches()
+        .and_then(|matches| Ok((Arguments::from_arg_matches(&matches)?, matches)));
+    let (Arguments { command, output, log_format, bootstrap, profile }, matches) = match read {
+        Ok(read) => read,
         Err(error) => return misused(error),
     };
     let mut command = command.unwrap_or_else(|| Command::Serve(serve::ServeArguments::default()));
-    if let Some(bootstrap) = bootstrap {
-        match command.connect() {
-            Some(connect) => connect.bootstrap = bootstrap,
-            None => {
-                report(output, "--bootstrap: this command does not connect to brokers");
-                return ExitCode::from(EXIT_USAGE);
-            }
+    let resolved = match (command.connect(), bootstrap) {
+        (Some(connect), bootstrap) => {
+            let levels = std::iter::successors(Some(&matches), |level| Some(level.subcommand()?.1));
+            let given = levels.filter(|level| level.try_contains_id("bootstrap").unwrap_or(false));
+            let source: Option<ValueSource> = given.filter_map(|level| level.value_source("bootstrap")).max();
+            connect.bootstrap = bootstrap.unwrap_or(connect.bootstrap.clone());
+            connect.resolve(source, profile)
         }
+        (None, Some(_)) => Err("--bootstrap: this command does not connect to brokers".into()),
+        (None, None) if profile.is_some() => {
+            Err("--profile: this command does not connect to brokers".into())
+        }
+        (None, None) => Ok(()),
+    };
+    if let Err(why) = resolved {
+        report(output, &why.to_string());
+        return ExitCode::from(EXIT_USAGE);
     }
     let result = match command {
         Command::Serve(arguments) => return serve::main(&arguments, output, log_format),
@@ -297,7 +234,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Group(arguments) => TokioEnv::run(1, async |env| group::main(env, arguments, output).await),
         Command::Txn(arguments) => TokioEnv::run(1, async |env| txn::main(env, arguments, output).await),
         Command::Produce(arguments) => {
-            TokioEnv::run(1, async |env| produce::main(env, arguments, output).await)
+            TokioEnv::run(1, async |env| produce::main(env, *arguments, output).await)
         }
         Command::Consume(arguments) => {
             TokioEnv::run(1, async |env| consume::main(env, arguments, output).await)
@@ -309,14 +246,13 @@ pub(crate) fn main() -> ExitCode {
             TokioEnv::run(1, async |env| quorum::main(env, arguments, output).await)
         }
         Command::Reassign(arguments) => {
-            TokioEnv::run(1, async |env| placement::reassign(env, arguments, output).await)
+            TokioEnv::run(1, async |env| reassign::main(env, arguments, output).await)
         }
-        Command::Elect(arguments) => {
-            TokioEnv::run(1, async |env| placement::elect(env, arguments, output).await)
-        }
+        Command::Elect(arguments) => TokioEnv::run(1, async |env| elect::elect(env, arguments, output).await),
         Command::Restore(arguments) => {
             TokioEnv::run(1, async |env| restore::main(env, arguments, output).await)
         }
+        Command::Profile(arguments) => profile::main(arguments, output),
         Command::Generate(arguments) => {
             generate::text(&arguments).and_then(|text| Ok(io::stdout().write_all(&text)?))
         }

@@ -108,7 +108,7 @@ fn missing(id: &str, why: ClientError) -> String {
 
 fn say(output: Output, text: &str, value: serde_json::Value) -> Result<(), Failure> {
     match output {
-        Output::Text => writeln!(stdout(), "{text}")?,
+        Output::Text => writeln!(stdout(), "{}", printable(text))?,
         Output::Json => writeln!(stdout(), "{value}")?,
     }
     Ok(())
@@ -153,7 +153,8 @@ async fn describe(client: &Client<TokioEnv>, id: &str, output: Output) -> Result
     }
     writeln!(
         stdout(),
-        "{id}  {}  producer {}, epoch {}  timeout {} ms",
+        "{}  {}  producer {}, epoch {}  timeout {} ms",
+        printable(id),
         &*state.transaction_state,
         state.producer_id,
         state.producer_epoch,

@@ -37,11 +37,14 @@ enum What {
     Completions {
         /// The shell.
         shell: Shell,
+        /// Also completes the names of topics, groups and profiles, by asking the cluster.
+        #[arg(long)]
+        names: bool,
     },
     /// A man page: `ottla generate man > ottla.1`.
     Man {
-        /// The command to document.
-        command: Option<String>,
+        /// The command to document, such as `topic create`.
+        command: Vec<String>,
     },
 }
 
@@ -71,7 +74,7 @@ const PANELS: [Panel; 16] = [
     ),
     (
         "Records in",
-        "rps",
+        "recps",
         &[(
             "sum by (topic) (rate(kafka_server_brokertopicmetrics_messagesin_total{JOB,topic!=\"\"}[$__rate_interval]))",
             "{{topic}}",
@@ -202,10 +205,10 @@ fn prometheus(nodes: &[String]) -> String {
     )
 }
 
-fn manual(command: Option<&str>) -> Result<Vec<u8>, Failure> {
+fn manual(command: &[String]) -> Result<Vec<u8>, Failure> {
     let mut page = super::Arguments::command();
     page.build();
-    if let Some(name) = command {
+    for name in command {
         let found = page.find_subcommand(name).cloned();
         page = found.ok_or_else(|| format!("there is no command {name}: see `ottla --help`"))?;
     }
@@ -221,11 +224,19 @@ pub(super) fn text(arguments: &GenerateArguments) -> Result<Vec<u8>, Failure> {
         What::Prometheus { nodes } => prometheus(nodes).into(),
         What::Grafana => format!("{:#}\n", dashboard()).into(),
         What::Systemd => SERVICE.into(),
-        What::Completions { shell } => {
+        What::Completions { shell, names: true } => {
+            let (shells, mut text) = (clap_complete::env::Shells::builtins(), Vec::new());
+            let completer = shells
+                .completer(&shell.to_string())
+                .ok_or("this shell cannot complete names: leave out --names")?;
+            completer.write_registration(super::complete::VARIABLE, "ottla", "ottla", "ottla", &mut text)?;
+            text
+        }
+        What::Completions { shell, names: false } => {
             let mut text = Vec::new();
             clap_complete::generate(*shell, &mut super::Arguments::command(), "ottla", &mut text);
             text
         }
-        What::Man { command } => manual(command.as_deref())?,
+        What::Man { command } => manual(command)?,
     })
 }

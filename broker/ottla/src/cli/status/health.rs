@@ -6,7 +6,7 @@ use std::{
 };
 
 use clap::Args;
-use ottla_client::{Client, ClientConfig, ClientError};
+use ottla_client::{Client, ClientError};
 use ottla_net::{
     env::TokioEnv,
     messages::{
@@ -14,12 +14,15 @@ use ottla_net::{
         generated::describe_configs::{
             DescribeConfigsRequest, DescribeConfigsResponse, request::DescribeConfigsResource,
         },
+        generated::describe_producers::{
+            DescribeProducersRequest, DescribeProducersResponse, request::TopicRequest,
+        },
     },
 };
 use serde_json::json;
 
 use super::Status;
-use crate::cli::{Connect, Failure, Output, counted};
+use crate::cli::{Connect, Failure, Output, client_at, counted};
 
 #[derive(Args)]
 pub(in crate::cli) struct HealthArguments {
@@ -43,6 +46,7 @@ pub(in crate::cli) async fn main(
         return Err(why.into());
     }
     check_groups(&client, &status).await?;
+    check_transactions(&client, &status).await?;
     let (brokers, partitions) = (status.brokers.len(), status.partitions);
     let well = format!("all is well: {}, {}", counted(brokers, "broker"), counted(partitions, "partition"));
     match output {
@@ -83,7 +87,7 @@ pub(super) async fn check_groups(client: &Client<TokioEnv>, status: &Status) -> 
         configuration_keys: Some(vec![COPIES.into()]),
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let client = Client::new(client.env().clone(), ClientConfig::new(&broker.address));
+    let client = client_at(client, &broker.address);
     let answer: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
     let given =
         answer.results.iter().flat_map(|result| &result.configs).find(|c| c.config_source != BY_DEFAULT);
@@ -95,4 +99,41 @@ pub(super) async fn check_groups(client: &Client<TokioEnv>, status: &Status) -> 
         .into()),
         _ => Ok(()),
     }
+}
+
+/// Fails if a partition has an open transaction that no coordinator will end.
+async fn check_transactions(client: &Client<TokioEnv>, status: &Status) -> Result<(), Failure> {
+    let metadata = client.describe_topics(None).await?;
+    for (node, broker) in &status.brokers {
+        let leader = client_at(client, &broker.address);
+        for topics in metadata.topics.chunks(200) {
+            let led = topics.iter().map(|topic| TopicRequest {
+                name: topic.name.clone().unwrap_or_default(),
+                partition_indexes: topic
+                    .partitions
+                    .iter()
+                    .filter(|p| p.leader_id == *node)
+                    .map(|p| p.partition_index)
+                    .collect(),
+            });
+            let request = DescribeProducersRequest { topics: led.collect() };
+            let response: DescribeProducersResponse =
+                leader.call(ApiKey::DescribeProducers, &request).await?;
+            for (topic, partition) in
+                response.topics.iter().flat_map(|topic| topic.partitions.iter().map(|p| (&topic.name, p)))
+            {
+                let index = partition.partition_index;
+                if partition.active_producers.iter().any(|producer| 0 <= producer.current_txn_start_offset)
+                    && let Some(hanging) = client.hanging_transactions(topic, index).await?.first()
+                {
+                    let what = format!(
+                        "a hanging transaction blocks read_committed consumers of {topic}-{index} at offset {}",
+                        hanging.from
+                    );
+                    return Err(format!("{what}: see `ottla txn find-hanging`").into());
+                }
+            }
+        }
+    }
+    Ok(())
 }

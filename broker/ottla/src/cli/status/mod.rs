@@ -1,4 +1,4 @@
-//! `ottla cluster status`: how a cluster stands, and what is amiss.
+//! `ottla cluster status`: how a cluster stands, and its problems.
 
 pub(super) mod health;
 
@@ -34,18 +34,14 @@ use ottla_net::{
 };
 use serde_json::json;
 
-use super::{Connect, Failure, Output, counted, partitions_that};
+use super::{Connect, Failure, Output, client_at, configuration, counted, partitions_that};
 
 /// How long a controller may not have fetched the metadata without being missed. It fetches twice a second.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// A broker refuses records when its disk has about so much room left.
 const FULL_BELOW_BYTES: i64 = 4 * 1024 * 1024;
-/// How long a broker has to tell of its own disk.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// How long a controller has to answer: an election takes less, and so does a broker's answer that it reaches none.
 const CONTROLLER_MAX: Duration = Duration::from_secs(10);
-/// Topics that are asked for their settings: a picture of a cluster that lost a node must not wait for thousands.
-const TOPICS_ASKED_MAX: usize = 100;
 /// Partitions that a line names.
 const NAMED_MAX: usize = 10;
 /// How often a cluster is asked that is waited for.
@@ -141,6 +137,10 @@ pub(super) struct Status {
     single: usize,
     /// Partitions that refuse records of acks=all: fewer replicas are in sync than min.insync.replicas.
     below_min_in_sync: Vec<String>,
+    /// Topics with fewer replicas than their `min.insync.replicas`, and that value.
+    too_few_replicas: BTreeMap<String, usize>,
+    /// The version of each node that reports one.
+    versions: BTreeMap<i32, String>,
     /// Brokers whose disk is full.
     full: Vec<i32>,
     /// Brokers that do not answer where they say that they are, and why.
@@ -165,13 +165,19 @@ impl Status {
         };
         let metadata = client.describe_topics(None).await?;
         status.count(&metadata);
-        for topic in metadata.topics.iter().filter(|topic| is_short(topic)).take(TOPICS_ASKED_MAX) {
-            status.below_min_in_sync.extend(below_min_in_sync(client, topic).await);
+        let minimums =
+            configuration::of_topics(client, &metadata, "min.insync.replicas").await.unwrap_or_default();
+        for topic in &metadata.topics {
+            let name = topic.name.as_deref().unwrap_or_default();
+            let least = minimums.get(name).and_then(|least| least.parse().ok()).unwrap_or(0);
+            status.below_min_in_sync.extend(below_min_in_sync(topic, least));
+            if topic.partitions.iter().any(|p| p.replica_nodes.len() < least) {
+                status.too_few_replicas.insert(name.to_owned(), least);
+            }
         }
         for (node, broker) in status.brokers.iter().filter(|(_, broker)| !broker.is_fenced) {
-            // Each knows best of its own.
-            let config = ClientConfig { request_timeout: ANSWER_MAX, ..ClientConfig::new(&broker.address) };
-            let client = Client::new(client.env().clone(), config);
+            // Each broker knows its own state best.
+            let client = client_at(client, &broker.address);
             let own = match client.describe_topics(None).await {
                 Ok(own) => own,
                 Err(e) => {
@@ -179,6 +185,9 @@ impl Status {
                     continue;
                 }
             };
+            status
+                .versions
+                .extend(configuration::release(&client, *node).await.map(|version| (*node, version)));
             status.offline += offline(*node, &own);
             let request = DescribeLogDirsRequest { topics: Some(Vec::new()) };
             let dirs = client.call::<_, DescribeLogDirsResponse>(ApiKey::DescribeLogDirs, &request).await;
@@ -191,6 +200,15 @@ impl Status {
         let unled = match Client::new(client.env().clone(), config).describe_quorum().await {
             Ok(quorum) => {
                 status.look_at(&quorum);
+                let is_only_controller =
+                    |node: &i32| !status.brokers.contains_key(node) && !status.missing.contains_key(node);
+                for node in quorum.nodes.iter().filter(|node| is_only_controller(&node.node_id)) {
+                    let Some(at) = node.listeners.first() else { continue };
+                    let controller =
+                        client_at(client, &ottla_core::env::net::join_address(&at.host, i32::from(at.port)));
+                    let version = configuration::release(&controller, node.node_id).await;
+                    status.versions.insert(node.node_id, version.unwrap_or("-".into()));
+                }
                 None
             }
             Err(why @ ClientError::Broker(ErrorCode::RequestTimedOut, _)) => Some(why.to_string()),
@@ -245,13 +263,13 @@ impl Status {
     fn is_well(&self) -> bool {
         self.active() == self.brokers.len()
             && self.without_leader.len() + self.under_replicated == 0
-            && self.amiss().is_empty()
+            && self.problems().is_empty()
     }
 
     /// The gravest trouble, and what to do; `None` if all is well.
     fn gravest(&self) -> Option<String> {
-        let amiss = self.amiss();
-        let because = |what: String| match amiss.first() {
+        let problems = self.problems();
+        let because = |what: String| match problems.first() {
             Some(why) => format!("{what}: {why}"),
             None => format!("{what}: the brokers are catching up, check again soon"),
         };
@@ -262,7 +280,7 @@ impl Status {
             );
             // That a partition refuses records says nothing of those without a leader.
             let refusing = self.refusing();
-            let why = amiss.iter().find(|why| Some(*why) != refusing.as_ref());
+            let why = problems.iter().find(|why| Some(*why) != refusing.as_ref());
             return Some(why.map_or_else(
                 || {
                     format!(
@@ -279,11 +297,22 @@ impl Status {
                 partitions_that(self.under_replicated, ["lacks", "lack"])
             )));
         }
-        amiss.into_iter().next().or_else(|| self.risk())
+        problems.into_iter().next().or_else(|| self.risk())
     }
 
-    /// The next failure that would stop all brokers, if one would.
+    /// What the next failure would lose or stop, if anything.
     fn risk(&self) -> Option<String> {
+        if let Some(&least) = self.too_few_replicas.values().max() {
+            let names: Vec<&str> = self.too_few_replicas.keys().take(NAMED_MAX).map(String::as_str).collect();
+            let first = if self.active() < least { "add brokers, then " } else { "" };
+            return Some(format!(
+                "{} with fewer replicas than min.insync.replicas, so acks=all protects less than configured: {first}run \
+                 `ottla topic alter {} --replication-factor {}`",
+                counted(self.too_few_replicas.len(), "topic"),
+                names.join(" "),
+                least.max(self.active().min(least + 1))
+            ));
+        }
         let what = match self.voters {
             _ if self.brokers.len() < 3 => return None,
             1 => format!(
@@ -295,8 +324,7 @@ impl Status {
             _ if 0 < self.single => {
                 return Some(format!(
                     "{} partitions of internal topics have one replica: if its broker fails, groups and \
-                     transactions become unavailable. Add replicas with `ottla reassign move` (see 'Start \
-                     a cluster' in docs/operations/cluster.md)",
+                     transactions become unavailable. Add replicas with `ottla topic alter NAME --replication-factor 3`",
                     self.single
                 ));
             }
@@ -314,24 +342,24 @@ impl Status {
     }
 
     /// A sentence for each thing that the counts of partitions do not tell.
-    fn amiss(&self) -> Vec<String> {
-        let mut amiss = Vec::new();
+    fn problems(&self) -> Vec<String> {
+        let mut problems = Vec::new();
         if 0 < self.offline {
-            amiss.push(format!(
+            problems.push(format!(
                 "{} offline: see the leaders' logs for the cause and the affected offsets",
                 partitions_that(self.offline, ["is", "are"])
             ));
         }
         if 0 < self.damaged {
-            amiss.push(format!(
+            problems.push(format!(
                 "{} damaged replicas: see 'A partition is damaged' in docs/operations/repair.md if this \
                  persists",
                 partitions_that(self.damaged, ["has", "have"])
             ));
         }
-        amiss.extend(self.refusing());
+        problems.extend(self.refusing());
         for (node, _) in self.brokers.iter().filter(|(_, broker)| broker.is_fenced) {
-            amiss.push(format!(
+            problems.push(format!(
                 "broker {node} is fenced: it has stopped, cannot be reached, or its disk is failing. See \
                  its log"
             ));
@@ -339,7 +367,7 @@ impl Status {
         let mut of_address = BTreeMap::new();
         for (node, broker) in self.brokers.iter().filter(|(_, broker)| !broker.is_fenced) {
             if let Some(other) = of_address.insert(&broker.address, node) {
-                amiss.push(format!(
+                problems.push(format!(
                     "brokers {other} and {node} both advertise {}: check their advertised.listeners",
                     broker.address
                 ));
@@ -347,29 +375,32 @@ impl Status {
         }
         for (node, why) in &self.unreachable {
             let address = self.brokers.get(node).map_or("", |broker| &broker.address);
-            amiss.push(format!(
-                "broker {node} cannot be reached at {address}, its advertised address \
-                 (advertised.listeners): {why}"
-            ));
+            // Without a controller, a broker that has stopped is not fenced.
+            let cause = if self.controller < 0 {
+                "and is probably down"
+            } else {
+                "so it has just stopped, or its advertised address (advertised.listeners) is wrong"
+            };
+            problems.push(format!("broker {node} cannot be reached at {address}, {cause}: {why}"));
         }
         if self.brokers.is_empty() {
-            amiss.push("no broker is registered: restart the brokers to register them".to_owned());
+            problems.push("no broker is registered: restart the brokers to register them".to_owned());
         }
         match &self.full[..] {
             [] => {}
-            [node] => amiss
+            [node] => problems
                 .push(format!("the disk of broker {node} is full: it rejects writes until space is freed")),
-            nodes => amiss.push(format!(
+            nodes => problems.push(format!(
                 "the disks of brokers {nodes:?} are full: they reject writes until space is freed"
             )),
         }
         for (node, why) in &self.missing {
-            amiss.push(format!("controller {node} is missing, one of {}: {why}", self.voters));
+            problems.push(format!("controller {node} is missing, one of {}: {why}", self.voters));
         }
-        amiss
+        problems
     }
 
-    /// The state as a table, and what is amiss.
+    /// The state as a table, and its problems.
     pub(super) fn text(&self) -> String {
         let controller = if self.controller < 0 { "none".to_owned() } else { self.controller.to_string() };
         let mut text = format!("cluster {}, controller {controller}\n", self.cluster);
@@ -377,19 +408,31 @@ impl Status {
             self.brokers.values().map(|b| of(b).chars().count()).max().unwrap_or_default().max(least)
         };
         let (address_width, rack_width) = (width(|b| &b.address, 24), width(|b| &b.rack, 10));
-        let mut line = |cells: [&str; 7]| {
-            let [node, state, address, rack, leads, holds, in_sync] = cells;
+        let mut line = |cells: [&str; 8]| {
+            let [node, state, address, rack, leads, holds, in_sync, version] = cells;
             // Writing to a string cannot fail.
             let _ = writeln!(
                 text,
-                "{node:>5}  {state:<7} {address:<address_width$} {rack:<rack_width$} {leads:>7} {holds:>9} {in_sync:>8}"
+                "{node:>5}  {state:<7} {address:<address_width$} {rack:<rack_width$} {leads:>7} {holds:>9} {in_sync:>8}  {version}"
             );
         };
-        line(["NODE", "STATE", "ADDRESS", "RACK", "LEADS", "REPLICAS", "IN SYNC"]);
+        line(["NODE", "STATE", "ADDRESS", "RACK", "LEADS", "REPLICAS", "IN SYNC", "VERSION"]);
         for (node, b) in &self.brokers {
             let state = if b.is_fenced { "fenced" } else { "active" };
             let (leads, holds, in_sync) = (b.leads.to_string(), b.holds.to_string(), b.in_sync.to_string());
-            line([&node.to_string(), state, &b.address, &b.rack, &leads, &holds, &in_sync]);
+            line([
+                &node.to_string(),
+                state,
+                &b.address,
+                &b.rack,
+                &leads,
+                &holds,
+                &in_sync,
+                self.versions.get(node).map_or("-", String::as_str),
+            ]);
+        }
+        for (node, version) in self.versions.iter().filter(|(node, _)| !self.brokers.contains_key(node)) {
+            let _ = writeln!(text, "controller {node} has version {version}");
         }
         let _ = writeln!(
             text,
@@ -410,9 +453,13 @@ impl Status {
             let _ = writeln!(text, "{risk}");
         } else if 2 <= self.voters && self.voters.is_multiple_of(2) {
             let (voters, fewer) = (self.voters, self.voters - 1);
-            let _ = writeln!(text, "{voters} voting controllers tolerate no more failures than {fewer}");
+            let _ = writeln!(
+                text,
+                "{voters} voting controllers tolerate {}, just as {fewer} would",
+                counted(fewer / 2, "failure")
+            );
         }
-        text + &self.amiss().into_iter().map(|what| what + "\n").collect::<String>()
+        text + &self.problems().into_iter().map(|what| what + "\n").collect::<String>()
     }
 
     fn json(&self) -> serde_json::Value {
@@ -426,6 +473,7 @@ impl Status {
                 "partitions_without_leader": self.without_leader,
                 "under_replicated": self.under_replicated, "offline": self.offline,
                 "below_min_in_sync": self.below_min_in_sync.len(), "controllers": self.voters,
+                "versions": self.versions, "too_few_replicas": self.too_few_replicas.keys().collect::<Vec<_>>(),
                 "full_disks": self.full, "unreachable": self.unreachable.keys().collect::<Vec<_>>(), "missing_controllers": self.missing.keys().collect::<Vec<_>>() })
     }
 }
@@ -445,18 +493,9 @@ fn broker(b: &DescribeClusterBroker) -> (i32, BrokerStatus) {
     (b.broker_id, status)
 }
 
-/// Whether a topic lacks replicas.
-fn is_short(topic: &MetadataResponseTopic) -> bool {
-    topic.partitions.iter().any(|p| p.isr_nodes.len() < p.replica_nodes.len())
-}
-
 /// Names the partitions of a topic that have fewer replicas in sync than its setting asks for, with their leaders.
-async fn below_min_in_sync(client: &Client<TokioEnv>, topic: &MetadataResponseTopic) -> Vec<String> {
+fn below_min_in_sync(topic: &MetadataResponseTopic, least: usize) -> Vec<String> {
     let name = topic.name.as_ref().map(ToString::to_string).unwrap_or_default();
-    // A topic that has just been deleted lacks nothing.
-    let configs = client.topic_configs(&name).await.unwrap_or_default();
-    let least = configs.iter().find(|config| &*config.name == "min.insync.replicas");
-    let least = least.and_then(|config| config.value.as_ref()?.parse::<usize>().ok()).unwrap_or_default();
     // A partition with fewer replicas than the setting asks for needs all of them.
     let is_short = |p: &&MetadataResponsePartition| p.isr_nodes.len() < least.min(p.replica_nodes.len());
     let short = topic.partitions.iter().filter(|p| 0 <= p.leader_id).filter(is_short);

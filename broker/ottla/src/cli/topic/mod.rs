@@ -1,12 +1,14 @@
 //! `ottla topic`.
 
+mod show;
+
 use std::{
     collections::BTreeMap,
     io::{IsTerminal as _, Write as _, stderr, stdin, stdout},
 };
 
 use clap::{Args, Subcommand};
-use ottla_client::{Client, ClientError};
+use ottla_client::ClientError;
 use ottla_core::{
     config::{self, Setting},
     errors::ErrorCode,
@@ -15,7 +17,10 @@ use ottla_core::{
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, confirm};
+use super::{
+    Connect, Failure, Output, complete, configuration, confirm,
+    reassign::{self, Pace},
+};
 
 #[derive(Args)]
 pub(super) struct TopicArguments {
@@ -27,10 +32,11 @@ pub(super) struct TopicArguments {
 
 #[derive(Subcommand)]
 enum TopicCommand {
-    /// Creates a topic.
+    /// Creates topics.
     Create {
-        /// The topic's name.
-        name: String,
+        /// The topics.
+        #[arg(required = true, value_name = "NAME")]
+        names: Vec<String>,
         /// Number of partitions (default: num.partitions).
         #[arg(long, short, default_value_t = -1)]
         partitions: i32,
@@ -44,10 +50,16 @@ enum TopicCommand {
         #[arg(long)]
         if_not_exists: bool,
     },
-    /// Adds partitions to a topic or changes its settings.
+    /// Changes the configuration, partition count or replication factor of topics.
     Alter {
-        /// The topic's name.
-        name: String,
+        /// The topics.
+        #[arg(required = true, value_name = "NAME", add = complete::topics())]
+        names: Vec<String>,
+        /// The new number of replicas per partition. This starts a reassignment.
+        #[arg(long, short, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "partitions")]
+        replication_factor: Option<u16>,
+        #[command(flatten)]
+        pace: Pace,
         /// The new partition count, which must be higher than the current one.
         #[arg(long, short)]
         partitions: Option<i32>,
@@ -57,13 +69,14 @@ enum TopicCommand {
         /// Removes a topic setting, so that the broker's default applies.
         #[arg(long = "delete-config", value_name = "NAME")]
         deleted: Vec<String>,
-        /// Skips the confirmation when enabling retention on an internal topic.
+        /// Confirms retention on an internal topic, or fewer replicas than min.insync.replicas.
         #[arg(long)]
         yes: bool,
     },
     /// Removes the oldest records of a partition.
     Trim {
         /// The topic's name.
+        #[arg(add = complete::topics())]
         name: String,
         /// The partition.
         #[arg(long, short, default_value_t = 0)]
@@ -75,17 +88,25 @@ enum TopicCommand {
         #[arg(long)]
         yes: bool,
     },
-    /// Lists the topics.
+    /// Lists the topics with their sizes.
     List,
+    /// Shows a topic's whole configuration, with the origin of each value.
+    Config {
+        /// The topic's name.
+        #[arg(add = complete::topics())]
+        name: String,
+    },
     /// Describes a topic: partitions, leaders, offsets and non-default settings.
     Describe {
         /// The topic's name.
+        #[arg(add = complete::topics())]
         name: String,
     },
-    /// Deletes a topic.
+    /// Deletes topics.
     Delete {
-        /// The topic's name.
-        name: String,
+        /// The topics.
+        #[arg(required = true, value_name = "NAME", add = complete::topics())]
+        names: Vec<String>,
         /// Skips the confirmation when deleting an internal topic.
         #[arg(long)]
         yes: bool,
@@ -95,62 +116,76 @@ enum TopicCommand {
 pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Output) -> Result<(), Failure> {
     let client = arguments.connect.client(&env).await?;
     match arguments.command {
-        TopicCommand::Create { name, partitions, replication_factor, configs, if_not_exists } => {
+        TopicCommand::Create { names, partitions, replication_factor, configs, if_not_exists } => {
             let configs = settings(&configs)?;
-            match client.create_topic(&name, partitions, replication_factor, &configs).await {
-                Ok(()) => done(output, "created", &name)?,
-                Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) if if_not_exists => {
-                    done(output, "exists", &name)?;
+            for name in names {
+                match client.create_topic(&name, partitions, replication_factor, &configs).await {
+                    Ok(()) => done(output, "created", &name)?,
+                    Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) if if_not_exists => {
+                        done(output, "exists", &name)?;
+                    }
+                    Err(ClientError::Broker(ErrorCode::InvalidReplicationFactor, why))
+                        if replication_factor < 0 =>
+                    {
+                        let help = "Use --replication-factor, or change default.replication.factor";
+                        return Err(format!("{why} {help}").into());
+                    }
+                    Err(e) => return Err(e.into()),
                 }
-                Err(ClientError::Broker(ErrorCode::InvalidReplicationFactor, why))
-                    if replication_factor < 0 =>
-                {
-                    let help = "Use --replication-factor, or change default.replication.factor";
-                    return Err(format!("{why} {help}").into());
-                }
-                Err(e) => return Err(e.into()),
             }
         }
-        TopicCommand::Delete { name, yes } => {
-            if !yes {
-                confirm_internal(&name, "delete it", &format!("{name} was not deleted"))?;
+        TopicCommand::Delete { names, yes } => {
+            for name in names {
+                if !yes {
+                    confirm_internal(&name, "delete it", &format!("{name} was not deleted"))?;
+                }
+                client.delete_topic(&name).await.map_err(|e| missing(&name, e))?;
+                done(output, "deleted", &name)?;
             }
-            client.delete_topic(&name).await.map_err(|e| missing(&name, e))?;
-            done(output, "deleted", &name)?;
         }
-        TopicCommand::Alter { name, partitions, configs, deleted, yes } => {
+        TopicCommand::Alter { names, replication_factor, pace, partitions, configs, deleted, yes } => {
             let configs = settings(&configs)?;
             let forgets = |(setting, value): &(String, String)| {
                 setting == "cleanup.policy" && value.split(',').any(|policy| policy.trim() == "delete")
             };
             let forgets_by_default = deleted.iter().any(|setting| setting == "cleanup.policy");
-            if !yes && (forgets_by_default || configs.iter().any(forgets)) {
+            for name in names.iter().filter(|_| !yes && (forgets_by_default || configs.iter().any(forgets))) {
                 confirm_internal(
-                    &name,
+                    name,
                     "let retention delete its old records",
                     &format!("{name} was not altered"),
                 )?;
             }
-            if partitions.is_none() && configs.is_empty() && deleted.is_empty() {
-                return Err("nothing to change: specify --partitions, --config or --delete-config".into());
+            let alters = partitions.is_some() || !configs.is_empty() || !deleted.is_empty();
+            if !alters && replication_factor.is_none() {
+                return Err("nothing to change: specify --partitions, --replication-factor, --config or --delete-config".into());
             }
             note_settings(&configs, &deleted, config::topic_setting, |setting| {
                 !config::TOPIC_NOT_HONOURED.contains(&setting)
             })?;
             let changes = changes(&configs, &deleted)?;
-            if !changes.is_empty() {
-                client.alter_topic_configs(&name, &changes).await.map_err(|e| missing(&name, e))?;
+            let moves = match replication_factor {
+                Some(count) => Some(reassign::plan_replication(&client, &names, count.into(), yes).await?),
+                None => None,
+            };
+            for name in names.iter().filter(|_| alters) {
+                if !changes.is_empty() {
+                    client.alter_topic_configs(name, &changes).await.map_err(|e| missing(name, e))?;
+                }
+                if let Some(count) = partitions {
+                    let but = if changes.is_empty() {
+                        ""
+                    } else {
+                        "the settings were changed, but no partition was added: "
+                    };
+                    let added = client.create_partitions(name, count).await;
+                    added.map_err(|e| format!("{but}{}", missing(name, e)))?;
+                }
+                done(output, "altered", name)?;
             }
-            if let Some(count) = partitions {
-                let but = if changes.is_empty() {
-                    ""
-                } else {
-                    "the settings were changed, but no partition was added: "
-                };
-                let added = client.create_partitions(&name, count).await;
-                added.map_err(|e| format!("{but}{}", missing(&name, e)))?;
+            if let Some(moves) = moves {
+                reassign::start(&client, &moves, &pace, output).await?;
             }
-            done(output, "altered", &name)?;
         }
         TopicCommand::Trim { name, partition, before, yes } => {
             if !yes {
@@ -180,8 +215,12 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             let what = if output == Output::Text { format!("{name}-{partition}") } else { name };
             done(output, "trimmed", &what)?;
         }
-        TopicCommand::List => list(&client, output).await?,
-        TopicCommand::Describe { name } => describe(&client, &name, output).await?,
+        TopicCommand::List => show::list(&client, output).await?,
+        TopicCommand::Describe { name } => show::describe(&client, &name, output).await?,
+        TopicCommand::Config { name } => {
+            let entries = client.topic_configs(&name).await.map_err(|e| missing(&name, e))?;
+            configuration::print(entries.into_iter().map(|entry| (None, entry)).collect(), output)?;
+        }
     }
     Ok(())
 }
@@ -291,107 +330,10 @@ pub(super) fn missing(name: &str, e: ClientError) -> String {
     }
 }
 
-fn done(output: Output, what: &str, name: &str) -> std::io::Result<()> {
+pub(super) fn done(output: Output, what: &str, name: &str) -> std::io::Result<()> {
     match output {
-        Output::Text => writeln!(stdout(), "{what} {name}")?,
+        Output::Text => writeln!(stdout(), "{what} {}", super::printable(name))?,
         Output::Json => writeln!(stdout(), "{}", json!({ what: name }))?,
-    }
-    Ok(())
-}
-
-async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> {
-    let metadata = client.describe_topics(None).await?;
-    let rows: Vec<(String, String, usize)> = metadata
-        .topics
-        .iter()
-        .map(|t| {
-            (t.name.as_deref().unwrap_or_default().to_owned(), t.topic_id.to_string(), t.partitions.len())
-        })
-        .collect();
-    match output {
-        Output::Json => {
-            let rows: Vec<_> = rows
-                .iter()
-                .map(|(name, id, partitions)| json!({ "name": name, "id": id, "partitions": partitions }))
-                .collect();
-            writeln!(stdout(), "{}", json!(rows))?;
-        }
-        Output::Text => {
-            writeln!(stdout(), "{:<40} {:>10}  ID", "TOPIC", "PARTITIONS")?;
-            for (name, id, partitions) in &rows {
-                writeln!(stdout(), "{name:<40} {partitions:>10}  {id}")?;
-            }
-        }
-    }
-    Ok(())
-}
-
-async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Result<(), Failure> {
-    let metadata = client.describe_topics(Some(&[name])).await?;
-    let topic = metadata.topics.first().ok_or("the broker's response does not include the topic")?;
-    ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| missing(name, e))?;
-    let mut partitions = Vec::new();
-    for p in &topic.partitions {
-        // A partition without a leader tells nothing.
-        let start = client.list_offset(name, p.partition_index, -2).await.unwrap_or(-1);
-        let end = client.list_offset(name, p.partition_index, -1).await.unwrap_or(-1);
-        partitions.push((p, start, end));
-    }
-    // 5 is a default, 4 a setting of the broker.
-    let configs = client.topic_configs(name).await?.into_iter().filter(|c| c.config_source == 1);
-    let configs: Vec<(String, String)> =
-        configs.map(|c| (c.name.to_string(), c.value.unwrap_or_default().to_string())).collect();
-    match output {
-        Output::Json => {
-            let partitions: Vec<_> = partitions
-                .iter()
-                .map(|(p, start, end)| json!({ "partition": p.partition_index, "leader": p.leader_id, "leader_epoch": p.leader_epoch, "replicas": p.replica_nodes, "in_sync": p.isr_nodes, "start": start, "end": end }))
-                .collect();
-            let configs: serde_json::Map<_, _> = configs.into_iter().map(|(n, v)| (n, json!(v))).collect();
-            writeln!(
-                stdout(),
-                "{}",
-                json!({ "name": name, "id": topic.topic_id.to_string(), "partitions": partitions, "configs": configs })
-            )?;
-        }
-        Output::Text => {
-            writeln!(stdout(), "{name}  id {}", topic.topic_id)?;
-            for (name, value) in configs {
-                writeln!(stdout(), "  {name}={value}")?;
-            }
-            writeln!(
-                stdout(),
-                "{:>9} {:>6} {:>5} {:>10} {:>12} {:>12}  REPLICAS",
-                "PARTITION",
-                "LEADER",
-                "EPOCH",
-                "IN SYNC",
-                "START",
-                "END"
-            )?;
-            let without_leader = partitions.iter().filter(|(p, ..)| p.leader_id < 0).count();
-            for (p, start, end) in partitions {
-                let in_sync = format!("{:?}", p.isr_nodes);
-                let behind: Vec<_> =
-                    p.replica_nodes.iter().filter(|node| !p.isr_nodes.contains(node)).collect();
-                let behind =
-                    if behind.is_empty() { String::new() } else { format!("  not in sync: {behind:?}") };
-                let shown = |offset: i64| if offset < 0 { "-".to_owned() } else { offset.to_string() };
-                let (start, end) = (shown(start), shown(end));
-                writeln!(
-                    stdout(),
-                    "{:>9} {:>6} {:>5} {in_sync:>10} {start:>12} {end:>12}  {:?}{behind}",
-                    p.partition_index,
-                    p.leader_id,
-                    p.leader_epoch,
-                    p.replica_nodes
-                )?;
-            }
-            if 0 < without_leader {
-                let partitions = super::partitions_that(without_leader, ["has", "have"]);
-                writeln!(stdout(), "{partitions} no leader: see `ottla cluster status`")?;
-            }
-        }
     }
     Ok(())
 }

@@ -1,0 +1,164 @@
+//! How a command finds the brokers.
+
+use std::{
+    env,
+    io::{self, Write},
+    time::Duration,
+};
+
+use clap::{Args, parser::ValueSource};
+use ottla_client::{Client, ClientConfig, ClientError, connection::Connection};
+use ottla_core::env::{Env, until};
+use ottla_net::{env::TokioEnv, messages::ApiKey};
+
+use super::{Failure, SAID_AFTER, cluster, profile};
+
+const VARIABLE: &str = "OTTLA_BOOTSTRAP";
+const LOCAL: &str = "127.0.0.1:9092";
+/// How long one node has to respond about itself.
+const NODE_WITHIN: Duration = Duration::from_secs(2);
+/// How long a broker may take to start.
+const STARTED_WITHIN: Duration = Duration::from_secs(3);
+
+/// How long a broker may take for its first answer.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(8);
+
+/// Where the brokers are.
+#[derive(Args, Clone)]
+pub(super) struct Connect {
+    /// Bootstrap broker addresses, comma-separated. The default port is 9092.
+    #[arg(long, short = 'b', global = true, env = VARIABLE, default_value = LOCAL)]
+    pub(super) bootstrap: String,
+}
+
+impl Connect {
+    /// Settles the addresses: from `-b`, the `named` profile, the variable or the default profile, in this order.
+    pub(super) fn resolve(
+        &mut self,
+        source: Option<ValueSource>,
+        named: Option<String>,
+    ) -> Result<(), Failure> {
+        let is_given = matches!(source, Some(ValueSource::CommandLine | ValueSource::EnvVariable));
+        let Some(name) = named.or_else(|| profile::current().filter(|_| !is_given)) else { return Ok(()) };
+        let servers = profile::read(&name)?.remove(profile::SERVERS);
+        if source != Some(ValueSource::CommandLine) {
+            self.bootstrap =
+                servers.ok_or_else(|| format!("the profile {name} has no {}", profile::SERVERS))?;
+        }
+        Ok(())
+    }
+
+    /// The same for a command line that a shell is completing, and that cannot be parsed yet.
+    pub(super) fn of_unfinished_line() -> Result<Connect, Failure> {
+        let words: Vec<String> = env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        // Bash makes words of the colon in an address and of the equals sign after a flag.
+        let line = words.join(" ").replace(" : ", ":").replace('=', " ");
+        let after = |flags: &[&str]| {
+            line.split_whitespace().skip_while(|word| !flags.contains(word)).nth(1).map(str::to_owned)
+        };
+        let (source, bootstrap) = match (after(&["-b", "--bootstrap"]), env::var(VARIABLE)) {
+            (Some(given), _) => (ValueSource::CommandLine, given),
+            (None, Ok(given)) => (ValueSource::EnvVariable, given),
+            (None, Err(_)) => (ValueSource::DefaultValue, LOCAL.into()),
+        };
+        let mut connect = Connect { bootstrap };
+        connect.resolve(Some(source), after(&["--profile"])).map(|()| connect)
+    }
+
+    /// A client that has not tried to reach a broker yet.
+    pub(super) fn unchecked_client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
+        // A system takes a number for an address: 9092 is 0.0.35.132.
+        let is_number = |address: &&str| !address.is_empty() && address.bytes().all(|b| b.is_ascii_digit());
+        if let Some(port) = self.bootstrap.split(',').map(str::trim).find(is_number) {
+            return Err(format!("-b {port}: include the host, as in 127.0.0.1:{port}").into());
+        }
+        if let Some(host) = ["http://", "https://"].iter().find_map(|web| self.bootstrap.strip_prefix(web)) {
+            return Err(format!("-b {}: Kafka's protocol is not HTTP: use {host}", self.bootstrap).into());
+        }
+        let config = ClientConfig::new(&self.bootstrap);
+        if config.bootstrap.iter().all(|address| address.contains("://")) {
+            config.check().map_err(|e| format!("-b: {e}: use host:port of a PLAINTEXT listener"))?;
+        }
+        Ok(Client::new(env.clone(), config))
+    }
+
+    /// A client of the brokers. One that was started in the line before gets a moment.
+    ///
+    /// # Errors
+    /// No broker can be reached, or brokers take connections and do not answer.
+    pub(super) async fn client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
+        self.client_of(env, false).await
+    }
+
+    /// The same for a command that `asks_controllers` at their own port too.
+    pub(super) async fn client_of(
+        &self,
+        env: &TokioEnv,
+        asks_controllers: bool,
+    ) -> Result<Client<TokioEnv>, Failure> {
+        let client = self.unchecked_client(env)?;
+        let reached = client.retry_for(STARTED_WITHIN, || client.describe_topics(Some(&[])));
+        match until(env.sleep(ANSWERED_WITHIN), reached).await {
+            Some(Err(e @ ClientError::Connect(_))) => {
+                // A plain `ottla` beside a local cluster would begin an empty one on the port of its first node.
+                let start = match std::path::Path::new(cluster::DIR).is_dir() {
+                    true => {
+                        "the cluster of this directory with `ottla cluster`, or its node 1 with `ottla cluster start 1`"
+                    }
+                    false => "one with `ottla`",
+                };
+                Err(format!("{e}. Specify a running broker with -b or OTTLA_BOOTSTRAP, or start {start}")
+                    .into())
+            }
+            Some(Err(ClientError::Unsupported(ApiKey::Metadata))) if !asks_controllers => Err(format!(
+                "{}: this is a controller port: use the client port, 9092 by default",
+                self.bootstrap
+            )
+            .into()),
+            Some(Err(ClientError::Disconnected)) => Err(format!(
+                "{}: the program on that port closed the connection: use the client port, 9092 by default",
+                self.bootstrap
+            )
+            .into()),
+            // The command itself tells what else is wrong.
+            Some(_) => Ok(client),
+            None => Err(format!(
+                "no response from {} within {} s. A broker that is waiting for its controllers accepts \
+                 connections but does not respond: check its log, or /readyz on its ottla.http.listener",
+                self.bootstrap,
+                ANSWERED_WITHIN.as_secs()
+            )
+            .into()),
+        }
+    }
+}
+
+/// Names, after a while, the brokers that cannot be reached where they say: a client tries them for long before it gives up.
+pub(super) fn name_unreachable(client: &Client<TokioEnv>) {
+    let client = client.clone();
+    client.env().clone().spawn("name-unreachable", async move {
+        client.env().sleep(SAID_AFTER).await;
+        let Ok(cluster) = client.describe_cluster().await else { return };
+        for broker in cluster.brokers.iter().filter(|broker| !broker.is_fenced) {
+            let (node, address) = (broker.broker_id, format!("{}:{}", broker.host, broker.port));
+            if let Err(e) = Connection::open(client.env(), &address, &ClientConfig::new(&address)).await {
+                // The reader of standard error may be gone.
+                let _ = writeln!(
+                    io::stderr(),
+                    "node {node} cannot be reached at {address}, its advertised address \
+                     (advertised.listeners): {e}"
+                );
+            }
+        }
+    });
+}
+
+/// A client that sends its requests to one node.
+pub(super) fn client_at(client: &Client<TokioEnv>, address: &str) -> Client<TokioEnv> {
+    let config = ClientConfig {
+        bootstrap: vec![address.to_owned()],
+        request_timeout: NODE_WITHIN,
+        ..client.config().clone()
+    };
+    Client::new(client.env().clone(), config)
+}

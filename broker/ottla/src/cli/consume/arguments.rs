@@ -1,0 +1,82 @@
+//! The command line of `ottla consume`.
+
+use clap::{Args, ValueEnum};
+
+use crate::cli::{Connect, complete};
+
+#[derive(Args)]
+pub(in crate::cli) struct ConsumeArguments {
+    #[command(flatten)]
+    pub(in crate::cli) connect: Connect,
+    /// The topics.
+    #[arg(required = true, value_name = "TOPIC", add = complete::topics())]
+    pub(super) topics: Vec<String>,
+    /// Reads each TOPIC as a regular expression for whole names. Internal topics never match.
+    #[arg(long, short)]
+    pub(super) regex: bool,
+    /// The partitions, comma-separated (default: all).
+    #[arg(long, short, value_delimiter = ',')]
+    pub(super) partition: Vec<i32>,
+    /// Where to start: beginning, latest, an offset, -N for the last N records of each partition, a date, a time such as -1h,
+    /// or @ and milliseconds since 1970. A group with committed offsets continues from those.
+    #[arg(long, default_value = "beginning", allow_hyphen_values = true)]
+    pub(super) from: String,
+    /// Stops each partition before this offset, or before its first record at or after this time.
+    #[arg(long, visible_alias = "to", allow_hyphen_values = true, conflicts_with_all = ["follow", "group"])]
+    pub(super) until: Option<String>,
+    /// Leaves out the records of aborted transactions, and waits for open ones to end.
+    #[arg(long)]
+    pub(super) read_committed: bool,
+    /// Waits for new records at the end.
+    #[arg(long, short)]
+    pub(super) follow: bool,
+    /// Stops after printing this many records.
+    #[arg(long, short = 'n')]
+    pub(super) count: Option<u64>,
+    /// Prints only the records with exactly this key.
+    #[arg(long)]
+    pub(super) key: Option<String>,
+    /// Prints only the records whose key, value or a header matches this regular expression.
+    #[arg(long, value_name = "REGEX", allow_hyphen_values = true)]
+    pub(super) grep: Option<String>,
+    /// Reads as a member of this group, and commits what was read. A pipe may hold lines that its reader never takes, so use
+    /// -n instead of `| head`.
+    #[arg(long, short, conflicts_with = "partition", add = complete::groups())]
+    pub(super) group: Option<String>,
+    /// Who assigns the group's partitions: a member, or the coordinator (KIP-848).
+    #[arg(long, value_enum, default_value_t = GroupProtocol::Classic, requires = "group")]
+    pub(super) group_protocol: GroupProtocol,
+    /// The parts of a record to print.
+    #[arg(long, value_enum, default_value_t = Format::Value)]
+    pub(super) format: Format,
+    /// Your own format, such as '%d %k=%v\n': %t topic, %p partition, %o offset, %T milliseconds, %d date, %k key, %v value,
+    /// %K and %V their sizes, %h headers, %% a percent sign.
+    #[arg(long, conflicts_with = "format", allow_hyphen_values = true)]
+    pub(super) template: Option<String>,
+    /// The text to print for a null value, such as a tombstone's; `produce --null` reads it.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub(super) null: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum GroupProtocol {
+    /// One of the members assigns.
+    Classic,
+    /// The coordinator assigns.
+    Consumer,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Format {
+    /// The value.
+    Value,
+    /// Key, tab, value.
+    KeyValue,
+    /// Partition, offset, timestamp, key, value.
+    Full,
+    /// Topic, partition, offset, date, headers, key and value, for people.
+    Verbose,
+    /// Everything, as JSON that `ottla produce` loads without loss.
+    #[value(alias = "export")]
+    Json,
+}

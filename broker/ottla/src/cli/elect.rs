@@ -1,0 +1,76 @@
+//! `ottla elect`: preferred and unclean leader elections.
+
+use std::io::{IsTerminal as _, Write as _, stdin, stdout};
+
+use clap::Args;
+use ottla_client::{
+    ClientError, ErrorCode,
+    cluster_admin::{Outcome, Place},
+};
+use ottla_net::env::TokioEnv;
+use serde_json::json;
+
+use super::{Connect, Failure, Output};
+
+#[derive(Args)]
+pub(super) struct ElectArguments {
+    #[command(flatten)]
+    pub(super) connect: Connect,
+    /// Elects an out-of-sync replica where no other is available. The records that it lacks are lost.
+    #[arg(long)]
+    unclean: bool,
+    /// Skips the confirmation of an unclean election in all partitions. There is no prompt without a terminal.
+    #[arg(long)]
+    yes: bool,
+    /// The partitions (default: all).
+    #[arg(value_name = "TOPIC-PARTITION")]
+    partitions: Vec<String>,
+}
+
+pub(super) fn place(text: &str) -> Result<Place, Failure> {
+    let parsed =
+        text.rsplit_once('-').and_then(|(topic, index)| Some((topic.to_owned(), index.parse().ok()?)));
+    parsed.ok_or_else(|| format!("{text}: give it as topic-partition").into())
+}
+
+pub(super) async fn elect(env: TokioEnv, arguments: ElectArguments, output: Output) -> Result<(), Failure> {
+    let client = arguments.connect.client(&env).await?;
+    let places = arguments.partitions.iter().map(|p| place(p)).collect::<Result<Vec<_>, _>>()?;
+    let places = if places.is_empty() { None } else { Some(&places[..]) };
+    // Programs that call this have asked already.
+    if arguments.unclean && places.is_none() && !arguments.yes && stdin().is_terminal() {
+        let what = "In each partition without a leader any replica may lead from now on, and what it lacks is lost, also where \
+                    a broker with all records is only starting again";
+        super::confirm(what, "Go on?", "nothing was changed")?;
+    }
+    let outcomes = client.elect(places, arguments.unclean).await?;
+    if outcomes.is_empty() && output == Output::Text {
+        writeln!(stdout(), "nothing to do")?;
+    }
+    print_outcomes(&outcomes, output, "done")
+}
+
+/// Prints what became of each partition; fails if one was refused.
+pub(super) fn print_outcomes(outcomes: &[Outcome], output: Output, success: &str) -> Result<(), Failure> {
+    match output {
+        Output::Json => {
+            let one = |((topic, index), outcome): &Outcome| {
+                let error = outcome.as_ref().err().map(ToString::to_string);
+                json!({ "topic": topic, "partition": index, "error": error })
+            };
+            writeln!(stdout(), "{}", json!(outcomes.iter().map(one).collect::<Vec<_>>()))?;
+        }
+        Output::Text => {
+            for ((topic, index), outcome) in outcomes {
+                match outcome {
+                    Ok(()) => writeln!(stdout(), "{topic}-{index}: {success}")?,
+                    Err(e) => writeln!(stdout(), "{topic}-{index}: {e}")?,
+                }
+            }
+        }
+    }
+    // A partition whose preferred replica leads is as it was wanted.
+    let is_needed = |e: &&ClientError| !matches!(e, ClientError::Broker(ErrorCode::ElectionNotNeeded, _));
+    let refused = outcomes.iter().filter_map(|(_, outcome)| outcome.as_ref().err()).filter(is_needed).count();
+    if refused == 0 { Ok(()) } else { Err(format!("{refused} of {} were refused", outcomes.len()).into()) }
+}

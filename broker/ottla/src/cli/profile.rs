@@ -1,0 +1,151 @@
+//! `ottla profile`: named clusters. A profile is a Kafka client properties file in `~/.config/ottla/profiles`.
+
+use std::{
+    collections::BTreeMap,
+    env,
+    fs::{self, DirBuilder},
+    io::{self, Write, stdout},
+    os::unix::fs::DirBuilderExt,
+    path::PathBuf,
+};
+
+use clap::{Args, Subcommand};
+use ottla_client::ClientConfig;
+use ottla_core::config::{decode_text, parse_properties, print_property};
+use serde_json::{Value, json};
+
+use super::{Failure, Output, complete, topic::done};
+
+pub(super) const SERVERS: &str = "bootstrap.servers";
+/// The file that has the name of the default profile.
+const CURRENT: &str = "current";
+
+#[derive(Args)]
+pub(super) struct ProfileArguments {
+    #[command(subcommand)]
+    command: ProfileCommand,
+}
+
+#[derive(Subcommand)]
+enum ProfileCommand {
+    /// Creates a profile, or changes it.
+    #[command(visible_alias = "create")]
+    Set {
+        /// The profile's name.
+        name: String,
+        /// Bootstrap broker addresses, comma-separated.
+        #[arg(long, short)]
+        bootstrap: String,
+    },
+    /// Makes a profile the default of all commands.
+    Use {
+        /// The profile's name. Without it, commands use the local broker again.
+        #[arg(add = complete::profiles())]
+        name: Option<String>,
+    },
+    /// Lists the profiles, and marks the default.
+    List,
+    /// Deletes a profile.
+    Delete {
+        /// The profile's name.
+        #[arg(add = complete::profiles())]
+        name: String,
+    },
+}
+
+fn directory() -> Result<PathBuf, &'static str> {
+    let given = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    let base = given.or_else(|| Some(env::home_dir()?.join(".config")));
+    Ok(base.ok_or("there is no place for profiles: set HOME or XDG_CONFIG_HOME")?.join("ottla/profiles"))
+}
+
+fn path(name: &str) -> Result<PathBuf, Failure> {
+    if !(1..=100).contains(&name.len())
+        || !name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+    {
+        return Err("the name of a profile has 1 to 100 letters, digits, '.', '_' and '-'".into());
+    }
+    Ok(directory()?.join(format!("{name}.properties")))
+}
+
+pub(super) fn names() -> Vec<String> {
+    let entries = directory().into_iter().flat_map(fs::read_dir).flatten().flatten();
+    let mut names: Vec<String> = entries
+        .filter_map(|entry| Some(entry.file_name().to_str()?.strip_suffix(".properties")?.to_owned()))
+        .collect();
+    names.sort();
+    names
+}
+
+/// The name of the default profile.
+pub(super) fn current() -> Option<String> {
+    Some(fs::read_to_string(directory().ok()?.join(CURRENT)).ok()?.trim().to_owned())
+        .filter(|name| !name.is_empty())
+}
+
+pub(super) fn read(name: &str) -> Result<BTreeMap<String, String>, Failure> {
+    let path = path(name)?;
+    let bytes = fs::read(&path).map_err(|e| match e.kind() {
+        io::ErrorKind::NotFound => format!("there is no profile {name}: see `ottla profile list`"),
+        _ => format!("{}: {e}", path.display()),
+    })?;
+    let found = parse_properties(&decode_text(&bytes))
+        .map_err(|line| format!("{}: line {line} is malformed", path.display()))?;
+    Ok(found.into_iter().collect())
+}
+
+fn write(path: PathBuf, text: &str) -> Result<(), Failure> {
+    let written = DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(directory()?)
+        .and_then(|()| fs::write(&path, text));
+    Ok(written.map_err(|e| format!("{}: {e}", path.display()))?)
+}
+
+pub(super) fn main(arguments: ProfileArguments, output: Output) -> Result<(), Failure> {
+    match arguments.command {
+        ProfileCommand::Set { name, bootstrap } => {
+            ClientConfig::new(&bootstrap).check()?;
+            let mut properties = if path(&name)?.exists() { read(&name)? } else { BTreeMap::new() };
+            properties.insert(SERVERS.into(), bootstrap);
+            write(
+                path(&name)?,
+                &properties.iter().map(|(key, value)| print_property(key, value)).collect::<String>(),
+            )?;
+            done(output, "saved", &name)?;
+        }
+        ProfileCommand::Use { name } => {
+            name.as_deref().map(read).transpose()?;
+            write(directory()?.join(CURRENT), name.as_deref().unwrap_or_default())?;
+            done(output, "using", name.as_deref().unwrap_or("no profile"))?;
+        }
+        ProfileCommand::Delete { name } => {
+            read(&name)?;
+            if current().as_ref() == Some(&name) {
+                write(directory()?.join(CURRENT), "")?;
+            }
+            fs::remove_file(path(&name)?)?;
+            done(output, "deleted", &name)?;
+        }
+        ProfileCommand::List => {
+            let row = |name: String| {
+                Ok((
+                    current().as_ref() == Some(&name),
+                    read(&name)?.remove(SERVERS).unwrap_or_default(),
+                    name,
+                ))
+            };
+            let rows = names().into_iter().map(row).collect::<Result<Vec<_>, Failure>>()?;
+            if output == Output::Json {
+                let one = |(is_default, servers, name)| json!({ "name": name, "bootstrap": servers, "default": is_default });
+                return Ok(writeln!(stdout(), "{}", rows.into_iter().map(one).collect::<Value>())?);
+            }
+            writeln!(stdout(), "  {:<20} BOOTSTRAP", "PROFILE")?;
+            for (is_default, servers, name) in rows {
+                writeln!(stdout(), "{} {name:<20} {servers}", if is_default { '*' } else { ' ' })?;
+            }
+        }
+    }
+    Ok(())
+}

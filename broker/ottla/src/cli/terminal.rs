@@ -1,0 +1,40 @@
+//! What commands share at a terminal: notes, progress bars, escapes and Ctrl-C.
+
+use std::{
+    fmt::Display,
+    io::{self, Write},
+};
+
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use ottla_core::env::until;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Writes a line to standard error, whose reader may be gone.
+pub(super) fn note(text: impl Display) {
+    let _ = writeln!(io::stderr(), "{text}");
+}
+
+/// A progress bar that counts bytes. It shows only if standard error is a terminal.
+pub(super) fn progress(total_bytes: Option<u64>) -> ProgressBar {
+    let (bar, template) = match total_bytes {
+        Some(total) => (ProgressBar::new(total), "{wide_bar} {bytes}/{total_bytes}, {msg}, {eta} left"),
+        None => (ProgressBar::no_length(), "{spinner} {bytes}, {msg}"),
+    };
+    bar.with_style(ProgressStyle::with_template(template).expect("the template is valid"))
+        .with_finish(ProgressFinish::AndClear)
+}
+
+/// Catches SIGINT and SIGTERM from now on, and returns a future for the next of them.
+pub(super) fn interruption() -> io::Result<impl Future<Output = ()>> {
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    Ok(async move {
+        until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv()).await;
+    })
+}
+
+/// Replaces `\n`, `\r`, `\t`, `\0` and `\\` in an argument, since they are hard to type in a shell.
+pub(super) fn unescaped(text: &str) -> String {
+    let part =
+        |part: &str| part.replace("\\n", "\n").replace("\\r", "\r").replace("\\t", "\t").replace("\\0", "\0");
+    text.split("\\\\").map(part).collect::<Vec<_>>().join("\\")
+}
