@@ -23,7 +23,7 @@
 //! of partition 0. Within a minute after the last fault, everything must be served again, and each node must be a voter. Random
 //! draws are keyed by purpose, so a plan mostly shows the same after a change of the code.
 //!
-//! `core/src/env/contract.rs` checks durability and errors on the disk in memory, the simulated disk, and, by `.ci/power`, on ext4
+//! `core/base/src/env/contract.rs` checks durability and errors on the disk in memory, the simulated disk, and, by `.ci/power`, on ext4
 //! and XFS that are shut down under load. The simulated disk may lose more than these do.
 
 pub mod ask;

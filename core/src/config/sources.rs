@@ -176,7 +176,10 @@ impl BrokerConfig {
             }
         }
         if !strange.is_empty() {
-            warnings.push(format!("--config {file}: there are no such settings: {}", strange.join(", ")));
+            let is_text = |name: &str| name.len() <= 100 && !name.contains(char::is_control);
+            let shown: Vec<&str> =
+                strange.into_iter().map(|name| if is_text(name) { name } else { "(unreadable)" }).collect();
+            warnings.push(format!("--config {file}: there are no such settings: {}", shown.join(", ")));
         }
     }
 

@@ -7,6 +7,7 @@ mod offsets;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ottla_core::types::NodeId;
 use ottla_core::{
     controller::Image,
     env::Env,
@@ -68,6 +69,7 @@ fn kept_bytes(value: &Bytes) -> Bytes {
 /// The parts of a broker that the handlers of groups use.
 pub(super) struct GroupApis<'a, E: Env> {
     env: &'a E,
+    node: NodeId,
     clock: &'a ComparedClock,
     settings: &'a Published<Settings>,
     quorum: &'a Quorum<E>,
@@ -79,7 +81,7 @@ pub(super) struct GroupApis<'a, E: Env> {
 impl<'a, E: Env> GroupApis<'a, E> {
     pub(super) fn of(broker: &'a Broker<E>) -> Self {
         let Broker { env, clock, settings, quorum, replicas, groups, transactions, .. } = broker;
-        GroupApis { env, clock, settings, quorum, replicas, groups, transactions }
+        GroupApis { node: broker.node, env, clock, settings, quorum, replicas, groups, transactions }
     }
 }
 
@@ -152,9 +154,7 @@ impl<E: Env> GroupApis<'_, E> {
         let image = self.quorum.image();
         let partitions = image.topic(topic).map_or(&[][..], |topic| &topic.partitions);
         let leader = match partitions.len() {
-            0 if has_no_transactions => {
-                image.brokers().find(|broker| broker.is_active()).map(|broker| broker.node)
-            }
+            0 if has_no_transactions => Some(self.node),
             0 => None,
             count => partitions[partition_of(key, count as i32) as usize].leader,
         };

@@ -142,6 +142,11 @@ fn clients_go_on_while_addresses_change_and_their_clock_jumps() {
             all_are_in_sync(&client).await;
             take(&mut member, client.env(), 6).await;
         }
+        // A failover may need no retry at all. A partition that does not exist always does.
+        client
+            .retry_for(SECOND, || client.list_offset("t", 99, -1))
+            .await
+            .expect_err("there are six partitions");
         assert!((1..1_000).contains(&client.retries()), "{} retries", client.retries());
     });
 }
@@ -286,5 +291,25 @@ fn a_question_goes_round_the_only_connection_where_that_is_dead() {
             .await
             .expect("it asks again")
             .expect("there is one");
+    });
+}
+
+/// librdkafka waits for up to a second after a response that names no leader.
+#[test]
+fn the_first_metadata_after_a_crash_names_the_new_leaders() {
+    program(63, |world, client| async move {
+        all_are_in_sync(&client).await;
+        // The election of a controller comes first, and takes longest.
+        let crashed = super::nodes::controller(&client).await;
+        let other = Client::new(client.env().clone(), ClientConfig::new(NODES[crashed as usize % 3]));
+        other.describe_cluster().await.expect("the broker responds");
+        client.env().sleep(5 * SECOND).await;
+        world.crash(NODES[crashed as usize - 1], Crash::Process).await;
+        client.env().sleep(Duration::from_millis(10)).await;
+        let leaders = super::nodes::leaders(&other, "t").await;
+        assert!(
+            leaders.len() == 6 && leaders.iter().all(|(leader, _)| ![-1, crashed].contains(leader)),
+            "{leaders:?}"
+        );
     });
 }

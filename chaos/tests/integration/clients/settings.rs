@@ -50,16 +50,16 @@ fn a_broker_answers_by_its_own_settings() {
 }
 
 #[test]
-fn a_topic_gets_no_setting_that_would_have_no_effect() {
+fn a_setting_without_effect_is_refused_only_if_a_guarantee_depends_on_it() {
     simulate(2, 0, |world| async move {
         let client = cluster(&world, 2).await;
-        for (name, refused, default) in
-            [("preallocate", "true", "false"), ("compression.lz4.level", "17", "9")]
-        {
-            let create =
-                async |value: &str| client.create_topic(name, 1, 3, &[(name.into(), value.into())]).await;
-            assert!(create(refused).await.expect_err(name).to_string().contains("remove this setting"));
-            create(default).await.expect(name);
+        for (name, value, is_accepted) in [
+            ("preallocate", "true", true),
+            ("compression.lz4.level", "17", true),
+            ("remote.storage.enable", "true", false),
+        ] {
+            let created = client.create_topic(name, 1, 3, &[(name.into(), value.into())]).await;
+            assert_eq!(created.is_ok(), is_accepted, "{name}: {created:?}");
         }
     });
 }
