@@ -97,7 +97,9 @@ def deb(program: Path, out: Path) -> Path:
         put(root / "usr/lib/systemd/system/ottla.service", said(program, "generate", "systemd"))
         put(root / "etc/ottla/server.properties", SETTINGS.encode())
         put(root / "usr/share/man/man1/ottla.1", said(program, "generate", "man"))
-        for command in commands(program):
+        # Version 0.1.0 has man pages only for the first level, and completes no names.
+        is_first = version(program) == "0.1.0"
+        for command in (words for words in commands(program) if len(words) == 1 or not is_first):
             put(root / f"usr/share/man/man1/ottla-{'-'.join(command)}.1", said(program, "generate", "man", *command))
         pages = [page for page in (MANUAL.parent / "docs").rglob("*") if page.suffix in (".md", ".png", ".svg")]
         for page in [MANUAL, MANUAL.with_name("CHANGELOG.md"), *pages]:
@@ -108,7 +110,7 @@ def deb(program: Path, out: Path) -> Path:
             "fish": "usr/share/fish/vendor_completions.d/ottla.fish",
         }
         for shell, place in places.items():
-            put(root / place, said(program, "generate", "completions", shell, "--names"))
+            put(root / place, said(program, "generate", "completions", shell, *([] if is_first else ["--names"])))
         put(root / "usr/share/doc/ottla/copyright", (HERE.parents[1] / "LICENSE").read_bytes())
         put(root / "DEBIAN/conffiles", b"/etc/ottla/server.properties\n")
         for script, text in SCRIPTS.items():
@@ -187,7 +189,9 @@ def tar(files: dict[str, bytes | str], directories: dict[str, tuple[int, int]]) 
 def layer(program: Path) -> bytes:
     """All files of the image. Testcontainers starts a node with scripts that it writes into the container."""
     if tuple(map(int, platform.libc_ver()[1].split(".")[:2])) < (2, 34):
-        sys.exit("an image made with glibc before 2.34 could resolve no host names: make it on a newer system, such as Debian 12")
+        sys.exit(
+            "an image made with glibc before 2.34 could resolve no host names: make it on a newer system, such as Debian 12"
+        )
     tools = ("bin/bash", "bin/chmod", "bin/sleep", "usr/bin/env")
     programs = {"usr/bin/ottla": program} | {tool: Path("/", tool) for tool in tools}
     libraries = re.findall(r"\s(/\S+) \(0x", said(Path("ldd"), *map(str, programs.values())).decode())
