@@ -1,4 +1,7 @@
-//! The README's samples are tests, and so are the house rules (`tests/tidy.rs`).
+//! The Rust samples of the manual are compiled as tests. `tests/tidy.rs` checks the house rules.
 
 #[doc = include_str!("../../README.md")]
 mod readme {}
+
+#[doc = include_str!("../guides/client.md")]
+mod client {}

@@ -5,12 +5,11 @@ use std::{
     net::TcpStream,
     path::{Path, PathBuf},
     process::Command,
-    thread,
-    time::{Duration, Instant},
 };
 
 use ottla_harness::{
-    Node, Server, ask, batch, directory, kafka, plain::SEGMENT_BYTES, port, produce, without_settings,
+    Node, Server, ask, batch, directory, kafka, plain::SEGMENT_BYTES, port, produce, wait_for,
+    without_settings,
 };
 use tempfile::TempDir;
 
@@ -56,18 +55,6 @@ pub(crate) struct Deployment {
     tool: PathBuf,
     /// Node `n` is at index `n - 1`.
     pub(crate) nodes: Vec<Server>,
-}
-
-/// Polls until `found` returns something, for two minutes at most.
-pub(crate) fn wait_for<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = found() {
-            return found;
-        }
-        assert!(began.elapsed() < Duration::from_secs(120), "timed out waiting for {what}");
-        thread::sleep(Duration::from_millis(20));
-    }
 }
 
 impl Deployment {

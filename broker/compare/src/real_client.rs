@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use ottla_harness::wait_for;
 use rdkafka::{
     ClientConfig, ClientContext, Message, Offset, TopicPartitionList,
     consumer::{BaseConsumer, Consumer},
@@ -14,7 +15,7 @@ use rdkafka::{
 };
 use rustix::process::Signal;
 
-use crate::deployment::{Deployment, wait_for};
+use crate::deployment::Deployment;
 
 pub(crate) const PARTITIONS: i32 = 3;
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -7,6 +7,7 @@
 pub mod cluster;
 pub mod kafka;
 pub mod load;
+pub mod manual;
 pub mod offsets;
 pub mod pipeline;
 pub mod plain;
@@ -25,6 +26,6 @@ pub use node::{Node, broker};
 pub use ports::{neighbouring_ports, port};
 pub use rounds::{in_turn, median};
 pub use server::{Server, Starting, directory};
-pub use tool::{bound_by_permissions, get, ottla, program, run, tool, without_settings};
-pub use watchdog::Watchdog;
+pub use tool::{bound_by_permissions, get, ottla, program, refused, run, tool, without_settings};
+pub use watchdog::{Watchdog, wait_for};
 pub use wire::{ask, assert_accepted, batch, fetch, frame, produce, read_answer, repeat};

@@ -38,7 +38,13 @@ pub fn command_lines(program: &str, name: &str) -> BTreeSet<String> {
             match entry.trim_end() {
                 title @ ("Commands:" | "Arguments:" | "Options:") => section = title,
                 usage if usage.starts_with("Usage: ") => {
-                    lines.insert(format!("{path}{}", required(&usage["Usage: ".len() + path.len()..])));
+                    let usage = &usage["Usage: ".len() + path.len()..];
+                    // A usage includes the narrower ones: one value instead of several, and a choice without its later alternatives.
+                    let after_choice = usage.rsplit_once(">>").map_or("", |(_, rest)| rest);
+                    let narrower =
+                        usage.match_indices('|').map(|(at, _)| format!("{}>{after_choice}", &usage[..at]));
+                    let all = narrower.chain([usage.replace("...", ""), usage.to_owned()]);
+                    lines.extend(all.map(|usage| format!("{path}{}", required(&usage))));
                 }
                 entry if section == "Commands:" => {
                     let word = entry.split_whitespace().next().unwrap_or_default();

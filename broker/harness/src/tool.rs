@@ -83,3 +83,19 @@ pub fn bound_by_permissions() -> Command {
     command.args(is_root.then_some("--bounding-set=-dac_override")).arg(program());
     command
 }
+
+/// Runs a command that must fail, without input, and returns its exit status and standard error.
+pub fn refused(command: &mut Command) -> (i32, String) {
+    let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
+    let mut process = crate::Node::of(child.expect("the program starts"));
+    let said = process.refuses();
+    (
+        process
+            .0
+            .wait()
+            .ok()
+            .and_then(|status| status.code())
+            .unwrap_or_else(|| panic!("a signal ended it: {said}")),
+        said,
+    )
+}

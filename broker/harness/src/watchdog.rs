@@ -7,7 +7,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
         mpsc::{self, RecvTimeoutError, Sender},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
@@ -71,4 +71,16 @@ fn give_up(test: &str) -> ! {
     // The harness would keep the text of `eprintln!` until the test ends.
     let _ = std::io::stderr().write_all(report.as_bytes());
     std::process::exit(101);
+}
+
+/// Polls until `found` returns something, for two minutes at most.
+pub fn wait_for<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
+    let began = Instant::now();
+    loop {
+        if let Some(found) = found() {
+            return found;
+        }
+        assert!(began.elapsed() < Duration::from_secs(120), "timed out waiting for {what}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
 }

@@ -1,14 +1,17 @@
 //! The `ottla` program as real processes. Only `counted` is a test program of its own, because it replaces the allocator.
 #![allow(clippy::disallowed_methods)]
 
+mod balance;
 mod busy;
 mod commands;
 mod compaction;
+mod conformance;
 mod copies;
 mod damaged;
 mod directories;
 mod examples;
 mod exhausted;
+mod guides;
 mod hostile;
 mod kill;
 mod lies;
@@ -17,6 +20,8 @@ mod monitoring;
 mod producer;
 mod promises;
 mod readme;
+mod records;
+mod reference;
 mod settings;
 mod start;
 mod stored;

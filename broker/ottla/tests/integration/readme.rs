@@ -14,9 +14,7 @@ const README: &str = include_str!("../../../../README.md");
 
 /// The contents of the README's blocks in a language, in their order.
 fn blocks(language: &str) -> Vec<&'static str> {
-    let begin = format!("\n```{language}\n");
-    let found = README.split(&begin).skip(1);
-    let found: Vec<&str> = found.filter_map(|rest| rest.split_once("```").map(|(block, _)| block)).collect();
+    let found = ottla_harness::manual::blocks(README, language);
     assert!(!found.is_empty(), "the README has {language}");
     found
 }
@@ -27,7 +25,7 @@ bin=$(dirname "$0")
 case "$*" in
 "install --locked --path broker/ottla") ln -s "$OTTLA" "$bin/ottla" ;;
 "uninstall ottla") rm "$bin/ottla" ;;
-"fetch --locked" | "test --workspace") ;;
+"test --workspace") ;;
 *) echo "cargo $*: what is that?" >&2; exit 1 ;;
 esac
 "#;

@@ -63,7 +63,7 @@ fn all_mistakes_come_in_one_answer() {
         "inter.broker.listener.name=INSIDE".to_owned(),
     ])
     .refuses();
-    for culprit in ["2 directories", "the comment after", "broker.id: ", "name OUTSIDE", "name INSIDE"] {
+    for culprit in ["2 directories", "the comment after", "broker.id: ", "named OUTSIDE", "name INSIDE"] {
         assert!(said.contains(culprit), "{culprit}: {said}");
     }
 }
@@ -74,12 +74,15 @@ fn the_log_names_a_refused_batch() {
     let listener = format!("listeners=PLAINTEXT://127.0.0.1:{at}");
     let mut node = Node::start(&alone(dir.path(), &[&listener, "message.max.bytes=100"]));
     node.serves();
-    let input = tempfile::NamedTempFile::new().expect("a file");
-    std::fs::write(&input, "x".repeat(200)).expect("it is written");
-    let written = tool(at, &["produce", "small"]).stdin(input.reopen().expect("it is there")).output();
-    assert!(!written.expect("it runs").status.success());
+    ottla(at, &["topic", "create", "bench"], "");
+    let request = ottla_harness::produce(0, &ottla_harness::batch(200, 0).0);
+    let response = ottla_harness::ask(
+        &mut std::net::TcpStream::connect(("127.0.0.1", at)).expect("it listens"),
+        &request,
+    );
+    assert_ne!(response[23..25], [0, 0]);
     let mut log = BufReader::new(node.0.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
-    assert!(log.any(|line| line.contains("refused a batch: small-0") && line.contains("MESSAGE_TOO_LARGE")));
+    assert!(log.any(|line| line.contains("refused a batch: bench-0") && line.contains("MESSAGE_TOO_LARGE")));
 }
 
 #[test]
@@ -247,8 +250,10 @@ fn settings_can_be_checked_without_a_start() {
     let (code, listed) = check(settings);
     let given: String = listed.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();
     assert_eq!((code, &*given), (Some(0), read));
-    assert!(listed.contains("server.properties: partitions of new topics\nnum.partitions=3\n"), "{listed}");
-    assert!(listed.contains("# min.insync.replicas=1  (default: copies that a commit needs)\n"), "{listed}");
+    let [partitions, replicas] = ["num.partitions", "min.insync.replicas"]
+        .map(|name| ottla_core::config::broker_setting(name).and_then(|key| key.effect()).expect(name));
+    assert!(listed.contains(&format!("server.properties: {partitions}\nnum.partitions=3\n")), "{listed}");
+    assert!(listed.contains(&format!("# min.insync.replicas=1  (default: {replicas})\n")), "{listed}");
     assert_eq!(check("listeners=nowhere"), (Some(2), String::new()));
     assert_eq!(std::fs::read_dir(dir.path()).expect("it is there").count(), 1, "nothing was formatted");
 }

@@ -1,0 +1,196 @@
+//! Generates the reference pages: from the table of configuration keys, and from what the program itself reports.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_client::{
+    Client, ClientConfig, TokioEnv,
+    messages::{
+        ApiKey,
+        generated::api_versions::{ApiVersionsRequest, ApiVersionsResponse},
+    },
+};
+use ottla_core::config::{
+    BrokerConfig, Check, Setting, changes_at_run_time,
+    keys::{Key, Scope},
+};
+use ottla_harness::{broker, get, manual::assert_generated, ottla, port, program, run};
+
+const FIRST_KEYS: [&str; 10] = [
+    "node.id",
+    "log.dirs",
+    "listeners",
+    "advertised.listeners",
+    "controller.quorum.bootstrap.servers",
+    "default.replication.factor",
+    "min.insync.replicas",
+    "log.flush.interval.messages",
+    "log.retention.hours",
+    "auto.create.topics.enable",
+];
+
+fn allowed(setting: &Setting) -> String {
+    match setting.check {
+        Check::Any => String::new(),
+        Check::AtLeast(least) => format!("{least} or more"),
+        Check::Between(least, most) => format!("{least} to {most}"),
+        Check::OneOf(names) => names.join(" or "),
+        Check::SomeOf(names) => format!("some of {}", names.join(", ")),
+        Check::Level => "1 to 9, or -1".to_owned(),
+        Check::Age => "1 or more, or -1".to_owned(),
+    }
+}
+
+fn table<'a>(scope: Scope, keys: impl Iterator<Item = &'a Key>) -> String {
+    let config = BrokerConfig::default();
+    let row = |Key { setting, effect, .. }: &Key| {
+        let default = match scope {
+            // The default of `log.dirs` comes first.
+            Scope::Broker => {
+                config.get(setting.name).filter(|_| setting.name != "log.dir").unwrap_or_default().to_owned()
+            }
+            _ => config.topic_default(setting).0,
+        };
+        let default = if default.is_empty() { default } else { format!("`{default}`") };
+        let dynamic =
+            if scope == Scope::Broker && changes_at_run_time(setting.name) { "dynamic" } else { "" };
+        let values = [
+            &format!("{:?}", setting.kind).to_lowercase(),
+            setting.unit().unwrap_or_default(),
+            &allowed(setting),
+            dynamic,
+        ];
+        let values: Vec<&str> = values.into_iter().filter(|part| !part.is_empty()).collect();
+        Some(format!("| `{}` | {default} | {} | {} |\n", setting.name, values.join(", "), effect.as_ref()?.1))
+    };
+    format!(
+        "| key | default | values | description |\n|---|---|---|---|\n{}",
+        keys.filter_map(row).collect::<String>()
+    )
+}
+
+#[test]
+fn configuration() {
+    let mut page = String::from(
+        "# Configuration\n\nOttla uses Kafka's configuration keys. This page lists those that have an effect. Kafka's other keys are \
+         accepted\nand named in a warning, except for security keys, with which Ottla does not start.\n\n\
+         `ottla cluster config` and `ottla topic config NAME` show the values in force.\n\n## The ten that matter first\n\n",
+    );
+    page += &table(Scope::Broker, FIRST_KEYS.iter().map(|name| Scope::Broker.key(name).expect(name)));
+    for (scope, about) in [
+        (
+            Scope::Broker,
+            "A node reads these when it starts. Those marked *dynamic* can also be [changed at run time](../operations/running.md#change-settings).",
+        ),
+        (
+            Scope::Topic,
+            "All can be changed at run time. The matching broker key gives the default; for `min.insync.replicas`, the controllers' does.",
+        ),
+        (
+            Scope::Group,
+            "These apply to groups of the consumer protocol, within the bounds `group.consumer.min.*` and `group.consumer.max.*`.",
+        ),
+    ] {
+        page += &format!("\n## {scope:?} keys\n\n{about}\n");
+        let subject_of = |key: &Key| key.effect.map(|(subject, _)| subject);
+        for subject in scope.keys().filter_map(subject_of).collect::<BTreeSet<_>>() {
+            let mut keys: Vec<&Key> = scope.keys().filter(|key| subject_of(key) == Some(subject)).collect();
+            keys.sort_by_key(|key| key.setting.name);
+            page += &format!("\n### {subject:?}\n\n{}", table(scope, keys.into_iter()));
+        }
+    }
+    assert_generated("configuration.md", &page);
+}
+
+/// Adds the help of a command and of all below it. Options that all commands share stand only at the top.
+fn describe(words: &[&str], page: &mut String) {
+    let help = run(std::process::Command::new(program()).args(words).arg("--help").env_clear(), "");
+    let (about, usage) = help.split_once("\n\nUsage:").expect("a usage");
+    let mut is_shared = false;
+    let own = usage.lines().filter(|line| !line.trim().is_empty()).filter(|line| {
+        if !line.starts_with("        ") {
+            let flag = line.split_whitespace().find(|word| word.starts_with("--")).unwrap_or_default();
+            is_shared =
+                !words.is_empty() && ["--output", "--log-format", "--profile", "--help"].contains(&flag);
+        }
+        !is_shared
+    });
+    let (level, name) = ("#".repeat(words.len().max(1) + 1), [&["ottla"], words].concat().join(" "));
+    *page += &format!(
+        "\n{level} {name}\n\n{about}\n\n```text\nUsage:{}\n```\n",
+        own.collect::<Vec<_>>().join("\n")
+    );
+    let listed =
+        usage.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    for command in
+        listed.filter_map(|line| line.split_whitespace().next()).filter(|command| *command != "help")
+    {
+        describe(&[words, &[command]].concat(), page);
+    }
+}
+
+#[test]
+fn commands() {
+    let mut page = String::from(
+        "# Commands\n\nThe `--help` of every command. [The command line](../guides/command-line.md) is the introduction.\n",
+    );
+    describe(&[], &mut page);
+    assert_generated("commands.md", &page);
+}
+
+#[test]
+fn metrics() {
+    let (dir, http) = (tempfile::tempdir().unwrap(), port());
+    let (_node, at) = broker(
+        &dir,
+        &[format!("ottla.http.listener=127.0.0.1:{http}"), "group.initial.rebalance.delay.ms=0".into()],
+    );
+    ottla(at, &["produce", "t", "--transaction"], "a\nb\n");
+    ottla(at, &["consume", "t", "-g", "g", "-n", "1"], "");
+    let (_, served) = get(http, "localhost", "/metrics");
+    let row = |family: &str| {
+        let mut lines = family.lines();
+        let ((name, help), kind) = (lines.next()?.split_once(' ')?, lines.next()?.rsplit(' ').next()?);
+        let pairs =
+            lines.filter_map(|sample| sample.split_once('{')).flat_map(|(_, labels)| labels.split("\","));
+        let labels: BTreeSet<&str> = pairs.filter_map(|pair| Some(pair.split_once('=')?.0)).collect();
+        Some(format!("| `{name}` | {kind} | {} | {help} |\n", Vec::from_iter(labels).join(", ")))
+    };
+    let rows: BTreeSet<String> = served.split("# HELP ").filter_map(row).collect();
+    let head = "# Metrics\n\nWhat a broker serves at `/metrics` once it has a topic and a group. Names that start with `kafka_` are those \
+                that\nKafka's dashboards query. [Monitoring](../operations/monitoring.md) says which to watch.\n\n\
+                | metric | type | labels | description |\n|---|---|---|---|\n";
+    assert_generated("metrics.md", &(head.to_owned() + &String::from_iter(rows)));
+}
+
+#[test]
+fn apis() {
+    let cluster = ottla_harness::cluster::Cluster::start(&[]);
+    let mut rows: BTreeMap<i16, [String; 2]> = BTreeMap::new();
+    for (column, at) in <[u16; 2]>::from(cluster.ports[0]).into_iter().enumerate() {
+        let request =
+            ApiVersionsRequest { client_software_name: "manual".into(), client_software_version: "1".into() };
+        let response: ApiVersionsResponse = TokioEnv::run(1, async |env| {
+            Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")))
+                .call(ApiKey::ApiVersions, &request)
+                .await
+                .unwrap()
+        });
+        for api in response.api_keys {
+            rows.entry(api.api_key).or_default()[column] = format!("{}–{}", api.min_version, api.max_version);
+        }
+    }
+    let mut page = String::from(
+        "# Supported APIs\n\nThe request versions that each type of listener advertises. As in Kafka 4, Produce below version 3 is \
+         advertised but\nrefused. See also the [differences from Kafka](differences.md).\n\n| key | API | broker | controller |\n|---:|---|---|---|\n",
+    );
+    let mut missing = Vec::new();
+    for key in ApiKey::ALL {
+        match rows.get(&(key as i16)) {
+            Some([broker, controller]) => {
+                page += &format!("| {} | {} | {broker} | {controller} |\n", key as i16, key.spec().name)
+            }
+            None => missing.push(key.spec().name),
+        }
+    }
+    assert_generated("apis.md", &format!("{page}\n## Not supported\n\n{}.\n", missing.join(", ")));
+}

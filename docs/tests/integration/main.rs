@@ -1,4 +1,0 @@
-//! The manual agrees with the code, and the code follows the house rules.
-
-mod settings;
-mod tidy;
