@@ -150,7 +150,7 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
             for Finding { what, mend } in &findings {
                 match mend {
                     None => writeln!(stdout(), "good   {what}")?,
-                    Some(mend) => writeln!(stdout(), "mend   {what}: {mend}")?,
+                    Some(mend) => writeln!(stdout(), "FAILED {what}: {mend}")?,
                 }
             }
         }

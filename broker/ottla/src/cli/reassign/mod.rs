@@ -126,7 +126,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
             if moves.is_empty() {
                 moves.extend(client.reassignments().await?.into_iter().map(|(place, _)| (place, None)));
             }
-            submit(client, &moves, output, "done").await?;
+            submit(client, &moves, output, "cancelled").await?;
             if !moves.is_empty() && client.reassignments().await?.is_empty() {
                 throttle::remove(client).await?;
             }
@@ -279,7 +279,7 @@ async fn submit(
         _ if !moves.is_empty() => return print_outcomes(&client.reassign(moves).await?, output, success),
         Output::Json => "[]",
         Output::Text if client.reassignments().await?.is_empty() => "nothing to do",
-        Output::Text => "nothing more: `ottla reassign list` has what still moves",
+        Output::Text => "no new reassignment is needed: `ottla reassign list` shows those under way",
     };
     Ok(writeln!(stdout(), "{text}")?)
 }
@@ -296,6 +296,9 @@ pub(super) async fn start(
         && !topics.is_empty()
     {
         throttle::set(client, &topics, pace.throttle).await?;
+        if moves.is_empty() {
+            note(format_args!("the new throttle applies to the reassignments that are under way"));
+        }
     }
     let submitted = submit(client, moves, output, "begun").await;
     if submitted.is_err() && is_throttled && client.reassignments().await?.is_empty() {
