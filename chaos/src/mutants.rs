@@ -143,7 +143,7 @@ pub const ALL: &[Mutant] = &[
         breaking(
             mutant(
                 "replica/appends-of-older-epochs",
-                "KAFKA-7786: an answer of an earlier epoch",
+                "KAFKA-7786: a response from an earlier epoch",
                 Plans::Several,
                 0,
             ),
@@ -208,7 +208,7 @@ pub const ALL: &[Mutant] = &[
         besides: &["STUCK"],
         ..mutant(
             "broker/doubts-nothing",
-            "Protocol-aware recovery (FAST '18): damaged copies begun anew",
+            "Protocol-aware recovery (FAST '18): corrupt replicas are reset",
             Plans::Damages,
             300,
         )
@@ -310,7 +310,7 @@ pub const ALL: &[Mutant] = &[
     breaking(
         mutant(
             "shard/replies-before-commit",
-            "a coordinator that answers before its log is committed",
+            "a coordinator that responds before its log is committed",
             Plans::Group,
             100,
         ),

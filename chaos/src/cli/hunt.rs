@@ -325,7 +325,7 @@ impl Hunt {
             missing.for_each(|((_, sentence), _)| println!("never reached: {sentence}"));
         } else {
             println!(
-                "{} of {} situations were never reached: --coverage names them",
+                "{} of {} coverage probes were never reached: --coverage names them",
                 missing.count(),
                 reached.len()
             );

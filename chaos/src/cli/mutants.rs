@@ -184,7 +184,7 @@ fn line(mutant: &Mutant, found: Result<&[Found], &String>) -> String {
 fn build_and_go_on() -> Result<ExitCode, String> {
     let here = env::current_dir().unwrap_or_default();
     if !here.ancestors().any(|dir| dir.join("chaos/Cargo.toml").exists()) {
-        return Err("planted bugs need a build of their own: run this command in a clone of Ottla".into());
+        return Err("injected bugs need a separate build: run this command in a clone of Ottla".into());
     }
     let cargo = env::var("CARGO").unwrap_or_else(|_| "cargo".into());
     let mut command = Command::new(cargo);

@@ -97,7 +97,7 @@ impl Case {
         if line.starts_with(' ') {
             let (name, path) = line.split_once('=').ok_or("a value is taken as 'name = path'")?;
             let Some(Step { action: Action::Ask { take, .. }, .. }) = self.steps.last_mut() else {
-                return Err("there is no answer to take a value from".into());
+                return Err("there is no response to take a value from".into());
             };
             take.push((name.trim().into(), path.trim().into()));
             return Ok(());

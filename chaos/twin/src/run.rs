@@ -173,7 +173,7 @@ impl<'a> Target<'a> {
     /// The broker does not answer.
     pub fn advertised(&mut self) -> Result<BTreeMap<String, (i16, i16)>, String> {
         let Answer::Reply(reply, _) = self.ask("ApiVersions", 0, &Value::Struct(Vec::new())) else {
-            return Err(format!("{} does not answer ApiVersions", self.address));
+            return Err(format!("{} does not respond to ApiVersions", self.address));
         };
         let Some(Value::List(rows)) = reply.get("api_keys") else { return Err("no table of APIs".into()) };
         let int = |row: &Value, name: &str| row.get(name).and_then(Value::int).unwrap_or(-1) as i16;
