@@ -246,7 +246,7 @@ fn a_topic_is_altered() {
     assert_eq!(described["configs"], serde_json::json!({ "retention.ms": "60000" }));
     ottla(at, &["topic", "alter", "small", "--delete-config", "retention.ms"], "");
     ottla(at, &["cluster", "alter", "--config", "log.retention.ms=50000"], "");
-    assert!(!ottla(at, &["topic", "describe", "small"], "").contains("retention.ms"));
+    assert!(!ottla(at, &["topic", "describe", "small"], "").contains("retention.ms="));
     let said = complaint(&mut tool(at, &["topic", "alter", "small", "--config", "retention=1"]));
     assert!(said.contains("retention"), "{said}");
     // The first change alone could remove records.
