@@ -105,7 +105,7 @@ from confluent_kafka import Consumer
 stop, out = [], open(sys.argv[2], "w")
 signal.signal(signal.SIGTERM, lambda *_: stop.append(1))
 c = Consumer({"bootstrap.servers": sys.argv[1], "group.id": "readers", "auto.offset.reset": "earliest",
-              "auto.commit.interval.ms": 500, "session.timeout.ms": 6000,
+              "auto.commit.interval.ms": 500, "session.timeout.ms": 6000, "debug": "cgrp,topic",
               # A request for Metadata that goes down with its broker is not sent again before this.
               "topic.metadata.refresh.interval.ms": 5000})
 c.subscribe(["chaos"])
@@ -122,9 +122,18 @@ python = str(work / "venv/bin/python")
 
 
 def quiet(name, *arguments):
-    return subprocess.Popen(
-        [python, str(work / name), BOOTSTRAP, *arguments], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-    )
+    with open(f"{arguments[0]}.log", "w") as log:
+        return subprocess.Popen([python, str(work / name), BOOTSTRAP, *arguments], stdout=log, stderr=log)
+
+
+def print_state() -> None:
+    """Prints what is needed to understand a failure, because the caller removes the work directory."""
+    print(ottla("topic", "describe", "chaos"), ottla("group", "describe", "readers"), sep="\n")
+    print("exit codes of the clients:", [client.poll() for client in clients])
+    for log in sorted(work.glob("*.log")):
+        lines = log.read_text(errors="replace").splitlines()
+        changes = [line for line in lines if not line.startswith("%7") or "changed" in line]
+        print(f"-- {log.name}", *changes[-60:], sep="\n")
 
 
 def inflict(kind, n):
@@ -214,7 +223,7 @@ try:
         offsets = {p["partition"]: p["offset"] for p in described.get("partitions", [])}
         return offsets == ends
 
-    wait(f"the group does not read to the end (seed {seed})", is_read, 90)
+    wait(f"the group does not read to the end, {ends} (seed {seed})", is_read, 90)
     for m in members:
         m.send_signal(signal.SIGTERM)
     for m in members:
@@ -243,5 +252,8 @@ try:
                 f"{kind}: a partition was without service for {statistics.median(gaps):.0f} ms (median of {len(gaps)} "
                 f"rounds, the worst partition of each), {max(gaps):.0f} ms at most"
             )
+except AssertionError:
+    print_state()
+    raise
 finally:
     end()
