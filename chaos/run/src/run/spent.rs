@@ -44,7 +44,7 @@ impl std::fmt::Display for Spent {
         write!(
             f,
             "of the time, {rest:.0} % went to nodes, clients and their world, {invariants:.0} % to invariants, {images:.0} % to \
-             images of disks, {judging:.0} % to reading back and judging"
+             images of disks, {judging:.0} % to reading back and checking"
         )
     }
 }
