@@ -113,6 +113,9 @@ while not stop:
     m = c.poll(0.2)
     if m is not None and not m.error():
         out.write(f"{m.partition()} {m.offset()} {m.value().decode()}\\n")
+    elif m is not None and "Failed to fetch committed offsets" in m.error().str():
+        # librdkafka 2.16 does not retry this request if the coordinator has moved.
+        c.assign(c.assignment())
 c.close()
 out.close()
 """

@@ -74,5 +74,8 @@ while True:
     m = consumer.poll(0.05)
     if m is not None and not m.error():
         batch.append(m)
+    elif m is not None and "Failed to fetch committed offsets" in m.error().str():
+        # librdkafka 2.16 does not retry this request if the coordinator has moved.
+        consumer.assign(consumer.assignment())
     if batch and (m is None or len(batch) == 100 + hold_ms):
         copy()
