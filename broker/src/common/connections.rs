@@ -25,6 +25,7 @@ struct Counts {
     by_listener: BTreeMap<String, usize>,
     /// The connections beyond a limit among them.
     extra: usize,
+    last_id: u64,
 }
 
 /// Connections beyond `max.connections` for nodes that share a listener with clients, and for operators.
@@ -70,6 +71,13 @@ impl Connections {
         *counts.by_listener.entry(listener.to_owned()).or_default() += 1;
         self.metrics.connections.inc();
         admission
+    }
+
+    /// A number that no other connection to this node has.
+    pub(crate) fn next_id(&self) -> u64 {
+        let mut counts = self.counts.lock().expect(NO_PANIC);
+        counts.last_id += 1;
+        counts.last_id
     }
 
     /// A connection beyond the limit is a node's, and stays.

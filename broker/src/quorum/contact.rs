@@ -6,17 +6,16 @@ use std::{ops::Range, time::Duration};
 use ottla_core::env::Env;
 
 use super::{Quorum, follow::WAIT_MAX};
-use crate::common::NO_PANIC;
 
 impl<E: Env> Quorum<E> {
     /// The longest silence between a leader and a follower that is no break.
     fn silence_max(&self) -> Duration {
-        self.timing.fetch_timeout + WAIT_MAX
+        self.settings.timing.fetch_timeout + WAIT_MAX
     }
 
     /// Notes an answer of the leader, or a fetch of a voter.
     pub(super) fn note_contact(&self) {
-        let (mut recent, now) = (self.recent.lock().expect(NO_PANIC), self.env.now());
+        let (recent, now) = (&mut self.state.lock().contact.recent, self.env.now());
         let start = match &*recent {
             // A start catches up before it serves.
             None => now,
@@ -30,7 +29,7 @@ impl<E: Env> Quorum<E> {
     /// Whether this node has applied what was committed until some seconds ago.
     pub(crate) fn is_recent(&self) -> bool {
         let decides_alone = self.is_active() && self.members().voters.len() == 1;
-        let recent = self.recent.lock().expect(NO_PANIC).clone();
+        let recent = self.state.lock().contact.recent.clone();
         decides_alone
             || recent.is_some_and(|recent| recent.contains(&self.env.now()))
                 && self.ends().1 <= self.applied()

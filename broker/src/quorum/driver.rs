@@ -1,10 +1,6 @@
 //! The driver of the Raft machine: carries out what it says, one step after the other.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use ottla_core::{
@@ -71,16 +67,16 @@ impl<E: Env> Quorum<E> {
                     queue.push_front(Input::Members(Membership::clone(members)));
                 }
             }
-            queue.extend(std::mem::take(&mut *self.inbox.lock().expect(NO_PANIC)));
+            queue.extend(std::mem::take(&mut self.state.lock().inbox));
             let now = self.env.now();
-            if queue.is_empty() && self.raft.lock().expect(NO_PANIC).deadline() <= now {
+            if queue.is_empty() && self.state.lock().raft.deadline() <= now {
                 queue.push_back(Input::Tick);
             }
             if let Some(input) = queue.pop_front() {
                 let mut effects = Vec::new();
                 let random = self.env.random_u64();
                 let leader = self.leader();
-                self.raft.lock().expect(NO_PANIC).step(now, random, input, &mut effects);
+                self.state.lock().raft.step(now, random, input, &mut effects);
                 if self.leader() != leader {
                     self.new_leader.notify_waiters();
                 }
@@ -96,7 +92,7 @@ impl<E: Env> Quorum<E> {
             if !is_same || self.log_end() != told && self.log_end().is_some() {
                 continue;
             }
-            let deadline = self.raft.lock().expect(NO_PANIC).deadline();
+            let deadline = self.state.lock().raft.deadline();
             let woken = until(self.env.sleep_until(deadline), self.wake.notified());
             self.stopping.run_until_cancelled(woken).await;
         }
@@ -126,7 +122,7 @@ impl<E: Env> Quorum<E> {
             Effect::Ask(voter, ballot) => self.env.spawn("ask-vote", self.clone().ask(voter, ballot)),
             Effect::Answer(candidate, vote) => {
                 let key = (candidate, vote.is_pre_vote);
-                if let Some(waiting) = self.asking.lock().expect(NO_PANIC).remove(&key) {
+                if let Some(waiting) = self.state.lock().asking.remove(&key) {
                     // A candidate that no longer waits asks again.
                     let _ = waiting.send(vote);
                 }
@@ -148,7 +144,7 @@ impl<E: Env> Quorum<E> {
                         tracing::debug!(%voter, %epoch, "the epoch ends");
                         let request =
                             requests::end_epoch(quorum.cluster_id(), quorum.node, epoch, &successors);
-                        let within = quorum.timing.election_timeout;
+                        let within = quorum.settings.timing.election_timeout;
                         let asked = quorum.peers.ask::<_, m::end_quorum_epoch::EndQuorumEpochResponse>(
                             &address,
                             ConnectionPurpose::Election,
@@ -163,7 +159,7 @@ impl<E: Env> Quorum<E> {
             }
             Effect::Follow(epoch, leader) => {
                 // A leader that the others reach and this node does not is found again and again.
-                if *self.lost.lock().expect(NO_PANIC) != Some((epoch, leader)) {
+                if self.state.lock().contact.lost != Some((epoch, leader)) {
                     tracing::info!(%epoch, "node {leader} is the controller");
                 }
                 self.partition.lead_quorum(epoch, false);
@@ -221,7 +217,7 @@ impl<E: Env> Quorum<E> {
     async fn ask(self: Arc<Self>, voter: ReplicaKey, ballot: Ballot) {
         let request = requests::vote(self.cluster_id(), voter, self.directory, &ballot);
         let Some(address) = self.address_of(voter.node) else { return };
-        let within = self.timing.election_timeout;
+        let within = self.settings.timing.election_timeout;
         let asked = self
             .peers
             .ask::<_, m::vote::VoteResponse>(
@@ -233,7 +229,7 @@ impl<E: Env> Quorum<E> {
             )
             .await;
         if let Ok(answer) = &asked {
-            let mut changed = self.changed_disks.lock().expect(NO_PANIC);
+            let changed = &mut self.state.lock().contact.changed_disks;
             if requests::is_for_another_directory(answer) {
                 changed.insert(voter.node, address.clone());
             } else {
@@ -262,7 +258,7 @@ impl<E: Env> Quorum<E> {
         let Ok(began) = began else { return self.loses_log("the new epoch cannot be written to the log") };
         queue.push_back(Input::EpochBegan(began.base));
         let (from, mut image) = {
-            let replayed = self.replayed.lock().expect(NO_PANIC);
+            let replayed = &self.state.lock().replayed;
             (replayed.end, Image::clone(&replayed.image))
         };
         let is_there = self.partition.wait_until_persisted(began.base).await;
@@ -284,7 +280,7 @@ impl<E: Env> Quorum<E> {
             return self.loses_log("the metadata log cannot be replayed");
         }
         let mut sessions = Sessions::new(&image, self.session_timeout, self.env.now());
-        if let Some((_, lost)) = *self.lost.lock().expect(NO_PANIC) {
+        if let Some((_, lost)) = self.state.lock().contact.lost {
             sessions.is_gone(lost, self.env.now());
         }
         let rebalance_at = self.next_rebalance();
@@ -299,7 +295,7 @@ impl<E: Env> Quorum<E> {
             records.extend(version::finalize(&active.image, "").ok().flatten());
         }
         // A controller whose settings are silent lowers no protection that another one has given.
-        let min_in_sync = self.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));
+        let min_in_sync = self.settings.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));
         records.extend(brokers::defaults(&active.image, min_in_sync));
         if !records.is_empty() && self.append(&mut active, &records).is_err() {
             return self.loses_log("the metadata log cannot be written");
@@ -316,9 +312,9 @@ impl<E: Env> Quorum<E> {
         tracing::error!("{why}; this node has left the quorum");
         self.env.trace(format_args!("leaves the quorum: {why}"));
         self.partition.fail(why);
-        self.why_ended.lock().expect(NO_PANIC).get_or_insert_with(|| why.to_owned());
+        self.state.lock().why_ended.get_or_insert_with(|| why.to_owned());
         self.ended.cancel();
-        self.inbox.lock().expect(NO_PANIC).clear();
+        self.state.lock().inbox.clear();
         self.active.lock().expect(NO_PANIC).take();
         self.wake_waiting();
         false
@@ -335,7 +331,7 @@ impl<E: Env> Quorum<E> {
         self.env.remark(format_args!("quorum: steps down"));
         self.active.lock().expect(NO_PANIC).take();
         self.hears();
-        self.observers.lock().expect(NO_PANIC).clear();
+        self.state.lock().followers.observers.clear();
         self.partition.lead_quorum(epoch, false);
         self.wake_waiting();
         self.changed.notify_one();
@@ -345,7 +341,7 @@ impl<E: Env> Quorum<E> {
     async fn announce(self: Arc<Self>, epoch: LeaderEpoch) {
         for round in 0u32.. {
             let silent = {
-                let raft = self.raft.lock().expect(NO_PANIC);
+                let raft = &self.state.lock().raft;
                 if raft.leads() != Some(epoch) {
                     return;
                 }
@@ -360,7 +356,7 @@ impl<E: Env> Quorum<E> {
                 self.env.spawn("begin-epoch-of", async move {
                     let (leader, own) = (quorum.node, &quorum.members.own);
                     let request = requests::begin_epoch(quorum.cluster_id(), leader, own, voter, epoch);
-                    let within = quorum.timing.election_timeout;
+                    let within = quorum.settings.timing.election_timeout;
                     let asked = quorum.peers.ask::<_, m::begin_quorum_epoch::BeginQuorumEpochResponse>(
                         &address,
                         ConnectionPurpose::Election,
@@ -372,20 +368,20 @@ impl<E: Env> Quorum<E> {
                     let _ = asked.await;
                 });
             }
-            self.env.sleep(self.timing.election_timeout / 2 * round.clamp(1, 4)).await;
+            self.env.sleep(self.settings.timing.election_timeout / 2 * round.clamp(1, 4)).await;
         }
     }
 
     /// Asks others who leads, for as long as nobody is known to.
     async fn find_leader(self: Arc<Self>) {
-        while !self.finding.swap(true, Ordering::SeqCst) {
+        while !std::mem::replace(&mut self.state.lock().tasks.finds_leader, true) {
             while self.leader().1.is_none() && !self.is_over() {
                 if self.leaves_as_copy().await {
                     return;
                 }
-                let most = (self.timing.election_timeout.as_nanos() as u64 / 4).max(1);
+                let most = (self.settings.timing.election_timeout.as_nanos() as u64 / 4).max(1);
                 let pause = Duration::from_nanos(self.env.random_u64() % most);
-                self.env.sleep(self.timing.election_timeout / 8 + pause).await;
+                self.env.sleep(self.settings.timing.election_timeout / 8 + pause).await;
                 // Another one each time: who votes may have changed.
                 let contacts = self.contacts();
                 if contacts.is_empty() {
@@ -395,7 +391,7 @@ impl<E: Env> Quorum<E> {
                 self.ask_who_leads(contact).await;
                 self.meet(contact).await;
             }
-            self.finding.store(false, Ordering::SeqCst);
+            self.state.lock().tasks.finds_leader = false;
             // If the leader was lost in between, no other search has begun: go on with this one.
             if self.leader().1.is_some() || self.is_over() || self.contacts().is_empty() {
                 return;
@@ -429,12 +425,12 @@ impl<E: Env> Quorum<E> {
 
     /// The leader of the quorum is heard now, or was this node until now.
     pub(super) fn hears(&self) {
-        *self.heard_at.lock().expect(NO_PANIC) = Some(self.env.now());
+        self.state.lock().contact.heard_at = Some(self.env.now());
     }
 
     /// How long ago this node heard a leader of the quorum, or was one; `None` if it never did.
     pub(crate) fn silence(&self) -> Option<Duration> {
-        self.heard_at.lock().expect(NO_PANIC).map(|at| self.env.now().since(at))
+        self.state.lock().contact.heard_at.map(|at| self.env.now().since(at))
     }
 
     /// For whom this node waits while no controller leads.
@@ -456,7 +452,7 @@ impl<E: Env> Quorum<E> {
             None => "yet".to_owned(),
             Some(silence) => format!("(last contact {} s ago)", silence.as_secs()),
         };
-        let stranger = self.stranger.lock().expect(NO_PANIC).clone();
+        let stranger = self.state.lock().contact.stranger.clone();
         if let (Some(address), Some(cluster)) = (stranger, self.cluster_id()) {
             return format!(
                 "{address} belongs to a different cluster than this node, whose log directory or setting \
@@ -467,7 +463,7 @@ impl<E: Env> Quorum<E> {
                  directory's records are not needed, use an empty one"
             );
         }
-        let changed = self.changed_disks.lock().expect(NO_PANIC).clone();
+        let changed = self.state.lock().contact.changed_disks.clone();
         if !changed.is_empty() {
             let changed: Vec<String> = changed.into_values().collect();
             return format!(
@@ -498,7 +494,7 @@ impl<E: Env> Quorum<E> {
     /// Why this node has no vote although the quorum counts on it: its disk is another one.
     pub(crate) fn lost_vote(&self) -> Option<String> {
         let (members, node) = (self.members(), self.node);
-        if self.joins || members.voters.has(self.replica()) {
+        if self.settings.joins || members.voters.has(self.replica()) {
             return None;
         }
         let lost = members.voters.get(node)?;
@@ -513,7 +509,7 @@ impl<E: Env> Quorum<E> {
     /// Why this node has no vote although its settings say so.
     pub(crate) fn missing_vote(&self) -> Option<String> {
         let (members, node) = (self.members(), self.node);
-        let is_missing = self.is_named && !self.joins && members.voters.get(node).is_none();
+        let is_missing = self.is_named && !self.settings.joins && members.voters.get(node).is_none();
         let at = self.members.own.first().map(VoterEndpoint::address).unwrap_or_default();
         is_missing.then(|| {
             format!(

@@ -1,9 +1,6 @@
 //! Following the leader of the quorum: its log is fetched, and ours is cut where it goes on otherwise.
 
-use std::{
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use ottla_client::ClientError;
@@ -37,9 +34,9 @@ impl<E: Env> Quorum<E> {
     /// Fetches from a leader for as long as it leads.
     pub(super) async fn follow(self: Arc<Self>, epoch: LeaderEpoch, leader: NodeId) {
         let address = self.address_of(leader).unwrap_or_default();
-        let mine = self.followings.fetch_add(1, Ordering::SeqCst) + 1;
+        let mine = self.state.lock().tasks.next_follower();
         // A node that lost this leader and found it again has begun from scratch: two would cut by each other's answers.
-        let is_current = || self.followings.load(Ordering::SeqCst) == mine;
+        let is_current = || self.state.lock().tasks.follower == mine;
         while is_current() && self.leader() == (epoch, Some(leader)) && !self.is_over() {
             let Some(at) = self.position() else { return };
             // Sync first: records that this node appended as a leader may not be on disk yet.
@@ -56,7 +53,7 @@ impl<E: Env> Quorum<E> {
                 Err(ClientError::Timeout) => {}
                 Err(e) => {
                     tracing::debug!(%leader, "fetching metadata failed: {e}");
-                    *self.lost.lock().expect(NO_PANIC) = Some((epoch, leader));
+                    self.state.lock().contact.lost = Some((epoch, leader));
                     self.tell(Input::Lost(epoch, leader));
                     self.env.sleep(BACKOFF).await;
                 }
@@ -75,7 +72,7 @@ impl<E: Env> Quorum<E> {
         let mut request = requests::fetch(self.cluster_id(), self.replica(), epoch, at, high_watermark, wait);
         request.founder = self.founder();
         request.version_max = ottla_core::controller::records::Feature::VERSION_MAX;
-        let within = self.timing.fetch_timeout / 2 + wait;
+        let within = self.settings.timing.fetch_timeout / 2 + wait;
         let mut answer: FetchResponse =
             self.peers.ask(address, ConnectionPurpose::Metadata, ApiKey::Fetch, &request, within).await?;
         ottla_client::check(answer.error_code, None)?;
@@ -101,7 +98,7 @@ impl<E: Env> Quorum<E> {
             }
             Err(e) => {
                 if matches!(e, ClientError::Broker(ErrorCode::InconsistentClusterId, _)) {
-                    *self.stranger.lock().expect(NO_PANIC) = Some(address.to_owned());
+                    self.state.lock().contact.stranger = Some(address.to_owned());
                 }
                 tracing::debug!(%address, "asking who leads failed: {e}");
             }
@@ -117,7 +114,7 @@ impl<E: Env> Quorum<E> {
 
     /// The leader of the epoch is there.
     pub(super) fn is_heard(&self, epoch: LeaderEpoch) {
-        *self.lost.lock().expect(NO_PANIC) = None;
+        self.state.lock().contact.lost = None;
         self.hears();
         self.note_contact();
         self.tell(Input::Heard(epoch, Offset(0)));

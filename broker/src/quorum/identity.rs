@@ -21,7 +21,7 @@ use ottla_net::messages::{
 use super::{ELECTION_FILE, Quorum, image::records_of};
 use crate::{
     common::{
-        NO_PANIC, StartError,
+        StartError,
         peers::ConnectionPurpose,
         topology::{address, host_and_port},
     },
@@ -185,7 +185,7 @@ impl<E: Env> Quorum<E> {
             if is_meant { epoch } else { BrokerEpoch::NONE }
         };
         let (from, mut last) = {
-            let replayed = self.replayed.lock().expect(NO_PANIC);
+            let replayed = &self.state.lock().replayed;
             let known = replayed.image.broker(node);
             (
                 replayed.end,
@@ -267,7 +267,7 @@ impl<E: Env> Quorum<E> {
             self.node
         );
         self.directory = directory;
-        self.raft.get_mut().expect(NO_PANIC).set_directory(directory);
+        self.state.get_mut().raft.set_directory(directory);
     }
 
     /// Refuses to take part without the file in which this voter wrote its votes: it could vote twice in one epoch.

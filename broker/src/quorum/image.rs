@@ -12,7 +12,7 @@ use ottla_core::{
 use tokio::sync::Notify;
 
 use super::{Quorum, Replayed};
-use crate::{common::NO_PANIC, storage::partition::storage_errors::READ_PAUSE};
+use crate::storage::partition::storage_errors::READ_PAUSE;
 
 /// Newly committed metadata.
 pub(crate) enum Committed {
@@ -38,12 +38,8 @@ impl<E: Env> Quorum<E> {
     pub(super) async fn taken_in(&self, end: Offset, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
         let signal = Arc::new(Notify::new());
         loop {
-            {
-                let mut applied = self.applied.lock().expect(NO_PANIC);
-                if end <= applied.end {
-                    return Ok(());
-                }
-                applied.waiting.push(signal.clone());
+            if self.state.lock().applied.has_reached(end, &signal) {
+                return Ok(());
             }
             let leads = self.controls() == Some(epoch);
             if !leads || self.is_over() {
@@ -56,14 +52,7 @@ impl<E: Env> Quorum<E> {
     /// Waits until everything below `end` is applied here, whichever node leads.
     pub(crate) async fn reached(&self, end: Offset) {
         let signal = Arc::new(Notify::new());
-        loop {
-            {
-                let mut applied = self.applied.lock().expect(NO_PANIC);
-                if end <= applied.end {
-                    return;
-                }
-                applied.waiting.push(signal.clone());
-            }
+        while !self.state.lock().applied.has_reached(end, &signal) {
             signal.notified().await;
         }
     }
@@ -76,15 +65,15 @@ impl<E: Env> Quorum<E> {
     pub(crate) async fn next_committed(&self) -> Result<(Committed, Offset), String> {
         let mut reads = 0;
         loop {
-            let before = self.replayed.lock().expect(NO_PANIC).clone();
-            if self.is_installed.swap(false, Ordering::SeqCst) {
+            let before = self.state.lock().replayed.clone();
+            if std::mem::take(&mut self.state.lock().applied.has_new_snapshot) {
                 return Ok((Committed::Image, before.end));
             }
-            let to = self.raft.lock().expect(NO_PANIC).high_watermark();
+            let to = self.state.lock().raft.high_watermark();
             if before.end < to {
                 match self.replay(&before, to) {
                     Ok((records, after)) => {
-                        let mut replayed = self.replayed.lock().expect(NO_PANIC);
+                        let replayed = &mut self.state.lock().replayed;
                         // A snapshot may have come meanwhile.
                         if replayed.end == before.end {
                             *replayed = after.clone();
@@ -136,7 +125,7 @@ impl<E: Env> Quorum<E> {
     /// Whether an image is of this node's cluster; a node that knows none yet is of that one.
     pub(super) fn check_cluster(&self, image: &Image) -> Result<(), String> {
         let Some(id) = image.cluster_id() else { return Ok(()) };
-        let mut known = self.cluster_id.lock().expect(NO_PANIC);
+        let known = &mut self.state.lock().cluster_id;
         let own = known.get_or_insert_with(|| id.clone());
         if *own == id {
             return Ok(());
@@ -150,7 +139,7 @@ impl<E: Env> Quorum<E> {
     /// Uses the image of a snapshot, which ends later.
     pub(super) fn replace_image(&self, end: Offset, image: Image, last: Timestamp) {
         let image = Arc::new(image);
-        let mut replayed = self.replayed.lock().expect(NO_PANIC);
+        let replayed = &mut self.state.lock().replayed;
         assert!(replayed.end <= end, "RAFT-5: a snapshot ends before what was committed here");
         *replayed = Replayed { end, image: image.clone(), last, bytes: 0 };
         self.published.publish(image);
@@ -158,7 +147,7 @@ impl<E: Env> Quorum<E> {
 
     /// Notes that the replicas too have applied all metadata below `end`.
     pub(crate) fn took_in(&self, end: Offset) {
-        self.applied.lock().expect(NO_PANIC).end = end;
+        self.state.lock().applied.end = end;
         self.wake_waiting();
     }
 }

@@ -1,10 +1,6 @@
 //! How a node gets its place among the voters, and keeps it: whom it finds, what it asks the leader.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_client::ClientError;
 use ottla_core::{
@@ -39,12 +35,12 @@ impl<E: Env> Quorum<E> {
     pub(super) fn ask_for_place(self: &Arc<Self>, epoch: LeaderEpoch, leader: NodeId) {
         let members = self.members();
         let is_voter = members.voters.has(self.replica());
-        let is_wanted = if is_voter { self.is_elsewhere() } else { self.joins };
+        let is_wanted = if is_voter { self.is_elsewhere() } else { self.settings.joins };
         if !members.is_formed || self.members.own.is_empty() || !is_wanted {
             return;
         }
         let Some(address) = self.address_of(leader) else { return };
-        if self.is_asking.swap(true, Ordering::SeqCst) {
+        if std::mem::replace(&mut self.state.lock().tasks.updates_voter, true) {
             return;
         }
         let quorum = self.clone();
@@ -63,8 +59,8 @@ impl<E: Env> Quorum<E> {
                 None => quorum.ask_to_add(&address).await,
             };
             tracing::debug!(%leader, "requested to join the voters: {told:?}");
-            quorum.env.sleep(quorum.timing.election_timeout).await;
-            quorum.is_asking.store(false, Ordering::SeqCst);
+            quorum.env.sleep(quorum.settings.timing.election_timeout).await;
+            quorum.state.lock().tasks.updates_voter = false;
         });
     }
 
@@ -72,7 +68,10 @@ impl<E: Env> Quorum<E> {
     /// less, so the node must not look ready.
     pub(crate) async fn wait_for_vote(&self) {
         let settled = async {
-            while self.joins && self.members().is_formed && !self.members().voters.has(self.replica()) {
+            while self.settings.joins
+                && self.members().is_formed
+                && !self.members().voters.has(self.replica())
+            {
                 self.env.sleep(PLACE_LOOK).await;
             }
         };
@@ -169,7 +168,7 @@ impl<E: Env> Quorum<E> {
                 let told = self.change_voters(members.voters.with(self.node, place)).await;
                 tracing::debug!("updating the quorum leader's endpoints: {told:?}");
             }
-            self.env.sleep(self.timing.election_timeout / 4).await;
+            self.env.sleep(self.settings.timing.election_timeout / 4).await;
         }
     }
 
@@ -201,7 +200,7 @@ impl<E: Env> Quorum<E> {
                     at.address()
                 );
             }
-            self.env.sleep(self.timing.election_timeout / 8).await;
+            self.env.sleep(self.settings.timing.election_timeout / 8).await;
         }
         if let Some((_, at)) = found.values().filter(is_other).find(|(node, _)| *node == self.node) {
             // Otherwise this node takes the other one's vote for its own, and begins a cluster without it.
@@ -243,7 +242,7 @@ impl<E: Env> Quorum<E> {
             return Some((self.node, at));
         }
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
-        let within = self.timing.election_timeout;
+        let within = self.settings.timing.election_timeout;
         let asked = self
             .peers
             .ask(server, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, within)

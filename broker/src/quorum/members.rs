@@ -270,13 +270,13 @@ impl<E: Env> Quorum<E> {
 
     /// Waits until no fetch from before this call counts as recent, but not so long that a forwarded request is sent again.
     pub(crate) async fn outwait_fetches(&self) {
-        self.env.sleep(self.timing.recent().min(Duration::from_secs(3))).await;
+        self.env.sleep(self.settings.timing.recent().min(Duration::from_secs(3))).await;
     }
 
     /// How far a replica that is not a voter has fetched, if it has fetched just now.
     pub(crate) fn observer_end(&self, replica: ReplicaKey) -> Option<Offset> {
-        let (now, recent) = (self.env.now(), self.timing.recent());
-        let observers = self.observers.lock().expect(NO_PANIC);
+        let (now, recent) = (self.env.now(), self.settings.timing.recent());
+        let observers = &self.state.lock().followers.observers;
         observers.get(&replica).filter(|(_, at)| now.since(*at) < recent).map(|(end, _)| *end)
     }
 }

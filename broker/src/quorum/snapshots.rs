@@ -246,7 +246,7 @@ impl<E: Env> Quorum<E> {
     /// start moved: then the caller makes that durable, and calls [`Quorum::drop_snapshots`].
     pub(crate) async fn snapshot_if_due(&self) -> bool {
         let _turn = self.snapshots.turn.lock().await;
-        let replayed = self.replayed.lock().expect(NO_PANIC).clone();
+        let replayed = self.state.lock().replayed.clone();
         let (now, limits) = (self.env.now(), &self.snapshots.limits);
         let since = now.since(*self.snapshots.written_at.lock().expect(NO_PANIC));
         let is_old = limits.interval_ms != 0 && u128::from(limits.interval_ms) <= since.as_millis();
@@ -277,7 +277,7 @@ impl<E: Env> Quorum<E> {
         self.env.trace(format_args!("metadata snapshot {}", snapshot::file_name(id)));
         tracing::debug!(end = %id.offset, bytes = size, "wrote a metadata snapshot");
         self.snapshots.keep(Kept { id, bytes: size, last: replayed.last });
-        let mut now = self.replayed.lock().expect(NO_PANIC);
+        let now = &mut self.state.lock().replayed;
         now.bytes = now.bytes.saturating_sub(replayed.bytes);
         Some(id.offset)
     }
@@ -350,7 +350,7 @@ impl<E: Env> Quorum<E> {
                     ConnectionPurpose::Metadata,
                     ApiKey::FetchSnapshot,
                     &request,
-                    self.timing.fetch_timeout / 2,
+                    self.settings.timing.fetch_timeout / 2,
                 )
                 .await;
             let answer: FetchSnapshotResponse = asked.ok()?;
@@ -408,7 +408,7 @@ impl<E: Env> Quorum<E> {
         self.env.trace(format_args!("installed metadata snapshot {}", snapshot::file_name(id)));
         tracing::info!(end = %id.offset, "the metadata log restarts after the leader's snapshot");
         self.drop_snapshots();
-        self.is_installed.store(true, Ordering::SeqCst);
+        self.state.lock().applied.has_new_snapshot = true;
         self.committed.notify_one();
         self.wake.notify_one();
         true

@@ -3,20 +3,19 @@
 use ottla_core::{controller::records::Feature, env::Env, types::NodeId};
 
 use super::Quorum;
-use crate::common::NO_PANIC;
 
 impl<E: Env> Quorum<E> {
     /// Notes the highest `ottla.version` that a node reads.
     pub(crate) fn note_version(&self, node: NodeId, version_max: i16) {
         if !self.image().is_finalized() && self.members().voters.nodes().any(|voter| voter == node) {
-            self.versions.lock().expect(NO_PANIC).insert(node, version_max);
+            self.state.lock().followers.versions.insert(node, version_max);
         }
     }
 
     /// A voter without a broker that is not known to read the newest formats, unless the cluster uses them already.
     pub(crate) fn older_voter(&self) -> Option<NodeId> {
         let (image, members) = (self.image(), self.members());
-        let versions = self.versions.lock().expect(NO_PANIC);
+        let versions = &self.state.lock().followers.versions;
         let is_older = |node: &NodeId| versions.get(node).is_none_or(|most| *most < Feature::VERSION_MAX);
         let mut alone =
             members.voters.nodes().filter(|node| *node != self.node && image.broker(*node).is_none());

@@ -105,7 +105,7 @@ fn context<'a, E: Env>(broker: &'a Broker<E>, origin: &'a Origin) -> ProduceCont
 impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     pub(crate) fn new(broker: Arc<Broker<E>>, stream: S, mut origin: Origin, is_extra: bool) -> Self {
         let (limits, runs_since) = (broker.settings.latest().connections, broker.env.now());
-        origin.connection = broker.quorum.next_connection();
+        origin.connection = broker.connections.next_id();
         Connection {
             broker,
             stream,

@@ -1,0 +1,136 @@
+//! The active controller's image, which is ahead of the committed one, and the appending of its decisions.
+
+use bytes::BytesMut;
+use ottla_core::{
+    controller::{Image, Sessions, brokers, elections::rebalance, records::Record},
+    env::Env,
+    errors::ErrorCode,
+    record::{BatchBuilder, Codec},
+    types::{LeaderEpoch, Mono, NodeId, Offset},
+};
+
+use super::{Quorum, decisions};
+use crate::common::NO_PANIC;
+
+/// Most elections of preferred leaders in one batch (Kafka's).
+const ELECTIONS_MAX: usize = 1_000;
+
+/// The controller while this node is it.
+pub(super) struct Active {
+    pub(super) epoch: LeaderEpoch,
+    /// The replay of the log to its local end.
+    pub(super) image: Image,
+    /// The offset at which that replay ends.
+    pub(super) end: Offset,
+    pub(super) sessions: Sessions,
+    /// When preferred leaders are to lead again next.
+    pub(super) rebalance_at: Mono,
+}
+
+impl<E: Env> Quorum<E> {
+    /// Whether this node is the active controller.
+    pub(crate) fn is_active(&self) -> bool {
+        self.active.lock().expect(NO_PANIC).is_some()
+    }
+
+    /// The epoch in which this node is the active controller, if it is.
+    pub(crate) fn controls(&self) -> Option<LeaderEpoch> {
+        self.active.lock().expect(NO_PANIC).as_ref().map(|active| active.epoch)
+    }
+
+    /// Decides against the leader's image, and returns the reply once everything that it saw is committed and taken
+    /// in here. `decide` is also given the offset that its first record will have.
+    ///
+    /// # Errors
+    /// This node is not the controller, or has ceased to be: the records may come into force or not.
+    pub(crate) async fn command<T>(
+        &self,
+        decide: impl FnOnce(&Image, &mut Sessions, i64) -> (Vec<Record>, T),
+    ) -> Result<T, ErrorCode> {
+        let mut appended_at = None;
+        let (reply, end, epoch) = {
+            let mut active = self.active.lock().expect(NO_PANIC);
+            let active = active.as_mut().ok_or(ErrorCode::NotController)?;
+            let (records, reply) = decide(&active.image, &mut active.sessions, active.end.0);
+            if !records.is_empty() {
+                self.append(active, &records)?;
+                appended_at = Some(self.env.now());
+            }
+            (reply, active.end, active.epoch)
+        };
+        self.changed.notify_one();
+        self.taken_in(end, epoch).await?;
+        if let Some(at) = appended_at {
+            self.counts.commits.inc();
+            self.counts.commit_ns.inc_by(self.env.now().since(at).as_nanos() as u64);
+        }
+        Ok(reply)
+    }
+
+    /// Appends records as one batch, and lets the leader's image take them in.
+    pub(super) fn append(&self, active: &mut Active, records: &[Record]) -> Result<(), ErrorCode> {
+        // Before they are in the log: records that contradict the image would stop every node that replays them, at each
+        // start. Here they stop this process once.
+        let mut image = active.image.clone();
+        records.iter().for_each(|record| image.replay(record));
+        let mut builder = BatchBuilder::new(Codec::None);
+        let now = self.env.wall();
+        records.iter().for_each(|record| builder.push(now.0, None, Some(&record.encode()), &[]));
+        let batch = BytesMut::from(&builder.build()[..]);
+        let appended = self.partition.append_own(batch, active.epoch, now, None)?;
+        assert_eq!(appended.base, active.end, "RAFT-7");
+        for record in records {
+            let decision =
+                decisions::Decision { record, first: &records[0], before: &active.image, after: &image };
+            self.env.trace(format_args!("decides {decision}"));
+            decision.count(&self.counts);
+            decision.log();
+        }
+        (active.image, active.end) = (image, appended.end);
+        self.env
+            .remark(format_args!("quorum: appends up to offset {} in epoch {}", active.end, active.epoch));
+        self.wake.notify_one();
+        Ok(())
+    }
+
+    /// Fences overdue brokers and handles the controller's other alarms; returns when the next one is due.
+    pub(crate) fn alarm(&self) -> Mono {
+        let now = self.env.now();
+        let mut active = self.active.lock().expect(NO_PANIC);
+        let Some(active) = active.as_mut() else { return Mono::NEVER };
+        for node in active.sessions.overdue(&active.image, now) {
+            tracing::warn!(
+                %node, "fencing a broker: no heartbeat within broker.session.timeout.ms, or since its connection ended"
+            );
+            let records = brokers::fence(
+                &active.image,
+                node,
+                active.image.default_unclean().unwrap_or(self.settings.unclean),
+            );
+            if self.append(active, &records).is_err() {
+                return Mono::NEVER;
+            }
+        }
+        if active.rebalance_at <= now {
+            active.rebalance_at = self.next_rebalance();
+            for records in rebalance(&active.image).chunks(ELECTIONS_MAX) {
+                if self.append(active, records).is_err() {
+                    return Mono::NEVER;
+                }
+            }
+        }
+        active.sessions.deadline(&active.image).min(active.rebalance_at)
+    }
+
+    pub(super) fn next_rebalance(&self) -> Mono {
+        self.settings.rebalance_every.map_or(Mono::NEVER, |every| self.env.now() + every)
+    }
+
+    /// A connection has ended on which a broker registered or sent heartbeats.
+    pub(crate) fn lost_broker(&self, node: NodeId, connection: u64) {
+        if let Some(active) = self.active.lock().expect(NO_PANIC).as_mut() {
+            active.sessions.lost(node, connection, self.env.now());
+            self.changed.notify_one();
+        }
+    }
+}
