@@ -1,0 +1,1 @@
+"""The clients of the security check, and its parts."""
