@@ -12,6 +12,7 @@
 //! | [`controller`] | Runs the active controller and the brokers' channel to it. |
 //! | [`quorum`] | Elects the active controller and commits metadata. |
 //! | [`storage`] | Manages partitions, their logs, syncs and checkpoints. |
+//! | [`security`] | Holds the TLS and SASL configuration, the audit log and the usage of quotas. |
 //! | [`common`] | Provides errors, settings, clocks, metrics and addresses. |
 //!
 //! A produce request passes through them as follows. [`server`] reads the frame. `handlers/produce` validates the
@@ -30,6 +31,7 @@ mod handlers;
 mod node;
 mod quorum;
 mod replication;
+mod security;
 mod server;
 mod storage;
 
@@ -42,3 +44,4 @@ pub use coordinators::groups::GroupStats;
 #[cfg(feature = "real")]
 pub use node::real;
 pub use node::{Running, inspect, restore};
+pub use security::audit::AUDIT_TARGET;

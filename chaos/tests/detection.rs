@@ -105,3 +105,17 @@ fn the_guilty_step_is_named() {
         scenario.teardown();
     }
 }
+
+#[test]
+fn each_scenario_finds_its_bugs() {
+    for scenario in ottla_chaos_scenarios::ALL {
+        for bug in scenario.bugs {
+            let _planted = fail::FailScenario::setup();
+            fail::cfg(*bug, "return").expect("the name of a bug");
+            let found = (1..=60).find_map(|seed| Some((seed, scenario.run(seed, 0).result.err()?)));
+            let (seed, violation) = found.unwrap_or_else(|| panic!("{bug} was not found in 60 seeds"));
+            fail::remove(bug);
+            assert!(scenario.run(seed, 0).result.is_ok(), "seed {seed} fails without {bug} too: {violation}");
+        }
+    }
+}

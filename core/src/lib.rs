@@ -1,5 +1,6 @@
 //! The log, and the broker's state machines: replication, Raft, the controller, groups and transactions.
 
+pub mod acl;
 pub mod config;
 pub mod controller;
 mod fields;
@@ -9,6 +10,7 @@ pub mod group;
 pub mod log;
 pub mod pattern;
 pub mod planted;
+pub mod quota;
 pub mod raft;
 pub mod replica;
 pub mod shard;
@@ -16,4 +18,4 @@ pub mod situations;
 pub mod throttle;
 pub mod transaction;
 
-pub use ottla_base::{env, errors, limits, record, types};
+pub use ottla_base::{env, errors, limits, record, secret, types};

@@ -77,3 +77,12 @@ pub fn encode_response_header(w: &mut Writer<'_>, key: ApiKey, version: i16, cor
     w.no_tags();
     w.set_flexible(flexible);
 }
+
+/// The client id in a request's frame; empty if it is null or truncated.
+pub fn client_id(frame: &[u8]) -> &[u8] {
+    let id = frame
+        .get(8..)
+        .and_then(<[u8]>::split_first_chunk)
+        .and_then(|(length, rest)| rest.get(..usize::try_from(i16::from_be_bytes(*length)).ok()?));
+    id.unwrap_or_default()
+}

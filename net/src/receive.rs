@@ -53,6 +53,11 @@ impl ReceiveBuffer {
         }
     }
 
+    /// Adds bytes that were read from the stream before this buffer was made.
+    pub fn prefill(&mut self, bytes: &[u8]) {
+        self.bytes.extend_from_slice(bytes);
+    }
+
     /// How many bytes wait to be taken.
     pub fn len(&self) -> usize {
         self.bytes.len()

@@ -11,6 +11,7 @@ use ottla_harness::{
     Node, Server, ask, batch, directory, kafka, plain::SEGMENT_BYTES, port, produce, wait_for,
     without_settings,
 };
+use ottla_security::authority::Certified;
 use tempfile::TempDir;
 
 /// The heap and the collector of `kafka-server-start.sh`. Compiler threads must not end, or their CPU time would vanish.
@@ -55,20 +56,30 @@ pub(crate) struct Deployment {
     tool: PathBuf,
     /// Node `n` is at index `n - 1`.
     pub(crate) nodes: Vec<Server>,
+    pub(crate) tls_address: Option<String>,
 }
 
 impl Deployment {
-    /// Starts nodes that acknowledge from the page cache, as Kafka does by default.
-    pub(crate) fn start(product: &Product, count: usize, tool: &Path) -> Deployment {
+    /// Starts nodes that acknowledge from the page cache, as Kafka does by default. A single node with a certificate
+    /// also has a TLS listener.
+    pub(crate) fn start(
+        product: &Product,
+        count: usize,
+        tool: &Path,
+        certified: Option<&Certified>,
+    ) -> Deployment {
+        let tls_address = certified.map(|_| format!("127.0.0.1:{}", port()));
+        let tls_listener =
+            tls_address.as_ref().map(|address| format!(",SSL://{address}")).unwrap_or_default();
         let controllers: Vec<u16> = (0..count).map(|_| port()).collect();
         let voters: Vec<String> =
             (1..).zip(&controllers).map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect();
         let start = |(id, controller)| {
             let (dir, address) = (directory(), format!("127.0.0.1:{}", port()));
-            let lines = [
+            let mut lines = vec![
                 format!("node.id={id}"),
                 format!("controller.quorum.voters={}", voters.join(",")),
-                format!("listeners=PLAINTEXT://{address},CONTROLLER://127.0.0.1:{controller}"),
+                format!("listeners=PLAINTEXT://{address},CONTROLLER://127.0.0.1:{controller}{tls_listener}"),
                 format!("log.dirs={}", dir.path().join("data").display()),
                 format!("default.replication.factor={count}"),
                 format!("min.insync.replicas={}", count.min(2)),
@@ -82,6 +93,16 @@ impl Deployment {
                 "log.segment.delete.delay.ms=100".into(),
                 "log.initial.task.delay.ms=100".into(),
             ];
+            if let Some(certified) = certified {
+                let store = dir.path().join("node.pem");
+                fs::write(&store, [certified.key.expose().as_str(), &certified.certificate].concat())
+                    .expect("the directory is writable");
+                lines.extend([
+                    format!("ssl.keystore.location={}", store.display()),
+                    "ssl.keystore.type=PEM".into(),
+                    "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL".into(),
+                ]);
+            }
             fs::write(dir.path().join("server.properties"), lines.join("\n"))
                 .expect("the directory is writable");
             product.start(address, dir)
@@ -90,7 +111,7 @@ impl Deployment {
         for node in &nodes {
             wait_for("a node to listen", || TcpStream::connect(&node.address).ok());
         }
-        Deployment { product: product.clone(), tool: tool.to_owned(), nodes }
+        Deployment { product: product.clone(), tool: tool.to_owned(), nodes, tls_address }
     }
 
     pub(crate) fn is_kafka(&self) -> bool {

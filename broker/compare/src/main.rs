@@ -7,6 +7,7 @@ mod real_client;
 mod replicated;
 mod report;
 mod single;
+mod tls;
 
 use std::{
     fs,
@@ -59,6 +60,7 @@ enum Part {
     Latency,
     Failover,
     Idle,
+    Tls,
 }
 
 impl Options {
@@ -119,12 +121,19 @@ fn compare(options: &Options) -> Result<(), String> {
     let tool = options.ottla.last().expect("the option has a default");
     let start = |nodes, parts: &[Part]| -> Vec<Deployment> {
         let is_needed = parts.iter().any(|part| options.has(*part));
-        products.iter().filter(|_| is_needed).map(|product| Deployment::start(product, nodes, tool)).collect()
+        products
+            .iter()
+            .filter(|_| is_needed)
+            .map(|product| Deployment::start(product, nodes, tool, None))
+            .collect()
     };
     let mut report = Report::begin(&products);
     single::load(options, &start(1, &[Part::Produce, Part::Fetch]), &mut report);
     let parts = [Part::Replicate, Part::Lines, Part::Latency, Part::Failover];
     replicated::load(options, start(3, &parts), &lines, &mut report);
+    if options.has(Part::Tls) {
+        tls::load(options, &products, tool, &mut report);
+    }
     if options.has(Part::Idle) {
         single::idle(&start(1, &[Part::Idle]), &mut report);
     }

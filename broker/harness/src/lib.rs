@@ -8,10 +8,12 @@ pub mod cluster;
 pub mod kafka;
 pub mod load;
 pub mod manual;
+pub mod mutation;
 pub mod offsets;
 pub mod pipeline;
 pub mod plain;
 pub mod promises;
+pub mod tokens;
 
 mod node;
 mod ports;

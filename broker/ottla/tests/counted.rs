@@ -19,6 +19,7 @@ use std::{
 use bytes::{Bytes, BytesMut};
 use ottla_broker::Broker;
 use ottla_core::{
+    acl::{Acl, Acls, Operation, PatternType, Requester, ResourceType},
     config::BrokerConfig,
     env::{Chunk, Disk, Env, Incoming, Listener, Network, OpenMode, OutQueue, Region, Stream, disk::Volume},
     record::{BatchBuilder, Codec},
@@ -429,6 +430,7 @@ fn allocations(frame: Vec<u8>, count: usize, window: usize) -> u64 {
 /// lists that grow with the log (index entries), once in a doubling.
 #[test]
 fn the_hot_paths_neither_allocate_nor_copy() {
+    assert_eq!(allocations_of_acl_decisions(), 0);
     for (name, frame, count, window) in [
         ("produce 100 B", produce(0), 5_000, 64),
         ("produce 64 KiB", produce(64 * 1024), 1_000, 5),
@@ -445,6 +447,29 @@ fn the_hot_paths_neither_allocate_nor_copy() {
         );
     }
     copies();
+}
+
+fn allocations_of_acl_decisions() -> u64 {
+    let acl = |n: usize| Acl {
+        pattern_type: PatternType::VALUES[n % 2],
+        ..Acl::allow(
+            &format!("User:u{}", n % 10),
+            Operation::Write,
+            ResourceType::Topic,
+            &format!("topic-{n}."),
+        )
+    };
+    let all: Vec<Acl> = (0..10_000).map(acl).collect();
+    let (acls, requester) = (Acls::from_iter(&all), Requester::new("User:u1", "10.0.0.1"));
+    let before = ALLOCATIONS.load(Relaxed);
+    IS_BROKER.set(true);
+    let allowed = all
+        .iter()
+        .filter(|acl| acls.decide(&requester, Operation::Write, ResourceType::Topic, &acl.name).is_allowed())
+        .count();
+    IS_BROKER.set(false);
+    assert_eq!(allowed, 1_000);
+    ALLOCATIONS.load(Relaxed) - before
 }
 
 fn copies() {

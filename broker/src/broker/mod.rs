@@ -22,6 +22,7 @@ use crate::{
     coordinators::{groups::Groups, producer_ids::ProducerIds, transactions::Transactions},
     quorum::Quorum,
     replication::{fetcher::Fetchers, in_sync::InSync, throttles::ReplicaThrottle},
+    security::{audit::Audit, meters::Usage, setup::NodeSecurity, unauthenticated::Unauthenticated},
     storage::replicas::ReplicaManager,
 };
 
@@ -46,6 +47,10 @@ pub struct Broker<E: Env> {
     pub(crate) producer_ids: Arc<ProducerIds<E>>,
     pub(crate) sessions: Mutex<FetchSessions>,
     pub(crate) connections: Connections,
+    pub(crate) security: Arc<NodeSecurity>,
+    pub(crate) unauthenticated: Arc<Unauthenticated>,
+    pub(crate) audit: Audit,
+    pub(crate) usage: Usage,
     /// The image that the replicas have applied last; none before they serve. A task that changes the
     /// replicas holds the lock.
     pub(crate) taken_in: tokio::sync::Mutex<Option<Arc<Image>>>,
@@ -66,6 +71,7 @@ pub(crate) struct Parts<E: Env> {
     pub(crate) node: NodeId,
     /// The listener on which brokers reach each other.
     pub(crate) inter_broker: String,
+    pub(crate) security: Arc<NodeSecurity>,
     pub(crate) quorum: Arc<Quorum<E>>,
     pub(crate) replicas: Arc<ReplicaManager<E>>,
     pub(crate) stopping: CancellationToken,
@@ -74,11 +80,11 @@ pub(crate) struct Parts<E: Env> {
 impl<E: Env> Broker<E> {
     /// A broker that does nothing yet.
     pub(crate) fn new(parts: Parts<E>) -> Arc<Broker<E>> {
-        let Parts { env, disk, settings, node, inter_broker, quorum, replicas, stopping } = parts;
+        let Parts { env, disk, settings, node, inter_broker, security, quorum, replicas, stopping } = parts;
         let (clock, metrics) =
             (Arc::<ComparedClock>::default(), Arc::new(Metrics::new(&replicas.flusher.shared.times)));
         let controller = Controller::new(env.clone(), quorum.clone(), settings.clone());
-        let channel = Channel::new(env.clone(), node, inter_broker, quorum.clone(), controller);
+        let channel = Channel::new(env.clone(), node, inter_broker, quorum.clone(), controller, &security);
         let common = Common { env, settings, clock, metrics, replicas, channel, stopping };
         let (fetchers, in_sync) = (Fetchers::new(&common), InSync::new(&common));
         let throttle = ReplicaThrottle::of_leader(&common);
@@ -88,7 +94,13 @@ impl<E: Env> Broker<E> {
         let Common { env, settings, clock, metrics, replicas, channel, stopping } = common;
         let slots = settings.latest().fetch_sessions_max;
         let connections = Connections::new(settings.clone(), metrics.clone());
+        let (usage, audit_clock) = (Usage::new(&settings.latest().config), env.clone());
+        usage.update(quorum.image().access().quotas());
         Arc::new(Broker {
+            audit: Audit::new(security.is_audited, move || audit_clock.now()),
+            unauthenticated: Unauthenticated::new(env.cores()),
+            security,
+            usage,
             env,
             disk,
             settings,

@@ -6,7 +6,10 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
+    time::Duration,
 };
+
+use ottla_core::{quota::Bucket, types::Mono};
 
 use super::{NO_PANIC, metrics::Metrics, published::Published, settings::Settings};
 
@@ -26,6 +29,8 @@ struct Counts {
     /// The connections beyond a limit among them.
     extra: usize,
     last_id: u64,
+    /// The rate of new connections of each listener, and under the empty name that of all.
+    rates: BTreeMap<String, Bucket>,
 }
 
 /// Connections beyond `max.connections` for nodes that share a listener with clients, and for operators.
@@ -48,19 +53,31 @@ impl Connections {
     }
 
     /// Lets a connection in, unless there are too many or descriptors are short: that keeps clients out, and no node.
+    /// At a limit, `evict` may make room by closing an unauthenticated connection, of the given host if there is one.
     pub(crate) fn admit(
         &self,
         host: &str,
         listener: &str,
         is_for_nodes: bool,
         is_on_reserve: bool,
+        evict: impl Fn(Option<&str>) -> bool,
     ) -> Admission {
         let mut counts = self.counts.lock().expect(NO_PANIC);
         let all: usize = counts.by_host.values().sum();
         let mine = counts.by_host.get(host).copied().unwrap_or_default();
-        let limits = self.settings.latest().connections;
+        let limits = &self.settings.latest().connections;
+        let own_max = limits.count_by_host_max.get(host);
+        if !is_for_nodes && own_max == Some(&0) {
+            return Admission::Refused;
+        }
+        let is_host_full = !is_for_nodes && *own_max.unwrap_or(&limits.count_per_host_max) <= mine;
+        let is_listener_full = limits
+            .count_by_listener_max
+            .get(listener)
+            .is_some_and(|most| most <= counts.by_listener.get(listener).unwrap_or(&0));
+        let is_node_full = !is_for_nodes && (is_on_reserve || limits.count_max <= all);
         let is_full =
-            !is_for_nodes && (is_on_reserve || limits.count_max <= all || limits.count_per_host_max <= mine);
+            is_listener_full || (is_host_full || is_node_full) && !evict(is_host_full.then_some(host));
         let admission = match is_full {
             false => Admission::Free,
             true if counts.extra < EXTRA_MAX => Admission::Extra,
@@ -71,6 +88,24 @@ impl Connections {
         *counts.by_listener.entry(listener.to_owned()).or_default() += 1;
         self.metrics.connections.inc();
         admission
+    }
+
+    /// Counts a new connection against the rates, and returns how long its listener has to pause.
+    pub(crate) fn pause(&self, listener: &str, is_for_nodes: bool, saved: Duration, now: Mono) -> Duration {
+        let (limits, mut counts) = (&self.settings.latest().connections, self.counts.lock().expect(NO_PANIC));
+        let rates = [
+            (listener, limits.rate_by_listener_max.get(listener)),
+            ("", (!is_for_nodes).then_some(&limits.rate_max)),
+        ];
+        rates
+            .into_iter()
+            .filter_map(|(name, rate)| {
+                let bucket = counts.rates.entry(name.into()).or_default();
+                bucket.limit(*rate? as f64, saved, now);
+                Some(bucket.charge(1.0, now))
+            })
+            .max()
+            .unwrap_or_default()
     }
 
     /// A number that no other connection to this node has.

@@ -26,6 +26,7 @@ use prometheus_client::{
 
 use super::{
     NO_PANIC,
+    security_metrics::SecurityMetrics,
     timing::{PHASES, Timed, latencies},
 };
 
@@ -54,6 +55,22 @@ pub(crate) enum Refusal {
     NoDescriptors,
     /// A record batch breaks the format's rules or the topic's.
     Batch,
+    /// A TLS handshake or SASL exchange has failed.
+    AuthenticationFailed,
+    /// The peer has not authenticated in time.
+    AuthenticationTimeout,
+    /// A request has come before the authentication.
+    Unauthenticated,
+    /// An unauthenticated connection had to make room.
+    TooManyUnauthenticated,
+    /// A request has come after the end of the SASL session.
+    SessionExpired,
+    /// An ACL is missing, or denies the operation.
+    Denied,
+    /// The node does not have the current ACLs yet.
+    AclsNotLoaded,
+    /// The address has exceeded its connection rate.
+    ConnectionRate,
 }
 
 impl Refusal {
@@ -61,13 +78,21 @@ impl Refusal {
     pub(crate) fn advice(self) -> &'static str {
         match self {
             Refusal::FrameLength => {
-                ": the client speaks TLS or HTTP, or its request exceeds socket.request.max.bytes"
+                ": the client speaks TLS or HTTP, or its request exceeds socket.request.max.bytes (sasl.server.max.receive.size \
+                 before authentication)"
             }
             Refusal::UnknownVersion => {
                 ": clients need the protocol of Kafka 2.1 or later; remove a fixed API version"
             }
             Refusal::UnknownApi => {
-                ": the client needs SASL or another unsupported feature, or connected to the wrong listener"
+                ": the client needs an unsupported feature, or connected to the wrong listener"
+            }
+            Refusal::Unauthenticated => ": this listener requires SASL; set security.protocol on the client",
+            Refusal::SessionExpired => {
+                ": the client did not authenticate again before its token or connections.max.reauth.ms ran out"
+            }
+            Refusal::AclsNotLoaded => {
+                ": until this node has the metadata it serves only super.users, which must include the controllers"
             }
             _ => "",
         }
@@ -87,6 +112,14 @@ impl Refusal {
             Refusal::TooManyConnections => "too_many_connections",
             Refusal::NoDescriptors => "no_descriptors",
             Refusal::Batch => "batch",
+            Refusal::AuthenticationFailed => "authentication_failed",
+            Refusal::AuthenticationTimeout => "authentication_timeout",
+            Refusal::Unauthenticated => "unauthenticated",
+            Refusal::TooManyUnauthenticated => "too_many_unauthenticated",
+            Refusal::SessionExpired => "session_expired",
+            Refusal::Denied => "authorization_denied",
+            Refusal::AclsNotLoaded => "acls_not_loaded",
+            Refusal::ConnectionRate => "connection_rate",
         }
     }
 }
@@ -210,6 +243,7 @@ pub(crate) struct QuorumCounts {
 pub(crate) struct Metrics {
     registry: Registry,
     pub(crate) requests: Requests,
+    pub(crate) security: SecurityMetrics,
     refused: Family<RefusalLabels, Counter>,
     /// Open connections.
     pub(crate) connections: Gauge,
@@ -281,6 +315,7 @@ impl Metrics {
         let compactions_due = gauge("compactions_due", "Logs waiting for or undergoing compaction");
         let compactions_failing = gauge("compactions_failing", "Logs whose last compaction has failed");
         Metrics {
+            security: SecurityMetrics::new(&mut registry),
             registry,
             requests,
             refused,

@@ -9,6 +9,7 @@ pub(crate) mod loggers;
 pub(crate) mod metrics;
 pub(crate) mod peers;
 pub(crate) mod published;
+mod security_metrics;
 pub(crate) mod settings;
 pub(crate) mod timing;
 pub(crate) mod topology;

@@ -13,7 +13,7 @@ use std::{
 };
 
 use crate::common::NO_PANIC;
-use ottla_client::{ClientConfig, ClientError, connection::Connection};
+use ottla_client::{ClientConfig, ClientError, Security, connection::Connection};
 use ottla_core::env::{Env, until};
 use ottla_net::{messages::ApiKey, wire::Message};
 
@@ -65,6 +65,7 @@ type Lines<E> = BTreeMap<(String, ConnectionPurpose), Arc<Line<E>>>;
 /// The connections of one node.
 pub(crate) struct Peers<E: Env> {
     env: E,
+    pub(crate) security: Security,
     lines: Mutex<Lines<E>>,
     /// Addresses to which the last connection could not be made, and why.
     failed: Mutex<BTreeMap<String, String>>,
@@ -81,8 +82,8 @@ pub(crate) fn peer_config(name: &str, within: Duration) -> ClientConfig {
 }
 
 impl<E: Env> Peers<E> {
-    pub(crate) fn new(env: E) -> Peers<E> {
-        Peers { env, lines: Mutex::default(), failed: Mutex::default(), is_closed: false.into() }
+    pub(crate) fn new(env: E, security: Security) -> Peers<E> {
+        Peers { env, security, lines: Mutex::default(), failed: Mutex::default(), is_closed: false.into() }
     }
 
     fn line(&self, address: &str, purpose: ConnectionPurpose) -> Arc<Line<E>> {
@@ -105,10 +106,21 @@ impl<E: Env> Peers<E> {
         if let Some(opened) = line.alive() {
             return Ok(opened);
         }
-        let opened = Connection::open(&self.env, address, &peer_config(NODE_CLIENTS[0], within)).await;
+        let opened = Connection::open_secured(
+            &self.env,
+            address,
+            &peer_config(NODE_CLIENTS[0], within),
+            &self.security,
+        )
+        .await;
         let mut failed = self.failed.lock().expect(NO_PANIC);
         match &opened {
             Err(ClientError::Connect(why)) => drop(failed.insert(address.to_owned(), why.clone())),
+            Err(e) if !e.is_retriable() => {
+                if failed.insert(address.to_owned(), e.to_string()) != Some(e.to_string()) {
+                    tracing::warn!("this node cannot authenticate with another: {e}");
+                }
+            }
             _ => drop(failed.remove(address)),
         }
         drop(failed);
@@ -142,6 +154,17 @@ impl<E: Env> Peers<E> {
         let took_ms = self.env.now().since(began).as_millis();
         line.round_trip_ms.store(took_ms.try_into().unwrap_or(i32::MAX), Ordering::Relaxed);
         Ok(answer)
+    }
+
+    /// Whether the node at an address serves an API.
+    pub(crate) async fn serves(
+        &self,
+        address: &str,
+        purpose: ConnectionPurpose,
+        key: ApiKey,
+        within: Duration,
+    ) -> Result<(), ClientError> {
+        self.connection(&self.line(address, purpose), address, within).await?.version(key).map(drop)
     }
 
     /// How long the last request took until its answer, in milliseconds; -1 before the first.
@@ -232,7 +255,7 @@ mod tests {
             listener.accept().is_ok()
         });
         TokioEnv::run(1, async |env| {
-            let peers = Arc::new(Peers::new(env.clone()));
+            let peers = Arc::new(Peers::new(env.clone(), Security::default()));
             let ask = |_| {
                 let (sender, answered) = oneshot::channel();
                 let (peers, address) = (peers.clone(), address.clone());

@@ -65,8 +65,16 @@ pub(crate) struct Settings {
 }
 
 /// Limits of connections.
-#[derive(Clone, Copy)]
 pub(crate) struct ConnectionSettings {
+    /// The delay before a failed authentication is reported.
+    pub(crate) failure_delay: Duration,
+    /// `max.connections.per.ip.overrides`.
+    pub(crate) count_by_host_max: BTreeMap<String, usize>,
+    /// The limits of single listeners, by their names.
+    pub(crate) count_by_listener_max: BTreeMap<String, usize>,
+    pub(crate) rate_by_listener_max: BTreeMap<String, usize>,
+    /// New connections per second.
+    pub(crate) rate_max: usize,
     /// Largest request.
     pub(crate) frame_max_bytes: usize,
     pub(crate) idle_max: Duration,
@@ -271,7 +279,22 @@ impl Settings {
 impl ConnectionSettings {
     fn read(config: &BrokerConfig) -> ConnectionSettings {
         let count = |name: &str| usize::try_from(config.number(name)).unwrap_or_default();
+        let listeners = config.list("listeners");
+        let by_listener = |key: &str| {
+            listeners
+                .iter()
+                .filter_map(|listener| {
+                    let (name, _) = listener.split_once("://")?;
+                    Some((name.to_owned(), config.overrides(name).get(key)?.parse().ok()?))
+                })
+                .collect()
+        };
         ConnectionSettings {
+            failure_delay: Duration::from_millis(count("connection.failed.authentication.delay.ms") as u64),
+            count_by_host_max: config.connection_overrides().into_iter().flatten().collect(),
+            count_by_listener_max: by_listener("max.connections"),
+            rate_by_listener_max: by_listener("max.connection.creation.rate"),
+            rate_max: count("max.connection.creation.rate"),
             frame_max_bytes: count("socket.request.max.bytes"),
             idle_max: match config.number("connections.max.idle.ms") {
                 // Never, as in Kafka.

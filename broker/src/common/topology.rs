@@ -7,6 +7,7 @@ use ottla_core::{
     raft::{Voter, VoterEndpoint, VoterSet},
     types::NodeId,
 };
+use ottla_security::Protocol;
 
 use super::error::{Mistakes, StartError};
 
@@ -28,6 +29,7 @@ pub(crate) struct ListenerSpec {
     pub(crate) host: String,
     pub(crate) port: u16,
     pub(crate) listener_type: ListenerType,
+    pub(crate) protocol: Protocol,
 }
 
 /// The place of a node in its cluster.
@@ -64,47 +66,56 @@ fn is_same(name: &str, other: &str) -> bool {
     name.eq_ignore_ascii_case(other)
 }
 
-/// Kafka's names of listeners have a security protocol each; this release has one.
-fn check_protocol(config: &BrokerConfig, setting: &str, item: &str, name: &str) -> Result<(), StartError> {
-    let map = config.list("listener.security.protocol.map");
-    let given =
-        map.iter().filter_map(|entry| entry.split_once(':')).find(|(listener, _)| is_same(listener, name));
-    let protocol = match given {
-        Some((_, protocol)) if !is_same(protocol, "PLAINTEXT") => {
-            return refused(format!(
-                "{setting}: '{item}' names a listener that listener.security.protocol.map maps to \
-                 {protocol}: only PLAINTEXT is supported"
-            ));
+/// The security protocol of a listener.
+pub(crate) fn protocol_of(config: &BrokerConfig, name: &str) -> Result<Protocol, String> {
+    const MAP: &str = "listener.security.protocol.map";
+    let map = config.list(MAP);
+    let mut entries = map
+        .iter()
+        .filter_map(|entry| entry.split_once(':'))
+        .filter(|(listener, _)| is_same(listener.trim(), name));
+    // A name that promises protection must not be served without it.
+    let promises = ["SSL", "TLS", "SASL"].iter().any(|word| name.to_uppercase().contains(word));
+    match entries.next() {
+        Some((_, first)) if entries.any(|(_, other)| !is_same(first, other)) => {
+            Err(format!("{MAP}: {name} has two protocols: remove one"))
         }
-        Some((_, protocol)) => protocol,
-        // A name that promises protection must not be served without it.
-        None if ["SSL", "TLS", "SASL"].iter().any(|word| name.to_uppercase().contains(word)) => name,
-        None if config.given("listener.security.protocol.map").is_none() => "PLAINTEXT",
-        None => {
-            return refused(format!(
-                "listener.security.protocol.map: no entry for {name}, which {setting} uses: add \
-                 {name}:PLAINTEXT"
-            ));
-        }
-    };
-    if is_same(protocol, "PLAINTEXT") {
-        return Ok(());
+        Some((_, protocol)) => protocol.trim().parse().map_err(|why| format!("{MAP}: {why}")),
+        None if !promises && config.given(MAP).is_none() => Ok(Protocol::Plaintext),
+        None => Err(format!(
+            "{MAP}: no entry for {name}: add {name}:{}, or another protocol",
+            if promises { "SASL_SSL" } else { "PLAINTEXT" }
+        )),
     }
-    refused(format!(
-        "{setting}: '{item}' names a listener with security protocol {protocol}: only PLAINTEXT is supported"
-    ))
 }
 
-/// The names of the controllers' listeners promise no protection either, where no listener of this node has them.
+/// Once any listener is secured, no other is plaintext by default.
+fn check_protocol(config: &BrokerConfig, name: &str) -> Result<(), StartError> {
+    let is_secured = |listener: &String| {
+        listener.split_once("://").is_some_and(|(other, _)| {
+            protocol_of(config, other).is_ok_and(|protocol| protocol != Protocol::Plaintext)
+        })
+    };
+    if config.given("listener.security.protocol.map").is_none()
+        && name.parse::<Protocol>().is_err()
+        && config.list("listeners").iter().any(is_secured)
+    {
+        return refused(format!(
+            "listener.security.protocol.map: {name} would be open while other listeners are secured: give each its protocol"
+        ));
+    }
+    protocol_of(config, name).map(drop).or_else(refused)
+}
+
+/// A broker without a controller listener still needs its protocol, to connect.
 fn check_controllers(config: &BrokerConfig, names: &[String]) -> Result<(), StartError> {
-    const SETTING: &str = "controller.listener.names";
     let map = config.list("listener.security.protocol.map");
     let is_named = |name: &str| {
         map.iter().filter_map(|entry| entry.split_once(':')).any(|(listener, _)| is_same(listener, name))
     };
     let is_given = config.given("listener.security.protocol.map").is_some();
     let mut judged = names.iter().filter(|name| !is_given || is_named(name));
-    judged.try_for_each(|name| check_protocol(config, SETTING, name, name))
+    judged.try_for_each(|name| check_protocol(config, name))
 }
 
 fn parse_listeners(config: &BrokerConfig, setting: &str) -> Result<Vec<(String, String, u16)>, StartError> {
@@ -112,7 +123,7 @@ fn parse_listeners(config: &BrokerConfig, setting: &str) -> Result<Vec<(String, 
         let form = || StartError::Refused(format!("{setting}: '{item}' is not of the form NAME://host:port"));
         let (name, address) = item.split_once("://").ok_or_else(form)?;
         let (host, port) = address.rsplit_once(':').ok_or_else(form)?;
-        check_protocol(config, setting, item, name)?;
+        check_protocol(config, name)?;
         check_host(setting, item, host)?;
         let port: u16 = port.parse().map_err(|_| form())?;
         Ok((name.to_owned(), host.trim_matches(['[', ']']).to_owned(), port))
@@ -363,7 +374,14 @@ impl Topology {
         let is_alone = voters.is_empty() || voters.len() == 1 && voters.get(node).is_some();
         let is_standalone =
             is_alone && bootstrap.is_empty() && !parsed.iter().any(|(name, ..)| is_controllers(name));
-        let inter_broker = config.get("inter.broker.listener.name").unwrap_or("PLAINTEXT");
+        let by_protocol = config.get("security.inter.broker.protocol").unwrap_or_default();
+        let inter_broker = config.get("inter.broker.listener.name").unwrap_or(by_protocol);
+        let is_served = !is_broker || parsed.iter().any(|(name, ..)| is_same(name, inter_broker));
+        if by_protocol != "PLAINTEXT"
+            && !(is_served && protocol_of(config, inter_broker) == by_protocol.parse())
+        {
+            mistakes.take(refused::<()>(format!("security.inter.broker.protocol: there is no listener {inter_broker} with {by_protocol}: add it, or set only inter.broker.listener.name")));
+        }
         // As `listeners` spells it: other nodes look for that name.
         let spelled = parsed.iter().map(|(name, ..)| name).find(|name| is_same(name, inter_broker));
         let inter_broker = spelled.map_or(inter_broker, String::as_str).to_owned();
@@ -374,7 +392,13 @@ impl Topology {
         };
         let listeners: Vec<ListenerSpec> = parsed
             .into_iter()
-            .map(|(name, host, port)| ListenerSpec { listener_type: listener_type(&name), name, host, port })
+            .map(|(name, host, port)| ListenerSpec {
+                listener_type: listener_type(&name),
+                protocol: protocol_of(config, &name).expect("it was checked"),
+                name,
+                host,
+                port,
+            })
             .collect();
         let of_voters: Vec<String> = voters.nodes().filter_map(|voter| voters.address(voter)).collect();
         let mut topology = Topology {
@@ -446,7 +470,12 @@ impl Topology {
                 }
                 None => (spec.host.clone(), port),
             };
-            Ok(Endpoint { listener: spec.name.clone(), host, port: port.into(), security_protocol: 0 })
+            Ok(Endpoint {
+                listener: spec.name.clone(),
+                host,
+                port: port.into(),
+                security_protocol: spec.protocol as i32,
+            })
         };
         let mut mistakes = Mistakes::default();
         let served = self

@@ -54,6 +54,7 @@ use crate::{
         topology::address,
     },
     quorum::Quorum,
+    security::setup::NodeSecurity,
 };
 
 /// The feature by which a broker says which kinds of metadata records it reads.
@@ -70,7 +71,10 @@ pub(crate) struct Channel<E: Env> {
     pub(crate) quorum: Arc<Quorum<E>>,
     /// The controller, if it is here.
     pub(crate) here: Controller<E>,
-    pub(super) peers: Peers<E>,
+    /// The connections to controllers.
+    peers: Peers<E>,
+    /// The connections to brokers, whose listener may have other security.
+    pub(crate) brokers: Peers<E>,
     /// The listener on which brokers reach each other.
     pub(super) inter_broker: String,
     /// The broker epoch, -1 before this broker is registered.
@@ -85,9 +89,12 @@ impl<E: Env> Channel<E> {
         inter_broker: String,
         quorum: Arc<Quorum<E>>,
         here: Controller<E>,
+        security: &NodeSecurity,
     ) -> Arc<Channel<E>> {
-        let (peers, epoch, reach) = (Peers::new(env.clone()), (-1).into(), Reach::default());
-        Arc::new(Channel { env, node, quorum, here, peers, inter_broker, epoch, reach })
+        let [peers, brokers] =
+            [&security.to_controllers, &security.to_brokers].map(|to| Peers::new(env.clone(), to.clone()));
+        let (epoch, reach) = ((-1).into(), Reach::default());
+        Arc::new(Channel { env, node, quorum, here, peers, brokers, inter_broker, epoch, reach })
     }
 
     /// The broker epoch, -1 before this broker is registered.
@@ -126,6 +133,7 @@ impl<E: Env> Channel<E> {
     /// Stops sending requests.
     pub(crate) fn close(&self) {
         self.peers.close();
+        self.brokers.close();
     }
 
     /// The controller, if it is active in this process.
@@ -148,6 +156,22 @@ impl<E: Env> Channel<E> {
         self.peers.ask(&address, purpose, key, request, WITHIN).await
     }
 
+    /// Sends a request for a client to the active controller. If `is_restricted`, a release that would ignore ACLs does not get it.
+    pub(crate) async fn forward<Q: Message, A: Message>(
+        &self,
+        envelope: &Q,
+        is_restricted: bool,
+    ) -> Result<A, ClientError> {
+        let address = self
+            .quorum
+            .leader_address()
+            .ok_or_else(|| ClientError::Connect("the quorum has no leader".into()))?;
+        if is_restricted {
+            self.peers.serves(&address, ConnectionPurpose::Forward, ApiKey::CreateAcls, WITHIN).await?;
+        }
+        self.peers.ask(&address, ConnectionPurpose::Forward, ApiKey::Envelope, envelope, WITHIN).await
+    }
+
     /// Asks another broker.
     ///
     /// # Errors
@@ -162,7 +186,7 @@ impl<E: Env> Channel<E> {
     ) -> Result<A, ClientError> {
         let not_known = || ClientError::Connect(format!("broker {node} is not known"));
         let address = self.address_of(node).ok_or_else(not_known)?;
-        self.peers.ask(&address, purpose, key, request, within).await
+        self.brokers.ask(&address, purpose, key, request, within).await
     }
 
     /// Asks the controller until it has a successor: one without power never answers, and the next would fence this broker meanwhile.

@@ -55,7 +55,7 @@ impl<E: Env> Channel<E> {
             let Some(endpoint) = broker.endpoint(&self.inter_broker) else { continue };
             let address = address(&endpoint.host, endpoint.port as u16);
             let asked = self
-                .peers
+                .brokers
                 .ask(&address, ConnectionPurpose::Broker, ApiKey::DescribeCluster, &request, ASK_MAX)
                 .await;
             let Ok::<DescribeClusterResponse, _>(answer) = asked else { continue };

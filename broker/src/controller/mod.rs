@@ -67,6 +67,18 @@ impl<E: Env> Controller<E> {
         self.quorum.command(|image, _, _| (Vec::new(), look(image))).await
     }
 
+    /// Appends the records that `decide` returns, and returns its result once they are committed.
+    pub(crate) async fn decide<T>(
+        &self,
+        decide: impl FnOnce(&Image) -> Result<(Vec<Record>, T), Refusal>,
+    ) -> Result<T, Refusal> {
+        let decided = self.quorum.command(|image, _, _| match decide(image) {
+            Ok((records, result)) => (records, Ok(result)),
+            Err(refusal) => (Vec::new(), Err(refusal)),
+        });
+        decided.await.map_err(unwritten)?
+    }
+
     /// Changes the settings of each resource by itself, or only judges the changes.
     pub(crate) async fn configure<R>(
         &self,

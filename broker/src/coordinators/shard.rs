@@ -222,17 +222,20 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     /// # Errors
     /// As [`Unanswered`] says; also if the broker stops.
     pub(crate) async fn ask(&self, request: S::Request) -> Result<S::Reply, Unanswered> {
-        self.ask_with(|| request).await
+        self.ask_with(|_| request).await
     }
 
     /// The same; the request is made when it is its turn.
     ///
     /// # Errors
     /// As [`ShardDriver::ask`].
-    pub(crate) async fn ask_with(&self, make: impl FnOnce() -> S::Request) -> Result<S::Reply, Unanswered> {
+    pub(crate) async fn ask_with(
+        &self,
+        make: impl FnOnce(&mut S) -> S::Request,
+    ) -> Result<S::Reply, Unanswered> {
         let (waiter, reply) = oneshot::channel();
         self.step(|active, now, can_append, decision| {
-            let request = make();
+            let request = make(&mut active.shard);
             if !can_append && !active.shard.only_reads(&request) {
                 active.shard.put_off(now, &request);
                 return Err(Unanswered::TooFewInSync);

@@ -1,12 +1,13 @@
 //! The APIs of this release, one row each. The versions are those of the schema in `net`, where a row says no others.
 //!
-//! A new API needs a row here, a line in `call` of `handlers/mod.rs`, and a handler. An API of the controller also needs its refusal in
-//! `handlers/forwarded.rs`, and one of a coordinator its codes in `handlers/codes.rs`. An API without a schema needs a file in
+//! A new API needs a row here, a line in `call` of `handlers/mod.rs`, a rule in `handlers/rules`, and a handler. An API of the
+//! controller also needs a line in `refuse`, and one of a coordinator its codes in `handlers/codes.rs`. An API without a schema needs a file in
 //! `net/schema` and `cargo codegen`. `cargo twin --api NAME` compares the result with Kafka's.
 
+use ottla_core::quota::QuotaKind;
 use ottla_net::messages::ApiKey;
 
-use self::{Decider::*, Operation::*, Resource::*, Served::*};
+use self::{Decider::*, Served::*};
 use crate::common::topology::ListenerType;
 
 /// On which listeners an API is served.
@@ -28,38 +29,12 @@ pub(crate) enum Decider {
     Controller,
 }
 
-/// Kafka's operations, by their numbers on the wire.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Operation {
-    Read = 3,
-    Write = 4,
-    Create = 5,
-    Delete = 6,
-    Alter = 7,
-    Describe = 8,
-    ClusterAction = 9,
-    DescribeConfigs = 10,
-    AlterConfigs = 11,
-    IdempotentWrite = 12,
-}
-
-/// The kinds of things that operations work on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Resource {
-    Topic,
-    Group,
-    Cluster,
-    TransactionalId,
-}
-
 /// The row of an API.
 #[derive(Clone, Copy)]
 pub(crate) struct Api {
     pub(crate) key: ApiKey,
     served: Served,
     pub(crate) decider: Decider,
-    operation: Operation,
-    resources: &'static [Resource],
     /// First and last version for clients.
     clients: (i16, i16),
     /// The same on listeners for controllers.
@@ -68,15 +43,9 @@ pub(crate) struct Api {
     pub(crate) only_waits: bool,
 }
 
-const fn api(
-    key: ApiKey,
-    served: Served,
-    decider: Decider,
-    operation: Operation,
-    resources: &'static [Resource],
-) -> Api {
+const fn api(key: ApiKey, served: Served, decider: Decider) -> Api {
     let versions = key.spec().versions;
-    Api { key, served, decider, operation, resources, clients: versions, nodes: versions, only_waits: false }
+    Api { key, served, decider, clients: versions, nodes: versions, only_waits: false }
 }
 
 impl Api {
@@ -99,8 +68,17 @@ impl Api {
 
     /// Whether clients may ask on a connection beyond the limit: an operator who has set the limit too low can raise it.
     pub(crate) fn is_for_upkeep(&self) -> bool {
-        matches!(self.operation, DescribeConfigs | AlterConfigs)
-            || matches!(self.key, ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::DescribeCluster)
+        use ApiKey::*;
+        matches!(
+            self.key,
+            ApiVersions
+                | Metadata
+                | DescribeCluster
+                | DescribeConfigs
+                | AlterConfigs
+                | IncrementalAlterConfigs
+                | ListConfigResources
+        )
     }
 
     /// Whether a request is of this API, in a version that the schema has.
@@ -118,10 +96,12 @@ impl Api {
     }
 }
 
-/// The operations on a resource that every client may perform, a bit for each: nothing is forbidden in this release.
-pub(super) fn operations(on: Resource) -> i32 {
-    let of_resource = APIS.iter().filter(|api| api.resources.contains(&on));
-    of_resource.fold(0, |bits, api| bits | 1 << api.operation as i32)
+/// The quota whose delay the response of an API reports, other than those of Produce and Fetch.
+pub(super) fn quota_of(key: ApiKey) -> QuotaKind {
+    match key {
+        ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics => QuotaKind::Mutation,
+        _ => QuotaKind::Request,
+    }
 }
 
 /// The row of Produce, which has a way of its own.
@@ -132,64 +112,73 @@ pub(crate) const PRODUCE: &Api = &APIS[ApiKey::Produce as usize];
 pub(crate) const APIS: &[Api] = &[
     // Clients that are still in use turn compression off if the minimum is above 0 (KAFKA-18659); versions below 3 are
     // refused all the same.
-    api(ApiKey::Produce,                     Clients,   Asked,      Write,           &[Topic]).for_clients(0, 13),
-    api(ApiKey::Fetch,                       Both,      Asked,      Read,            &[Topic]).for_nodes(17, 18).only_waits(),
-    api(ApiKey::ListOffsets,                 Clients,   Asked,      Describe,        &[Topic]).only_waits(),
-    api(ApiKey::Metadata,                    Clients,   Asked,      Describe,        &[Topic]),
-    api(ApiKey::OffsetCommit,                Clients,   Asked,      Read,            &[Group]),
-    api(ApiKey::OffsetFetch,                 Clients,   Asked,      Describe,        &[Group]),
-    api(ApiKey::FindCoordinator,             Clients,   Asked,      Describe,        &[Group]),
-    api(ApiKey::JoinGroup,                   Clients,   Asked,      Read,            &[Group]).only_waits(),
-    api(ApiKey::Heartbeat,                   Clients,   Asked,      Read,            &[Group]),
-    api(ApiKey::LeaveGroup,                  Clients,   Asked,      Read,            &[Group]),
-    api(ApiKey::SyncGroup,                   Clients,   Asked,      Read,            &[Group]).only_waits(),
-    api(ApiKey::DescribeGroups,              Clients,   Asked,      Describe,        &[Group]),
-    api(ApiKey::ListGroups,                  Clients,   Asked,      Describe,        &[Cluster, Group]),
-    api(ApiKey::ApiVersions,                 Both,      Asked,      Describe,        &[]),
-    api(ApiKey::CreateTopics,                Both,      Controller, Create,          &[Cluster, Topic]),
-    api(ApiKey::DeleteTopics,                Both,      Controller, Delete,          &[Topic]),
-    api(ApiKey::DeleteRecords,               Clients,   Asked,      Delete,          &[Topic]),
-    api(ApiKey::InitProducerId,              Clients,   Asked,      IdempotentWrite, &[Cluster]).for_clients(0, 5),
-    api(ApiKey::OffsetForLeaderEpoch,        Clients,   Asked,      Describe,        &[Topic]),
-    api(ApiKey::AddPartitionsToTxn,          Clients,   Asked,      Write,           &[TransactionalId]),
-    api(ApiKey::AddOffsetsToTxn,             Clients,   Asked,      Write,           &[TransactionalId]),
-    api(ApiKey::EndTxn,                      Clients,   Asked,      Write,           &[TransactionalId]),
-    api(ApiKey::WriteTxnMarkers,             Clients,   Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::TxnOffsetCommit,             Clients,   Asked,      Read,            &[Group]),
-    api(ApiKey::DescribeConfigs,             Both,      Asked,      DescribeConfigs, &[Cluster, Group, Topic]),
-    api(ApiKey::AlterConfigs,                Both,      Controller, AlterConfigs,    &[Cluster, Group, Topic]),
-    api(ApiKey::AlterReplicaLogDirs,         Clients,   Asked,      Alter,           &[Cluster]),
-    api(ApiKey::DescribeLogDirs,             Clients,   Asked,      Describe,        &[Cluster]),
-    api(ApiKey::CreatePartitions,            Both,      Controller, Alter,           &[Topic]),
-    api(ApiKey::DeleteGroups,                Clients,   Asked,      Delete,          &[Group]),
-    api(ApiKey::ElectLeaders,                Both,      Controller, Alter,           &[Cluster]),
-    api(ApiKey::IncrementalAlterConfigs,     Both,      Controller, AlterConfigs,    &[Cluster, Group, Topic]),
-    api(ApiKey::AlterPartitionReassignments, Both,      Controller, Alter,           &[Cluster]),
-    api(ApiKey::ListPartitionReassignments,  Both,      Controller, Describe,        &[Cluster]),
-    api(ApiKey::OffsetDelete,                Clients,   Asked,      Delete,          &[Group]),
-    api(ApiKey::Vote,                        Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::BeginQuorumEpoch,            Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::EndQuorumEpoch,              Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::DescribeQuorum,              Both,      Controller, Describe,        &[Cluster]),
-    api(ApiKey::AlterPartition,              Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::UpdateFeatures,              Both,      Controller, Alter,           &[Cluster]),
-    api(ApiKey::Envelope,                    Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::FetchSnapshot,               Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::DescribeCluster,             Both,      Asked,      Describe,        &[Cluster]).for_nodes(1, 2),
-    api(ApiKey::DescribeProducers,           Clients,   Asked,      Read,            &[Topic]),
-    api(ApiKey::BrokerRegistration,          Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::BrokerHeartbeat,             Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::UnregisterBroker,            Both,      Controller, Alter,           &[Cluster]),
-    api(ApiKey::DescribeTransactions,        Clients,   Asked,      Describe,        &[TransactionalId]),
-    api(ApiKey::ListTransactions,            Clients,   Asked,      Describe,        &[TransactionalId]),
-    api(ApiKey::AllocateProducerIds,         Nodes,     Asked,      ClusterAction,   &[Cluster]),
-    api(ApiKey::ConsumerGroupHeartbeat,      Clients,   Asked,      Read,            &[Group]),
-    api(ApiKey::ConsumerGroupDescribe,       Clients,   Asked,      Describe,        &[Group]),
-    api(ApiKey::ListConfigResources,         Clients,   Asked,      DescribeConfigs, &[Cluster]),
-    api(ApiKey::DescribeTopicPartitions,     Clients,   Asked,      Describe,        &[Topic]),
-    api(ApiKey::AddRaftVoter,                Both,      Controller, Alter,           &[Cluster]),
-    api(ApiKey::RemoveRaftVoter,             Both,      Controller, Alter,           &[Cluster]),
-    api(ApiKey::UpdateRaftVoter,             Nodes,     Asked,      ClusterAction,   &[Cluster]),
+    api(ApiKey::Produce,                     Clients,   Asked).for_clients(0, 13),
+    api(ApiKey::Fetch,                       Both,      Asked).for_nodes(17, 18).only_waits(),
+    api(ApiKey::ListOffsets,                 Clients,   Asked).only_waits(),
+    api(ApiKey::Metadata,                    Clients,   Asked),
+    api(ApiKey::OffsetCommit,                Clients,   Asked),
+    api(ApiKey::OffsetFetch,                 Clients,   Asked),
+    api(ApiKey::FindCoordinator,             Clients,   Asked),
+    api(ApiKey::JoinGroup,                   Clients,   Asked).only_waits(),
+    api(ApiKey::Heartbeat,                   Clients,   Asked),
+    api(ApiKey::LeaveGroup,                  Clients,   Asked),
+    api(ApiKey::SyncGroup,                   Clients,   Asked).only_waits(),
+    api(ApiKey::DescribeGroups,              Clients,   Asked),
+    api(ApiKey::ListGroups,                  Clients,   Asked),
+    api(ApiKey::SaslHandshake,               Both,      Asked),
+    api(ApiKey::ApiVersions,                 Both,      Asked),
+    api(ApiKey::CreateTopics,                Both,      Controller),
+    api(ApiKey::DeleteTopics,                Both,      Controller),
+    api(ApiKey::DeleteRecords,               Clients,   Asked),
+    api(ApiKey::InitProducerId,              Clients,   Asked).for_clients(0, 5),
+    api(ApiKey::OffsetForLeaderEpoch,        Clients,   Asked),
+    api(ApiKey::AddPartitionsToTxn,          Clients,   Asked),
+    api(ApiKey::AddOffsetsToTxn,             Clients,   Asked),
+    api(ApiKey::EndTxn,                      Clients,   Asked),
+    api(ApiKey::WriteTxnMarkers,             Clients,   Asked),
+    api(ApiKey::TxnOffsetCommit,             Clients,   Asked),
+    api(ApiKey::DescribeAcls,                Both,      Asked),
+    api(ApiKey::CreateAcls,                  Both,      Controller),
+    api(ApiKey::DeleteAcls,                  Both,      Controller),
+    api(ApiKey::DescribeConfigs,             Both,      Asked),
+    api(ApiKey::AlterConfigs,                Both,      Controller),
+    api(ApiKey::AlterReplicaLogDirs,         Clients,   Asked),
+    api(ApiKey::DescribeLogDirs,             Clients,   Asked),
+    api(ApiKey::SaslAuthenticate,            Both,      Asked),
+    api(ApiKey::CreatePartitions,            Both,      Controller),
+    api(ApiKey::DeleteGroups,                Clients,   Asked),
+    api(ApiKey::ElectLeaders,                Both,      Controller),
+    api(ApiKey::IncrementalAlterConfigs,     Both,      Controller),
+    api(ApiKey::AlterPartitionReassignments, Both,      Controller),
+    api(ApiKey::ListPartitionReassignments,  Both,      Controller),
+    api(ApiKey::OffsetDelete,                Clients,   Asked),
+    api(ApiKey::DescribeClientQuotas,        Clients,   Asked),
+    api(ApiKey::AlterClientQuotas,           Both,      Controller),
+    api(ApiKey::DescribeUserScramCredentials, Both,      Asked),
+    api(ApiKey::AlterUserScramCredentials,   Both,      Controller),
+    api(ApiKey::Vote,                        Nodes,     Asked),
+    api(ApiKey::BeginQuorumEpoch,            Nodes,     Asked),
+    api(ApiKey::EndQuorumEpoch,              Nodes,     Asked),
+    api(ApiKey::DescribeQuorum,              Both,      Controller),
+    api(ApiKey::AlterPartition,              Nodes,     Asked),
+    api(ApiKey::UpdateFeatures,              Both,      Controller),
+    api(ApiKey::Envelope,                    Nodes,     Asked),
+    api(ApiKey::FetchSnapshot,               Nodes,     Asked),
+    api(ApiKey::DescribeCluster,             Both,      Asked).for_nodes(1, 2),
+    api(ApiKey::DescribeProducers,           Clients,   Asked),
+    api(ApiKey::BrokerRegistration,          Nodes,     Asked),
+    api(ApiKey::BrokerHeartbeat,             Nodes,     Asked),
+    api(ApiKey::UnregisterBroker,            Both,      Controller),
+    api(ApiKey::DescribeTransactions,        Clients,   Asked),
+    api(ApiKey::ListTransactions,            Clients,   Asked),
+    api(ApiKey::AllocateProducerIds,         Nodes,     Asked),
+    api(ApiKey::ConsumerGroupHeartbeat,      Clients,   Asked),
+    api(ApiKey::ConsumerGroupDescribe,       Clients,   Asked),
+    api(ApiKey::ListConfigResources,         Clients,   Asked),
+    api(ApiKey::DescribeTopicPartitions,     Clients,   Asked),
+    api(ApiKey::AddRaftVoter,                Both,      Controller),
+    api(ApiKey::RemoveRaftVoter,             Both,      Controller),
+    api(ApiKey::UpdateRaftVoter,             Nodes,     Asked),
 ];
 
 #[cfg(test)]
@@ -204,15 +193,6 @@ mod tests {
             assert!(spec.on_broker || api.served == Nodes, "{:?}", api.key);
             assert!(spec.on_controller || api.served == Clients, "{:?}", api.key);
         }
-        assert!(Api::of(17).is_none() && Api::of(-1).is_none());
-    }
-
-    /// The operations that Kafka 4.3 names where everything is allowed.
-    #[test]
-    fn clients_are_told_the_operations_of_kafka() {
-        let bits = |operations: &[i32]| operations.iter().fold(0, |bits, bit| bits | 1 << bit);
-        assert_eq!(operations(Cluster), bits(&[5, 7, 8, 9, 10, 11, 12]));
-        assert_eq!(operations(Topic), bits(&[3, 4, 5, 6, 7, 8, 10, 11]));
-        assert_eq!(operations(Group), bits(&[3, 6, 8, 10, 11]));
+        assert!(Api::of(38).is_none() && Api::of(-1).is_none());
     }
 }

@@ -63,7 +63,12 @@ impl<E: Env> Answer<E> {
 
     /// Whether there is no such partition.
     pub(super) fn is_absent(&self) -> bool {
-        matches!(self.error, ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
+        matches!(
+            self.error,
+            ErrorCode::UnknownTopicOrPartition
+                | ErrorCode::UnknownTopicId
+                | ErrorCode::TopicAuthorizationFailed
+        )
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -158,7 +163,7 @@ impl<E: Env> FetchBuffers<E> {
             let rank = |answer: &Answer<E>| match answer.error {
                 ErrorCode::UnknownTopicId if is_follower => 2,
                 ErrorCode::UnknownTopicId => 1,
-                ErrorCode::UnknownTopicOrPartition => 2,
+                ErrorCode::UnknownTopicOrPartition | ErrorCode::TopicAuthorizationFailed => 2,
                 _ => 0,
             };
             self.listed.sort_unstable_by_key(|at| (rank(&answers[*at]), *at));

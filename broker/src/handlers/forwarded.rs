@@ -5,48 +5,23 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_client::ClientError;
-use ottla_core::{
-    env::Env,
-    errors::ErrorCode,
-    types::{NodeId, Uuid},
-};
-use ottla_net::messages::{
-    ApiKey,
-    generated::{
-        self as m,
-        add_raft_voter::AddRaftVoterResponse,
-        alter_configs::AlterConfigsResponse,
-        alter_partition_reassignments::AlterPartitionReassignmentsResponse,
-        create_partitions::{
-            CreatePartitionsResponse, request::CreatePartitionsTopic, response::CreatePartitionsTopicResult,
-        },
-        create_topics::{CreateTopicsResponse, request::CreatableTopic, response::CreatableTopicResult},
-        delete_topics::{DeleteTopicsResponse, response::DeletableTopicResult},
-        describe_quorum::DescribeQuorumResponse,
-        elect_leaders::{
-            ElectLeadersResponse,
-            request::TopicPartitions,
-            response::{PartitionResult, ReplicaElectionResult},
-        },
-        incremental_alter_configs::IncrementalAlterConfigsResponse,
-        list_partition_reassignments::ListPartitionReassignmentsResponse,
-        remove_raft_voter::RemoveRaftVoterResponse,
-        unregister_broker::UnregisterBrokerResponse,
-        update_features::UpdateFeaturesResponse,
+use ottla_core::{env::Env, errors::ErrorCode, quota::QuotaKind, types::NodeId};
+use ottla_net::{
+    header::is_flexible,
+    messages::{
+        ApiKey,
+        generated::{self as m},
     },
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    message,
-    request::{Reply, Request},
+    apis::quota_of,
+    envelope, refuse,
+    request::{Origin, Reply, Request},
 };
 use crate::{
-    broker::Broker,
-    common::{metrics::Refusal, peers::ConnectionPurpose},
-    controller::Channel,
-    handlers::request::Close,
-    quorum::Quorum,
+    broker::Broker, common::metrics::Refusal, controller::Channel, handlers::request::Close, quorum::Quorum,
 };
 
 /// How long a request looks for a controller.
@@ -79,13 +54,10 @@ impl<E: Env> Forwarder<'_, E> {
         &self,
         request: &Request,
         frame: Bytes,
+        origin: &Origin,
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
-        let envelope = m::envelope::EnvelopeRequest {
-            request_data: frame,
-            request_principal: None,
-            client_host_address: Bytes::new(),
-        };
+        let envelope = envelope::seal(frame, origin);
         let patience = if request.key == ApiKey::DescribeQuorum { DESCRIBE_MAX } else { FORWARD_MAX };
         let deadline = self.env.now() + patience;
         let mut has_asked = false;
@@ -95,14 +67,22 @@ impl<E: Env> Forwarder<'_, E> {
             if self.stopping.is_cancelled() {
                 return Err(Close::Done);
             }
-            let asked = self.channel.ask(ApiKey::Envelope, &envelope, ConnectionPurpose::Forward).await;
+            let asked = self.channel.forward(&envelope, !origin.requester.is_unrestricted).await;
             let answer: m::envelope::EnvelopeResponse = match asked {
                 Ok(answer) => answer,
                 // The topic may be deleted, and another one may have its name by now.
                 Err(ClientError::Timeout | ClientError::Disconnected)
                     if request.key == ApiKey::DeleteTopics =>
                 {
-                    return refuse(request, DELETED_OR_NOT, reply);
+                    return refuse(request, ErrorCode::RequestTimedOut, DELETED_OR_NOT, reply);
+                }
+                Err(ClientError::Unsupported(_)) => {
+                    return refuse(
+                        request,
+                        ErrorCode::UnsupportedVersion,
+                        "The controller runs a release without ACLs: upgrade all nodes first.",
+                        reply,
+                    );
                 }
                 Err(_) => {
                     self.env.sleep(FORWARD_BACKOFF).await;
@@ -113,7 +93,18 @@ impl<E: Env> Forwarder<'_, E> {
                 (ErrorCode::None, Some(data)) => {
                     reply.out.extend_from_slice(&(data.len() as i32).to_be_bytes());
                     reply.out.extend_from_slice(&data);
+                    if quota_of(request.key) == QuotaKind::Mutation {
+                        reply.throttle_ms = throttle_of(request, &data).unwrap_or(0);
+                    }
                     return Ok(());
+                }
+                (code @ ErrorCode::ClusterAuthorizationFailed, _) => {
+                    return refuse(
+                        request,
+                        code,
+                        "The controller does not accept this broker as a node: see its audit log.",
+                        reply,
+                    );
                 }
                 (ErrorCode::NotController, _) => self.env.sleep(FORWARD_BACKOFF).await,
                 _ => return Err(Close::Refused(Refusal::Undecodable)),
@@ -132,126 +123,14 @@ impl<E: Env> Forwarder<'_, E> {
             self.node,
             silence.as_secs()
         );
-        refuse(request, &why, reply)
+        refuse(request, ErrorCode::RequestTimedOut, &why, reply)
     }
 }
 
-/// Answers that no controller was reached, as Kafka does: REQUEST_TIMED_OUT, in each place that the API has for an error.
-fn refuse<E: Env>(r: &Request, why: &str, reply: &mut Reply<E>) -> Result<(), Close> {
-    let error_code = ErrorCode::RequestTimedOut.code();
-    let error_message = message(why);
-    match r.key {
-        ApiKey::CreateTopics => {
-            let refused = |topic: CreatableTopic| CreatableTopicResult {
-                name: topic.name,
-                error_code,
-                error_message: error_message.clone(),
-                ..Default::default()
-            };
-            let topics = r.body::<m::create_topics::CreateTopicsRequest>()?.topics;
-            let topics = topics.into_iter().map(refused).collect();
-            reply.answer(r, CreateTopicsResponse { topics, ..Default::default() })
-        }
-        ApiKey::DeleteTopics => {
-            let refused = |(name, topic_id)| DeletableTopicResult {
-                name,
-                topic_id,
-                error_code,
-                error_message: error_message.clone(),
-            };
-            let request = r.body::<m::delete_topics::DeleteTopicsRequest>()?;
-            let named = request.topic_names.into_iter().map(|name| (Some(name), Uuid::ZERO));
-            let all = named.chain(request.topics.into_iter().map(|topic| (topic.name, topic.topic_id)));
-            let responses = all.map(refused).collect();
-            reply.answer(r, DeleteTopicsResponse { responses, ..Default::default() })
-        }
-        ApiKey::CreatePartitions => {
-            let refused = |topic: CreatePartitionsTopic| CreatePartitionsTopicResult {
-                name: topic.name,
-                error_code,
-                error_message: error_message.clone(),
-            };
-            let topics = r.body::<m::create_partitions::CreatePartitionsRequest>()?.topics;
-            let results = topics.into_iter().map(refused).collect();
-            reply.answer(r, CreatePartitionsResponse { results, ..Default::default() })
-        }
-        ApiKey::AlterConfigs => {
-            let refused = |resource: m::alter_configs::request::AlterConfigsResource| {
-                m::alter_configs::response::AlterConfigsResourceResponse {
-                    error_code,
-                    error_message: error_message.clone(),
-                    resource_type: resource.resource_type,
-                    resource_name: resource.resource_name,
-                }
-            };
-            let resources = r.body::<m::alter_configs::AlterConfigsRequest>()?.resources;
-            let responses = resources.into_iter().map(refused).collect();
-            reply.answer(r, AlterConfigsResponse { responses, ..Default::default() })
-        }
-        ApiKey::IncrementalAlterConfigs => {
-            let refused = |resource: m::incremental_alter_configs::request::AlterConfigsResource| {
-                m::incremental_alter_configs::response::AlterConfigsResourceResponse {
-                    error_code,
-                    error_message: error_message.clone(),
-                    resource_type: resource.resource_type,
-                    resource_name: resource.resource_name,
-                }
-            };
-            let resources =
-                r.body::<m::incremental_alter_configs::IncrementalAlterConfigsRequest>()?.resources;
-            let responses = resources.into_iter().map(refused).collect();
-            reply.answer(r, IncrementalAlterConfigsResponse { responses, ..Default::default() })
-        }
-        ApiKey::ElectLeaders => {
-            // The first version has no error for the whole.
-            let partition = |partition_id| PartitionResult {
-                partition_id,
-                error_code,
-                error_message: error_message.clone(),
-            };
-            let topic = |topic: TopicPartitions| ReplicaElectionResult {
-                topic: topic.topic,
-                partition_result: topic.partitions.into_iter().map(partition).collect(),
-            };
-            let topics = r.body::<m::elect_leaders::ElectLeadersRequest>()?.topic_partitions;
-            let replica_election_results = topics.into_iter().flatten().map(topic).collect();
-            let response =
-                ElectLeadersResponse { error_code, replica_election_results, ..Default::default() };
-            reply.answer(r, response)
-        }
-        ApiKey::UnregisterBroker => {
-            let response = UnregisterBrokerResponse { error_code, error_message, ..Default::default() };
-            reply.answer(r, response)
-        }
-        ApiKey::UpdateFeatures => {
-            let response = UpdateFeaturesResponse { error_code, error_message, ..Default::default() };
-            reply.answer(r, response)
-        }
-        ApiKey::AlterPartitionReassignments => {
-            let response =
-                AlterPartitionReassignmentsResponse { error_code, error_message, ..Default::default() };
-            reply.answer(r, response)
-        }
-        ApiKey::ListPartitionReassignments => {
-            let response =
-                ListPartitionReassignmentsResponse { error_code, error_message, ..Default::default() };
-            reply.answer(r, response)
-        }
-        ApiKey::DescribeQuorum => {
-            let response = DescribeQuorumResponse { error_code, error_message, ..Default::default() };
-            reply.answer(r, response)
-        }
-        ApiKey::AddRaftVoter => {
-            let response = AddRaftVoterResponse { error_code, error_message, ..Default::default() };
-            reply.answer(r, response)
-        }
-        ApiKey::RemoveRaftVoter => {
-            let response = RemoveRaftVoterResponse { error_code, error_message, ..Default::default() };
-            reply.answer(r, response)
-        }
-        // The other APIs are not passed on.
-        _ => Err(Close::Done),
-    }
+/// The throttle time of a response that begins with one.
+fn throttle_of(request: &Request, response: &[u8]) -> Option<i32> {
+    let header = 4 + usize::from(is_flexible(request.key, request.version));
+    Some(i32::from_be_bytes(*response.get(header..)?.first_chunk()?))
 }
 
 #[cfg(test)]
@@ -281,15 +160,9 @@ mod tests {
                     correlation_id: 7,
                     client_id: None,
                 };
-                let request = Request {
-                    key,
-                    header,
-                    version,
-                    body: Reader::new(empty.freeze(), flexible),
-                    throttle_ms: 0,
-                };
+                let request = Request { key, header, version, body: Reader::new(empty.freeze(), flexible) };
                 let mut reply = Reply::<TokioEnv>::default();
-                let refused = refuse(&request, "why", &mut reply);
+                let refused = refuse(&request, ErrorCode::RequestTimedOut, "why", &mut reply);
                 assert!(refused.is_ok() && 8 < reply.out.len(), "{key:?} {version}: {refused:?}");
             }
         }

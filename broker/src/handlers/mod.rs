@@ -3,10 +3,13 @@
 //! broker that it uses, and sees no others. Produce requests, of which many are in flight at once, have a way of their own
 //! ([`produce`]).
 
+mod access;
 pub(crate) mod apis;
+pub(crate) mod caller;
 mod codes;
 mod configs;
 mod controller;
+mod envelope;
 mod fetch;
 mod fetch_buffers;
 mod forwarded;
@@ -17,6 +20,7 @@ mod offsets;
 pub(crate) mod produce;
 mod quorum;
 pub(crate) mod request;
+mod rules;
 mod topics;
 mod transactions;
 
@@ -28,14 +32,19 @@ use ottla_net::{
     header::{RequestHeader, is_flexible, peek},
     messages::{
         ApiKey,
-        generated::envelope::{EnvelopeRequest, EnvelopeResponse},
+        generated::{
+            self as m,
+            envelope::{EnvelopeRequest, EnvelopeResponse},
+        },
     },
     wire::{Message, Reader, Str},
 };
 use tokio::sync::Notify;
 
 use self::{
+    access::AccessApis,
     apis::{Api, Decider},
+    caller::Caller,
     configs::ConfigApis,
     controller::ControllerApis,
     fetch::FetchApi,
@@ -46,6 +55,7 @@ use self::{
     offsets::OffsetApis,
     quorum::QuorumApis,
     request::{Close, Origin, Reply, Request},
+    rules::{Error, Refusable, Rule, Verdict},
     topics::TopicApis,
     transactions::TransactionApis,
 };
@@ -55,14 +65,14 @@ use crate::{
 };
 
 /// A request whose API and version were judged.
-enum Decoded {
+pub(crate) enum Decoded {
     Known(&'static Api, Request),
     /// ApiVersions in a version that is not served, with its correlation id.
     NewerClient(i32),
 }
 
 /// Reads a request's header, if the listener that it came to serves its API and version.
-fn decode(frame: &Bytes, listener_type: ListenerType) -> Result<Decoded, Close> {
+pub(crate) fn decode(frame: &Bytes, listener_type: ListenerType) -> Result<Decoded, Close> {
     let (key, version, correlation_id) = peek(frame).ok_or(Close::Refused(Refusal::FrameTooShort))?;
     let found = Api::of(key).and_then(|api| Some((api, api.versions(listener_type)?)));
     let (api, (min, max)) = found.ok_or(Close::Refused(Refusal::UnknownApi))?;
@@ -80,19 +90,52 @@ fn decode(frame: &Bytes, listener_type: ListenerType) -> Result<Decoded, Close> 
     }
     let header = RequestHeader::decode(&mut body, is_flexible(key, version));
     let header = header.map_err(|_| Close::Refused(Refusal::Undecodable))?;
-    Ok(Decoded::Known(api, Request { key, header, version, body, throttle_ms: 0 }))
+    Ok(Decoded::Known(api, Request { key, header, version, body }))
 }
 
-/// Decides whether a peer may perform the operation of an API. Every request passes here, Produce too. Connections have no
-/// principal in this release, so each may do all that its listener serves.
-pub(crate) fn authorize(api: &Api, origin: &Origin) -> Result<(), Close> {
-    api.versions(origin.listener_type).map(drop).ok_or(Close::Refused(Refusal::UnknownApi))
-}
-
-/// Returns how long a peer is to wait before its next request, in milliseconds. Every request passes here, Produce too. This
-/// release has no quotas.
-pub(crate) fn throttle(_: &Api, _: &Origin) -> i32 {
-    0
+/// Answers a request with an error, without handling it: one that could not be forwarded, or that is out of place in SASL.
+pub(crate) fn refuse<E: Env>(
+    r: &Request,
+    code: ErrorCode,
+    why: &str,
+    reply: &mut Reply<E>,
+) -> Result<(), Close> {
+    fn with<E: Env, Q: Refusable>(r: &Request, error: &Error, reply: &mut Reply<E>) -> Result<(), Close> {
+        reply.answer(r, r.unguarded::<Q>()?.refused(error))
+    }
+    let refuse = match r.key {
+        ApiKey::AddRaftVoter => with::<E, m::add_raft_voter::AddRaftVoterRequest>,
+        ApiKey::AlterClientQuotas => with::<E, m::alter_client_quotas::AlterClientQuotasRequest>,
+        ApiKey::AlterConfigs => with::<E, m::alter_configs::AlterConfigsRequest>,
+        ApiKey::AlterPartitionReassignments => {
+            with::<E, m::alter_partition_reassignments::AlterPartitionReassignmentsRequest>
+        }
+        ApiKey::AlterUserScramCredentials => {
+            with::<E, m::alter_user_scram_credentials::AlterUserScramCredentialsRequest>
+        }
+        ApiKey::ApiVersions => with::<E, m::api_versions::ApiVersionsRequest>,
+        ApiKey::CreateAcls => with::<E, m::create_acls::CreateAclsRequest>,
+        ApiKey::CreatePartitions => with::<E, m::create_partitions::CreatePartitionsRequest>,
+        ApiKey::CreateTopics => with::<E, m::create_topics::CreateTopicsRequest>,
+        ApiKey::DeleteAcls => with::<E, m::delete_acls::DeleteAclsRequest>,
+        ApiKey::DeleteTopics => with::<E, m::delete_topics::DeleteTopicsRequest>,
+        ApiKey::DescribeQuorum => with::<E, m::describe_quorum::DescribeQuorumRequest>,
+        ApiKey::ElectLeaders => with::<E, m::elect_leaders::ElectLeadersRequest>,
+        ApiKey::IncrementalAlterConfigs => {
+            with::<E, m::incremental_alter_configs::IncrementalAlterConfigsRequest>
+        }
+        ApiKey::ListPartitionReassignments => {
+            with::<E, m::list_partition_reassignments::ListPartitionReassignmentsRequest>
+        }
+        ApiKey::Metadata => with::<E, m::metadata::MetadataRequest>,
+        ApiKey::RemoveRaftVoter => with::<E, m::remove_raft_voter::RemoveRaftVoterRequest>,
+        ApiKey::SaslAuthenticate => with::<E, m::sasl_authenticate::SaslAuthenticateRequest>,
+        ApiKey::SaslHandshake => with::<E, m::sasl_handshake::SaslHandshakeRequest>,
+        ApiKey::UnregisterBroker => with::<E, m::unregister_broker::UnregisterBrokerRequest>,
+        ApiKey::UpdateFeatures => with::<E, m::update_features::UpdateFeaturesRequest>,
+        _ => return Err(Close::Done),
+    };
+    refuse(r, &Error { code: code.code(), message: message(why) }, reply)
 }
 
 impl<E: Env> Broker<E> {
@@ -105,29 +148,56 @@ impl<E: Env> Broker<E> {
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
         let began = self.env.now();
-        let (api, mut request) = match decode(&frame, origin.listener_type)? {
-            Decoded::Known(api, request) => (api, request),
-            Decoded::NewerClient(correlation_id) => {
-                let response = metadata::unsupported_api_versions();
-                reply.frame(ApiKey::ApiVersions, 0, correlation_id, |w| response.encode(w, 0));
-                return Ok(());
-            }
+        let Decoded::Known(api, request) = decode(&frame, origin.listener_type)? else {
+            return self.api_versions(&frame, origin, reply).map(drop);
         };
-        authorize(api, origin)?;
-        request.throttle_ms = throttle(api, origin);
+        // Listeners for clients open only once the broker has caught up.
+        if origin.listener_type == ListenerType::Controllers
+            && !origin.requester.is_unrestricted
+            && !self.quorum.has_caught_up()
+        {
+            return Err(Close::Refused(Refusal::AclsNotLoaded));
+        }
         let is_for_another =
             api.decider == Decider::Controller && !origin.is_forwarded && !self.quorum.is_active();
         let is_for_another = is_for_another && !configs::alter::is_about_loggers(&request);
         // A connection has room for all that it may wait in, idle or not: only fetches wait in place.
         if is_for_another {
-            Box::pin(Forwarder::of(self).forward(&request, frame, reply)).await?;
+            Box::pin(Forwarder::of(self).forward(&request, frame, origin, reply)).await?;
         } else if api.key == ApiKey::Fetch && origin.listener_type != ListenerType::Controllers {
-            FetchApi::of(self).fetch(&request, origin, signal, reply).await?;
+            FetchApi::of(self, Caller::of(self, origin, &request))
+                .fetch(&request, origin, signal, reply)
+                .await?;
         } else {
             Box::pin(self.call(&request, origin, signal, reply)).await?;
         }
         self.metrics.requests.answered(api.key, self.env.now().since(began));
         Ok(())
+    }
+
+    /// Answers ApiVersions, which needs no authentication. Returns whether the client's version of it is served.
+    pub(crate) fn api_versions(
+        &self,
+        frame: &Bytes,
+        origin: &Origin,
+        reply: &mut Reply<E>,
+    ) -> Result<bool, Close> {
+        match decode(frame, origin.listener_type)? {
+            Decoded::Known(_, r) => {
+                let response = MetadataApis::of(self, &Caller::of(self, origin, &r)).api_versions(
+                    &r.unguarded()?,
+                    r.version,
+                    origin.listener_type,
+                );
+                reply.answer(&r, response).map(|()| true)
+            }
+            Decoded::NewerClient(correlation_id) => {
+                reply.frame(ApiKey::ApiVersions, 0, correlation_id, |w| {
+                    metadata::unsupported_api_versions().encode(w, 0)
+                });
+                Ok(false)
+            }
+        }
     }
 
     /// Calls the handler of an API, and writes its response.
@@ -139,137 +209,170 @@ impl<E: Env> Broker<E> {
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
         let (v, listener) = (r.version, &*origin.listener);
-        let client = Client { header: &r.header, host: &origin.host };
+        let client = Client { header: &r.header, host: &origin.host, requester: &origin.requester };
         let is_for_controller = origin.listener_type == ListenerType::Controllers;
+        let caller = &Caller::of(self, origin, r);
+        // Runs a handler on what the API's rule admits of the request.
+        macro_rules! serve {
+            (|$request:ident| $handler:expr) => {{
+                let response = match rules::admit(r, caller)? {
+                    Verdict::Admitted(ref $request, denied) => {
+                        let mut response = $handler;
+                        Rule::complete($request, caller, denied, &mut response);
+                        response
+                    }
+                    Verdict::Denied(response) => response,
+                };
+                reply.throttle_ms = origin.meters.throttle_ms(apis::quota_of(r.key), 0.0, || self.env.now());
+                reply.answer(r, response)
+            }};
+        }
         match r.key {
             ApiKey::Fetch if is_for_controller => {
-                reply.answer(r, QuorumApis::of(self).metadata_fetch(&r.body()?, signal).await)
+                serve!(|q| QuorumApis::of(self).metadata_fetch(q, signal).await)
             }
-            ApiKey::ListOffsets => reply.answer(r, OffsetApis::of(self).list_offsets(&r.body()?, v).await),
+            ApiKey::ListOffsets => serve!(|q| OffsetApis::of(self).list_offsets(q, v).await),
             ApiKey::Metadata => {
-                reply.answer(r, MetadataApis::of(self).metadata(&r.body()?, v, listener).await)
+                serve!(|q| MetadataApis::of(self, caller).metadata(q, v, listener).await)
             }
-            ApiKey::OffsetCommit => reply.answer(r, GroupApis::of(self).offset_commit(&r.body()?, v).await),
-            ApiKey::OffsetFetch => reply.answer(r, GroupApis::of(self).offset_fetch(&r.body()?, v).await),
+            ApiKey::OffsetCommit => serve!(|q| GroupApis::of(self).offset_commit(q, v).await),
+            ApiKey::OffsetFetch => serve!(|q| GroupApis::of(self).offset_fetch(q, v).await),
             ApiKey::FindCoordinator => {
-                reply.answer(r, GroupApis::of(self).find_coordinator(&r.body()?, v, listener).await)
+                serve!(|q| GroupApis::of(self).find_coordinator(q, v, listener).await)
             }
             ApiKey::JoinGroup => {
-                reply.answer(r, GroupApis::of(self).join_group(&r.body()?, &client, v).await)
+                serve!(|q| GroupApis::of(self).join_group(q, &client, v).await)
             }
             ApiKey::ConsumerGroupHeartbeat => {
-                reply.answer(r, GroupApis::of(self).consumer_group_heartbeat(&r.body()?, &client, v).await)
+                serve!(|q| GroupApis::of(self).consumer_group_heartbeat(q, &client, v).await)
             }
             ApiKey::ConsumerGroupDescribe => {
-                reply.answer(r, GroupApis::of(self).consumer_group_describe(&r.body()?).await)
+                serve!(|q| GroupApis::of(self).consumer_group_describe(q).await)
             }
-            ApiKey::SyncGroup => reply.answer(r, GroupApis::of(self).sync_group(&r.body()?, v).await),
-            ApiKey::Heartbeat => reply.answer(r, GroupApis::of(self).heartbeat_group(&r.body()?).await),
-            ApiKey::LeaveGroup => reply.answer(r, GroupApis::of(self).leave_group(&r.body()?, v).await),
+            ApiKey::SyncGroup => serve!(|q| GroupApis::of(self).sync_group(q, v).await),
+            ApiKey::Heartbeat => serve!(|q| GroupApis::of(self).heartbeat_group(q).await),
+            ApiKey::LeaveGroup => serve!(|q| GroupApis::of(self).leave_group(q, v).await),
             ApiKey::DescribeGroups => {
-                reply.answer(r, GroupApis::of(self).describe_groups(&r.body()?, v).await)
+                serve!(|q| GroupApis::of(self).describe_groups(q, v).await)
             }
-            ApiKey::ListGroups => reply.answer(r, GroupApis::of(self).list_groups(&r.body()?).await),
-            ApiKey::DeleteGroups => reply.answer(r, GroupApis::of(self).delete_groups(&r.body()?).await),
-            ApiKey::OffsetDelete => reply.answer(r, GroupApis::of(self).offset_delete(&r.body()?).await),
+            ApiKey::ListGroups => serve!(|q| GroupApis::of(self).list_groups(q).await),
+            ApiKey::DeleteGroups => serve!(|q| GroupApis::of(self).delete_groups(q).await),
+            ApiKey::OffsetDelete => serve!(|q| GroupApis::of(self).offset_delete(q).await),
             ApiKey::ApiVersions => {
-                reply.answer(r, MetadataApis::of(self).api_versions(&r.body()?, v, origin.listener_type))
+                serve!(|q| MetadataApis::of(self, caller).api_versions(q, v, origin.listener_type))
             }
-            ApiKey::CreateTopics => reply.answer(r, TopicApis::of(self).create_topics(&r.body()?, v).await),
-            ApiKey::DeleteTopics => reply.answer(r, TopicApis::of(self).delete_topics(&r.body()?, v).await),
-            ApiKey::DeleteRecords => reply.answer(r, TopicApis::of(self).delete_records(&r.body()?).await),
+            ApiKey::CreateTopics => serve!(|q| TopicApis::of(self, caller).create_topics(q, v).await),
+            ApiKey::DeleteTopics => serve!(|q| TopicApis::of(self, caller).delete_topics(q, v).await),
+            ApiKey::DeleteRecords => serve!(|q| TopicApis::of(self, caller).delete_records(q).await),
             ApiKey::InitProducerId => {
-                reply.answer(r, TransactionApis::of(self).init_producer_id(&r.body()?, v).await)
+                serve!(|q| TransactionApis::of(self).init_producer_id(q, v).await)
             }
             ApiKey::AddPartitionsToTxn => {
-                reply.answer(r, TransactionApis::of(self).add_partitions_to_txn(&r.body()?, v).await)
+                serve!(|q| TransactionApis::of(self).add_partitions_to_txn(q, caller).await)
             }
             ApiKey::AddOffsetsToTxn => {
-                reply.answer(r, TransactionApis::of(self).add_offsets_to_txn(&r.body()?, v).await)
+                serve!(|q| TransactionApis::of(self).add_offsets_to_txn(q, v).await)
             }
-            ApiKey::EndTxn => reply.answer(r, TransactionApis::of(self).end_txn(&r.body()?, v).await),
+            ApiKey::EndTxn => serve!(|q| TransactionApis::of(self).end_txn(q, v).await),
             ApiKey::WriteTxnMarkers => {
-                reply.answer(r, TransactionApis::of(self).write_txn_markers(&r.body()?).await)
+                serve!(|q| TransactionApis::of(self).write_txn_markers(q).await)
             }
             ApiKey::TxnOffsetCommit => {
-                reply.answer(r, GroupApis::of(self).txn_offset_commit(&r.body()?, v).await)
+                serve!(|q| GroupApis::of(self).txn_offset_commit(q, v).await)
             }
             ApiKey::DescribeProducers => {
-                reply.answer(r, TransactionApis::of(self).describe_producers(&r.body()?))
+                serve!(|q| TransactionApis::of(self).describe_producers(q))
             }
             ApiKey::DescribeTransactions => {
-                reply.answer(r, TransactionApis::of(self).describe_transactions(&r.body()?).await)
+                serve!(|q| TransactionApis::of(self).describe_transactions(q).await)
             }
             ApiKey::ListTransactions => {
-                reply.answer(r, TransactionApis::of(self).list_transactions(&r.body()?).await)
+                serve!(|q| TransactionApis::of(self).list_transactions(q).await)
             }
             ApiKey::OffsetForLeaderEpoch => {
-                reply.answer(r, OffsetApis::of(self).offset_for_leader_epoch(&r.body()?))
+                serve!(|q| OffsetApis::of(self).offset_for_leader_epoch(q))
             }
             ApiKey::DescribeTopicPartitions => {
-                reply.answer(r, MetadataApis::of(self).describe_topic_partitions(&r.body()?, listener))
+                serve!(|q| MetadataApis::of(self, caller).describe_topic_partitions(q, listener))
             }
             ApiKey::ListConfigResources => {
-                reply.answer(r, ConfigApis::of(self).list_config_resources(&r.body()?, v))
+                serve!(|q| ConfigApis::of(self).list_config_resources(q, v))
             }
-            ApiKey::DescribeConfigs => reply.answer(r, ConfigApis::of(self).describe_configs(&r.body()?)),
-            ApiKey::AlterConfigs => reply.answer(r, ConfigApis::of(self).alter_configs(&r.body()?).await),
+            ApiKey::DescribeConfigs => serve!(|q| ConfigApis::of(self).describe_configs(q)),
+            ApiKey::AlterConfigs => serve!(|q| ConfigApis::of(self).alter_configs(q).await),
             ApiKey::IncrementalAlterConfigs => {
-                reply.answer(r, ConfigApis::of(self).incremental_alter_configs(&r.body()?).await)
+                serve!(|q| ConfigApis::of(self).incremental_alter_configs(q).await)
             }
             ApiKey::AlterReplicaLogDirs => {
-                reply.answer(r, LogDirApis::of(self).alter_replica_log_dirs(&r.body()?))
+                serve!(|q| LogDirApis::of(self).alter_replica_log_dirs(q))
             }
-            ApiKey::DescribeLogDirs => reply.answer(r, LogDirApis::of(self).describe_log_dirs(&r.body()?)),
+            ApiKey::DescribeLogDirs => serve!(|q| LogDirApis::of(self).describe_log_dirs(q)),
             ApiKey::CreatePartitions => {
-                reply.answer(r, TopicApis::of(self).create_partitions(&r.body()?).await)
+                serve!(|q| TopicApis::of(self, caller).create_partitions(q).await)
             }
             ApiKey::DescribeCluster if is_for_controller => {
-                reply.answer(r, QuorumApis::of(self).describe_controllers(&r.body()?))
+                serve!(|q| QuorumApis::of(self).describe_controllers(q))
             }
             ApiKey::DescribeCluster => {
-                reply.answer(r, MetadataApis::of(self).describe_cluster(&r.body()?, listener))
+                serve!(|q| MetadataApis::of(self, caller).describe_cluster(q, listener))
             }
             ApiKey::ElectLeaders => {
-                reply.answer(r, ControllerApis::of(self).elect_leaders(&r.body()?, v).await)
+                serve!(|q| ControllerApis::of(self).elect_leaders(q, v).await)
             }
             ApiKey::AlterPartitionReassignments => {
-                reply.answer(r, ControllerApis::of(self).alter_partition_reassignments(&r.body()?).await)
+                serve!(|q| ControllerApis::of(self).alter_partition_reassignments(q).await)
             }
             ApiKey::ListPartitionReassignments => {
-                reply.answer(r, ControllerApis::of(self).list_partition_reassignments(&r.body()?).await)
+                serve!(|q| ControllerApis::of(self).list_partition_reassignments(q).await)
             }
-            ApiKey::DescribeQuorum => reply.answer(r, QuorumApis::of(self).describe_quorum(&r.body()?)),
-            ApiKey::AddRaftVoter => reply.answer(r, QuorumApis::of(self).add_raft_voter(&r.body()?).await),
+            ApiKey::DescribeQuorum => serve!(|q| QuorumApis::of(self).describe_quorum(q)),
+            ApiKey::AddRaftVoter => serve!(|q| QuorumApis::of(self).add_raft_voter(q).await),
             ApiKey::RemoveRaftVoter => {
-                reply.answer(r, QuorumApis::of(self).remove_raft_voter(&r.body()?).await)
+                serve!(|q| QuorumApis::of(self).remove_raft_voter(q).await)
             }
             ApiKey::UnregisterBroker => {
-                reply.answer(r, ControllerApis::of(self).unregister_broker(&r.body()?).await)
+                serve!(|q| ControllerApis::of(self).unregister_broker(q).await)
             }
             ApiKey::UpdateFeatures => {
-                reply.answer(r, ControllerApis::of(self).update_features(&r.body()?, v).await)
+                serve!(|q| ControllerApis::of(self).update_features(q, v).await)
             }
-            ApiKey::Vote => reply.answer(r, QuorumApis::of(self).vote(&r.body()?).await),
-            ApiKey::BeginQuorumEpoch => reply.answer(r, QuorumApis::of(self).begin_quorum_epoch(&r.body()?)),
-            ApiKey::EndQuorumEpoch => reply.answer(r, QuorumApis::of(self).end_quorum_epoch(&r.body()?)),
-            ApiKey::FetchSnapshot => reply.answer(r, QuorumApis::of(self).fetch_snapshot(&r.body()?)),
+            ApiKey::Vote => serve!(|q| QuorumApis::of(self).vote(q).await),
+            ApiKey::BeginQuorumEpoch => serve!(|q| QuorumApis::of(self).begin_quorum_epoch(q)),
+            ApiKey::EndQuorumEpoch => serve!(|q| QuorumApis::of(self).end_quorum_epoch(q)),
+            ApiKey::FetchSnapshot => serve!(|q| QuorumApis::of(self).fetch_snapshot(q)),
             ApiKey::UpdateRaftVoter => {
-                reply.answer(r, QuorumApis::of(self).update_raft_voter(&r.body()?).await)
+                serve!(|q| QuorumApis::of(self).update_raft_voter(q).await)
             }
             ApiKey::BrokerRegistration => {
-                reply.answer(r, ControllerApis::of(self).broker_registration(&r.body()?, origin).await)
+                serve!(|q| ControllerApis::of(self).broker_registration(q, origin).await)
             }
             ApiKey::BrokerHeartbeat => {
-                reply.answer(r, ControllerApis::of(self).broker_heartbeat(&r.body()?, origin).await)
+                serve!(|q| ControllerApis::of(self).broker_heartbeat(q, origin).await)
             }
             ApiKey::AlterPartition => {
-                reply.answer(r, ControllerApis::of(self).alter_partition(&r.body()?, v).await)
+                serve!(|q| ControllerApis::of(self).alter_partition(q, v).await)
             }
             ApiKey::AllocateProducerIds => {
-                reply.answer(r, ControllerApis::of(self).allocate_producer_ids(&r.body()?).await)
+                serve!(|q| ControllerApis::of(self).allocate_producer_ids(q).await)
             }
-            ApiKey::Envelope => reply.answer(r, self.envelope(&r.body()?, origin, signal).await),
+            ApiKey::Envelope => serve!(|q| self.envelope(q, origin, signal).await),
+            ApiKey::CreateAcls => serve!(|q| AccessApis::of(self, caller).create_acls(q).await),
+            ApiKey::DescribeAcls => serve!(|q| AccessApis::of(self, caller).describe_acls(q)),
+            ApiKey::DeleteAcls => serve!(|q| AccessApis::of(self, caller).delete_acls(q).await),
+            ApiKey::AlterUserScramCredentials => {
+                serve!(|q| AccessApis::of(self, caller).alter_users(q).await)
+            }
+            ApiKey::DescribeUserScramCredentials => {
+                serve!(|q| AccessApis::of(self, caller).describe_users(q))
+            }
+            ApiKey::AlterClientQuotas => serve!(|q| AccessApis::of(self, caller).alter_quotas(q).await),
+            ApiKey::DescribeClientQuotas => serve!(|q| AccessApis::of(self, caller).describe_quotas(q)),
+            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => refuse(
+                r,
+                ErrorCode::IllegalSaslState,
+                "No authentication is in progress on this connection.",
+                reply,
+            ),
             _ => Err(Close::Refused(Refusal::UnknownApi)),
         }
     }
@@ -293,7 +396,16 @@ impl<E: Env> Broker<E> {
             response.error_code = ErrorCode::InvalidRequest.code();
             return response;
         }
-        match Box::pin(self.handle(inner, &origin.forwarded(), signal, &mut reply)).await {
+        let Some(mut client) = envelope::open(request, origin, &self.security) else {
+            response.error_code = ErrorCode::PrincipalDeserializationFailure.code();
+            return response;
+        };
+        client.meters = self.usage.meters(
+            Some(&client.requester.principal),
+            ottla_net::header::client_id(&inner),
+            self.env.now(),
+        );
+        match Box::pin(self.handle(inner, &client, signal, &mut reply)).await {
             Ok(()) => response.response_data = Some(Bytes::copy_from_slice(&reply.out[4..])),
             Err(_) => response.error_code = ErrorCode::InvalidRequest.code(),
         }

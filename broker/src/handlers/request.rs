@@ -9,7 +9,11 @@ use std::{
 };
 
 use bytes::BytesMut;
-use ottla_core::{env::Env, types::NodeId};
+use ottla_core::{
+    acl::{ANONYMOUS, Policy, Requester},
+    env::Env,
+    types::{Mono, NodeId},
+};
 use ottla_net::{
     frame::BadLength,
     header::{RequestHeader, encode_response_header},
@@ -20,6 +24,10 @@ use ottla_net::{
 use super::fetch_buffers::FetchBuffers;
 use crate::{
     common::{metrics::Refusal, topology::ListenerType},
+    security::{
+        audit::{Event, Kind},
+        meters::Meters,
+    },
     storage::partition::Partition,
 };
 
@@ -28,6 +36,14 @@ use crate::{
 pub(crate) struct Origin {
     /// The peer's host.
     pub(crate) host: String,
+    pub(crate) requester: Requester,
+    /// This node, or the one that has forwarded the request, enforces ACLs.
+    pub(crate) has_authorizer: bool,
+    /// A plaintext connection to a TLS listener, during `ottla.security.migration`.
+    pub(crate) is_unmigrated: bool,
+    pub(crate) meters: Meters,
+    /// When the SASL session expires.
+    pub(crate) session_end: Mono,
     /// The name of the listener.
     pub(crate) listener: Arc<str>,
     /// For whom the listener is.
@@ -43,15 +59,41 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    pub(crate) fn new(host: String, listener: Arc<str>, listener_type: ListenerType) -> Origin {
-        let (has_more, broker) = (AtomicBool::new(false), AtomicI32::new(-1));
-        Origin { host, listener, listener_type, is_forwarded: false, has_more, broker, connection: 0 }
+    /// A peer that has not authenticated.
+    pub(crate) fn new(
+        host: &str,
+        listener: Arc<str>,
+        listener_type: ListenerType,
+        policy: &Policy,
+    ) -> Origin {
+        Origin {
+            host: host.into(),
+            requester: policy.requester(ANONYMOUS, host),
+            has_authorizer: policy.is_enforced(),
+            is_unmigrated: false,
+            meters: Meters::default(),
+            session_end: Mono::NEVER,
+            listener,
+            listener_type,
+            is_forwarded: false,
+            has_more: false.into(),
+            broker: (-1).into(),
+            connection: 0,
+        }
     }
 
-    /// The same, of a request that came in an envelope.
-    pub(crate) fn forwarded(&self) -> Origin {
-        let inner = Origin::new(self.host.clone(), self.listener.clone(), ListenerType::Clients);
-        Origin { is_forwarded: true, ..inner }
+    /// An audit event about this peer.
+    pub(crate) fn event<'a>(&'a self, kind: Kind, action: &'a str) -> Event<'a> {
+        Event {
+            kind,
+            principal: &self.requester.principal,
+            address: &self.host,
+            listener: &self.listener,
+            action,
+            resource: "",
+            detail: "",
+            error: "",
+        }
     }
 
     /// The broker that has registered here, or sent a heartbeat.
@@ -90,11 +132,13 @@ pub(crate) struct Reply<E: Env> {
     pub(crate) regions: Vec<(usize, E::Region, Arc<Partition<E>>)>,
     /// Buffers that fetches reuse.
     pub(crate) fetch: FetchBuffers<E>,
+    /// The throttle time of the current response, for which the connection is muted afterwards.
+    pub(crate) throttle_ms: i32,
 }
 
 impl<E: Env> Default for Reply<E> {
     fn default() -> Self {
-        Reply { out: BytesMut::new(), regions: Vec::new(), fetch: FetchBuffers::default() }
+        Reply { out: BytesMut::new(), regions: Vec::new(), fetch: FetchBuffers::default(), throttle_ms: 0 }
     }
 }
 
@@ -117,8 +161,8 @@ impl<E: Env> Reply<E> {
 
     /// Writes the answer to a request.
     #[allow(clippy::unnecessary_wraps)]
-    pub(super) fn answer(&mut self, r: &Request, mut response: impl Message) -> Result<(), Close> {
-        response.throttle(r.throttle_ms);
+    pub(crate) fn answer(&mut self, r: &Request, mut response: impl Message) -> Result<(), Close> {
+        response.throttle(self.throttle_ms);
         self.frame(r.key, r.version, r.header.correlation_id, |w| response.encode(w, r.version));
         Ok(())
     }
@@ -136,13 +180,11 @@ pub(crate) struct Request {
     pub(crate) header: RequestHeader,
     pub(crate) version: i16,
     pub(super) body: Reader,
-    /// How long the client is to wait before its next request.
-    pub(super) throttle_ms: i32,
 }
 
 impl Request {
-    /// Reads the body.
-    pub(super) fn body<T: Message>(&self) -> Result<T, Close> {
+    /// Reads the body without authorizing it. Handlers get theirs from `rules::admit`.
+    pub(crate) fn unguarded<T: Message>(&self) -> Result<T, Close> {
         let mut message = T::default();
         self.read(&mut message).map(|()| message)
     }

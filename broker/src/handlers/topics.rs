@@ -11,6 +11,7 @@ use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
     limits::PARTITIONS_PER_REQUEST_MAX,
+    quota::QuotaKind,
     types::{Mono, Offset, PartitionIndex, Uuid, is_internal},
 };
 use ottla_net::{
@@ -35,6 +36,7 @@ use ottla_net::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    caller::Caller,
     configs::{alter::warn_of_settings, topic_configs},
     message,
     offsets::find_here,
@@ -69,13 +71,14 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
 }
 
 /// Names that stand more than once.
-fn repeated<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<Str> {
+pub(super) fn repeated<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<Str> {
     let mut seen = BTreeSet::new();
     names.filter(|name| !seen.insert((*name).clone())).cloned().collect()
 }
 
 /// The parts of a broker that the handlers of topics use.
 pub(super) struct TopicApis<'a, E: Env> {
+    caller: &'a Caller<'a>,
     env: &'a E,
     settings: &'a Published<Settings>,
     quorum: &'a Quorum<E>,
@@ -86,13 +89,26 @@ pub(super) struct TopicApis<'a, E: Env> {
 }
 
 impl<'a, E: Env> TopicApis<'a, E> {
-    pub(super) fn of(broker: &'a Broker<E>) -> Self {
+    pub(super) fn of(broker: &'a Broker<E>, caller: &'a Caller<'a>) -> Self {
         let Broker { env, settings, quorum, channel, replicas, groups, stopping, .. } = broker;
-        TopicApis { env, settings, quorum, channel, replicas, groups, stopping }
+        TopicApis { caller, env, settings, quorum, channel, replicas, groups, stopping }
     }
 }
 
+const OVER_QUOTA: &str = "The quota controller_mutation_rate is exceeded: try again after the throttle time.";
+
 impl<E: Env> TopicApis<'_, E> {
+    /// Counts partitions against the caller's quota, unless that is exceeded already (KIP-599). Versions before `strict_from`
+    /// do not know the error, and are only delayed.
+    fn is_within_quota(&self, partitions: usize, strict_from: i16) -> bool {
+        let charge = |count: usize| {
+            self.caller.origin.meters.charge(QuotaKind::Mutation, count as f64, || self.env.now())
+        };
+        (partitions == 0 || self.caller.version < strict_from || charge(0).is_zero())
+            .then(|| charge(partitions))
+            .is_some()
+    }
+
     pub(super) async fn create_topics(
         &self,
         request: &CreateTopicsRequest,
@@ -135,8 +151,18 @@ impl<E: Env> TopicApis<'_, E> {
             let topics = request.topics.iter().map(excessive).collect();
             return CreateTopicsResponse { topics, ..Default::default() };
         }
-        let wanted: Vec<&CreatableTopic> =
-            request.topics.iter().filter(|t| !twice.contains(&t.name)).collect();
+        let (wanted, throttled): (Vec<&CreatableTopic>, Vec<_>) =
+            request.topics.iter().filter(|t| !twice.contains(&t.name)).partition(|topic| {
+                request.validate_only
+                    || self.quorum.image().topic(&topic.name).is_some()
+                    || self.is_within_quota(self.partitions_asked(topic), 6)
+            });
+        topics.extend(throttled.iter().map(|topic| {
+            refused(
+                &topic.name,
+                Refusal { code: ErrorCode::ThrottlingQuotaExceeded, message: OVER_QUOTA.into() },
+            )
+        }));
         let new: Vec<(NewTopic, Uuid)> =
             wanted.iter().map(|t| (new_topic(t), Uuid::from_random(|| self.env.random_u64()))).collect();
         let created = self.channel.here.create_topics(&new, request.validate_only).await;
@@ -270,6 +296,13 @@ impl<E: Env> TopicApis<'_, E> {
         name: Option<&Str>,
         id: Uuid,
     ) -> Result<TopicImage, (ErrorCode, &'static str)> {
+        let image = self.quorum.image();
+        let partitions = name
+            .map_or(image.topic_by_id(id), |name| image.topic(name))
+            .map_or(0, |topic| topic.partitions.len());
+        if !self.is_within_quota(partitions, 5) {
+            return Err((ErrorCode::ThrottlingQuotaExceeded, OVER_QUOTA));
+        }
         let deleted = self.channel.here.delete_topic(|image| match name {
             Some(name) => image.topic(name),
             None => image.topic_by_id(id),
@@ -327,6 +360,14 @@ impl<E: Env> TopicApis<'_, E> {
         let given: Option<Vec<Vec<i32>>> =
             topic.assignments.as_ref().map(|a| a.iter().map(|a| a.broker_ids.clone()).collect());
         let assignments = given.as_deref();
+        let added = self
+            .quorum
+            .image()
+            .topic(&topic.name)
+            .map_or(0, |known| (topic.count.max(0) as usize).saturating_sub(known.partitions.len()));
+        if !validate_only && added <= PARTITIONS_PER_REQUEST_MAX && !self.is_within_quota(added, 3) {
+            return Err(Refusal { code: ErrorCode::ThrottlingQuotaExceeded, message: OVER_QUOTA.into() });
+        }
         self.channel.here.create_partitions(&topic.name, topic.count, assignments, validate_only).await
     }
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use ottla_core::{
+    acl::Operation,
     env::Env,
     errors::ErrorCode,
     group::partition_of,
@@ -52,7 +53,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{codes::of_coordinator, message, offsets::find_here};
+use super::{caller::Caller, codes::of_coordinator, message, offsets::find_here};
 use crate::{
     broker::Broker,
     common::{
@@ -152,8 +153,9 @@ impl<E: Env> TransactionApis<'_, E> {
     pub(super) async fn add_partitions_to_txn(
         &self,
         request: &AddPartitionsToTxnRequest,
-        version: i16,
+        caller: &Caller<'_>,
     ) -> AddPartitionsToTxnResponse {
+        let version = caller.version;
         let mut response = AddPartitionsToTxnResponse::default();
         if version < 4 {
             let speaker = Speaker {
@@ -163,7 +165,7 @@ impl<E: Env> TransactionApis<'_, E> {
             };
             let topics = &request.v3_and_below_topics;
             response.results_by_topic_v3_and_below =
-                self.add_partitions(speaker, topics, false, version).await;
+                self.add_partitions(speaker, topics, false, caller).await;
             return response;
         }
         for transaction in &request.transactions {
@@ -173,7 +175,7 @@ impl<E: Env> TransactionApis<'_, E> {
                 epoch: transaction.producer_epoch,
             };
             let topics = &transaction.topics;
-            let results = self.add_partitions(speaker, topics, transaction.verify_only, version).await;
+            let results = self.add_partitions(speaker, topics, transaction.verify_only, caller).await;
             response.results_by_transaction.push(AddPartitionsToTxnResult {
                 transactional_id: transaction.transactional_id.clone(),
                 topic_results: results,
@@ -187,9 +189,10 @@ impl<E: Env> TransactionApis<'_, E> {
         speaker: Speaker,
         topics: &[AddPartitionsToTxnTopic],
         verifies: bool,
-        version: i16,
+        caller: &Caller<'_>,
     ) -> Vec<AddPartitionsToTxnTopicResult> {
-        let refused = if verifies { None } else { self.refused_partitions(topics, version) };
+        let version = caller.version;
+        let refused = if verifies { None } else { self.refused_partitions(topics, caller) };
         let asked = match &refused {
             // All or nothing.
             Some(_) => Err(ErrorCode::OperationNotAttempted),
@@ -252,12 +255,17 @@ impl<E: Env> TransactionApis<'_, E> {
     fn refused_partitions(
         &self,
         topics: &[AddPartitionsToTxnTopic],
-        version: i16,
+        caller: &Caller<'_>,
     ) -> Option<BTreeMap<(String, PartitionIndex), ErrorCode>> {
+        let version = caller.version;
         let mut refused = BTreeMap::new();
         for topic in topics {
             for index in &topic.partitions {
-                let code = if !self.replicas.exists(&topic.name, PartitionIndex(*index)) {
+                let code = if version < 4
+                    && let Err(code) = caller.require_on_topic(Operation::Write, &topic.name, None)
+                {
+                    code
+                } else if !self.replicas.exists(&topic.name, PartitionIndex(*index)) {
                     ErrorCode::UnknownTopicOrPartition
                 } else if version < 4 && is_internal(&topic.name) {
                     // Offsets are added by brokers and by AddOffsetsToTxn.

@@ -38,6 +38,7 @@ impl<E: Env> Broker<E> {
             match committed {
                 Ok((committed, end)) => {
                     let image = self.quorum.image();
+                    self.usage.update(image.access().quotas());
                     if self.gives_way(&image) {
                         return;
                     }
@@ -152,6 +153,7 @@ impl<E: Env> Broker<E> {
         for (name, value) in
             next.config.all_given().filter(|(name, value)| settings.config.get(name) != Some(value))
         {
+            let value = config::printable(name, value);
             let effect = if config::has_effect(name) { "" } else { ", which has no effect in this release" };
             let node = if own.contains_key(name) { format!("--node {} ", self.node) } else { String::new() };
             match settings.config.given(name).filter(|_| is_first) {

@@ -4,13 +4,14 @@
 use std::{future::Future, path::Path, pin::Pin};
 
 use ottla_core::{config::BrokerConfig, env::Env};
-use ottla_net::env::TokioEnv;
+use ottla_net::env::{TokioEnv, read_config_file};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     broker::Broker,
     common::{StartError, files::META_FILE},
     node::{Running, checks, directory::find_directory},
+    security::setup::NodeSecurity,
 };
 
 /// A future, boxed so that the code that awaits it does not compile it too.
@@ -42,7 +43,18 @@ pub fn start_unless(
 /// # Errors
 /// A setting does not fit the others.
 pub fn check(config: &BrokerConfig) -> Result<(), StartError> {
-    checks::check(config, &|dir| !Path::new(dir).join(META_FILE).is_file()).map(drop)
+    let (topology, _) = checks::check(config, &|dir| !Path::new(dir).join(META_FILE).is_file())?;
+    NodeSecurity::load(config, &topology, &read_config_file).map(drop)
+}
+
+/// The ways in which a configuration leaves a node open, and its certificates that expire soon, each as `finding: remedy`.
+///
+/// # Errors
+/// As [`check`].
+pub fn security_warnings(env: &TokioEnv, config: &BrokerConfig) -> Result<Vec<String>, StartError> {
+    let (topology, _) = checks::check(config, &|_| false)?;
+    let security = NodeSecurity::load(config, &topology, &read_config_file)?;
+    Ok(security.expiring(env.wall()).into_iter().chain(security.exposures).collect())
 }
 
 /// Checks that a start would accept the log directory, without changing anything.

@@ -14,6 +14,7 @@ use ottla_core::{
     log::unsynced::{UNSYNCED_FILE, cache_id},
     types::{BrokerEpoch, ProducerId, Uuid},
 };
+use ottla_security::{Protocol, sasl::random_text};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -40,6 +41,7 @@ use crate::{
         scrub,
     },
     quorum::{self, Quorum},
+    security::setup::{NodeSecurity, initial_users},
     server::listener::{ListenerOf, listen, listen_http, turn_away},
     storage::{
         flusher::Flusher,
@@ -62,6 +64,7 @@ pub struct Running<E: Env> {
     pub formatted: Option<&'static str>,
     /// The directory has partitions that a crash has left, and this node has not recovered them: it is no broker.
     leaves_unrecovered: bool,
+    protocol: Protocol,
     /// Has a receiver for each open connection.
     connections: watch::Sender<()>,
 }
@@ -73,6 +76,7 @@ const LOCK_FILE: &str = ".lock";
 struct Opened<E: Env> {
     config: Arc<BrokerConfig>,
     topology: Topology,
+    security: Arc<NodeSecurity>,
     directory: Directory,
     formatted: Option<&'static str>,
     listening: Listening<E>,
@@ -106,6 +110,9 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     let config = Arc::new(config);
     // Whether the directory is new shows once it is open.
     let (topology, dir) = check(&config, &|_| false)?;
+    let security = Arc::new(NodeSecurity::load(&config, &topology, &|path| env.read_config_file(path))?);
+    security.exposures.iter().for_each(|exposure| tracing::warn!("{exposure}"));
+    security.fetch_keys(env).await?;
     let dir = &*dir;
     let disk = env.open_disk(dir).map_err(|e| StartError::disk(&format!("opening log.dirs {dir}"), e))?;
     if find_directory(&disk, &topology, &config, dir)?.is_none() {
@@ -169,6 +176,7 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     Ok(Opened {
         config,
         topology,
+        security,
         directory,
         formatted,
         listening,
@@ -238,6 +246,7 @@ impl<E: Env> Broker<E> {
         let Opened {
             config,
             topology,
+            security,
             mut directory,
             formatted,
             listening: Listening { mut listeners, ports, http },
@@ -254,6 +263,8 @@ impl<E: Env> Broker<E> {
             env: env.clone(),
             disk: disk.clone(),
             topology: &topology,
+            security: security.to_controllers.clone(),
+            initial_users: initial_users(&settings.latest().config, || random_text(|| env.random_u64()))?,
             directory: directory.id,
             cluster_id: directory.cluster.clone(),
             founder: directory.founder,
@@ -286,10 +297,12 @@ impl<E: Env> Broker<E> {
             settings,
             node: topology.node,
             inter_broker: topology.inter_broker.clone(),
+            security,
             quorum,
             replicas,
             stopping,
         });
+        broker.security.spawn_refresh(&env, &broker.stopping);
         let this = Arc::downgrade(&broker);
         broker.fetchers.set_rebuild_replica(move |damaged, leader| {
             let broker = this.upgrade();
@@ -336,10 +349,19 @@ impl<E: Env> Broker<E> {
         let (for_brokers, for_clients): (Vec<_>, Vec<_>) =
             others.into_iter().partition(|(s, _)| is_named && s.name == topology.inter_broker);
         let all = for_clients.into_iter().chain(for_brokers).chain(for_controllers);
+        let protocol = all.clone().next().map(|(spec, _)| spec.protocol).unwrap_or_default();
         let addresses = all.map(|(s, port)| address(&s.host, *port)).collect();
         let is_broker = topology.is_broker;
         let leaves_unrecovered = !is_broker && !checkpoints.clean && may_have_partitions(&broker.disk);
-        Ok(Some(Running { broker, addresses, is_broker, formatted, leaves_unrecovered, connections }))
+        Ok(Some(Running {
+            broker,
+            addresses,
+            is_broker,
+            formatted,
+            leaves_unrecovered,
+            protocol,
+            connections,
+        }))
     }
 
     /// Takes the original's vote and broker epoch from a copy of a running node's directory.
@@ -578,6 +600,11 @@ impl<E: Env> Broker<E> {
 }
 
 impl<E: Env> Running<E> {
+    /// The security protocol of the first of its addresses.
+    pub fn protocol(&self) -> Protocol {
+        self.protocol
+    }
+
     /// Returns counts of the events in the groups since the start.
     pub fn group_stats(&self) -> GroupStats {
         self.broker.groups.stats()

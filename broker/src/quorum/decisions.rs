@@ -4,7 +4,7 @@ use std::fmt;
 
 use ottla_core::{
     controller::{
-        Image, PartitionImage,
+        Image, PartitionImage, access,
         records::{PartitionChange, Record, uuid},
     },
     types::{PartitionIndex, Uuid},
@@ -146,6 +146,7 @@ impl fmt::Display for Decision<'_> {
                     topic.name, new.index, new.replicas, new.leader, new.in_sync, new.eligible
                 )
             }),
+            Record::Config(config) if access::is_about_access(config) => Some(access::describe(config)),
             other => of_broker(other),
         };
         match words {

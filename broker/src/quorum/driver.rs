@@ -257,6 +257,7 @@ impl<E: Env> Quorum<E> {
         let began = self.partition.append_own(batch, epoch, now, None);
         let Ok(began) = began else { return self.loses_log("the new epoch cannot be written to the log") };
         queue.push_back(Input::EpochBegan(began.base));
+        self.state.lock().contact.first_commit.get_or_insert(began.end);
         let (from, mut image) = {
             let replayed = &self.state.lock().replayed;
             (replayed.end, Image::clone(&replayed.image))
@@ -293,6 +294,13 @@ impl<E: Env> Quorum<E> {
         }
         if active.image.cluster_id().is_none() || active.image.is_finalized() {
             records.extend(version::finalize(&active.image, "").ok().flatten());
+            if !active.image.access().has_had_users() {
+                records.extend_from_slice(&self.initial_users);
+            }
+        } else if !self.initial_users.is_empty() {
+            tracing::warn!(
+                "ottla.scram.initial.users needs format version 2: run `ottla cluster finalize`, and restart this node"
+            );
         }
         // A controller whose settings are silent lowers no protection that another one has given.
         let min_in_sync = self.settings.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));

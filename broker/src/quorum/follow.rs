@@ -167,10 +167,20 @@ impl<E: Env> Quorum<E> {
             return self.env.sleep(REFUSED_PAUSE).await;
         };
         if self.partition.wait_until_persisted(end).await.is_ok() {
+            // A new leader's high watermark is behind until it has committed a record of its own epoch.
+            if Offset(0) < high_watermark && self.epoch_before(high_watermark) == Some(epoch) {
+                self.state.lock().contact.first_commit.get_or_insert(high_watermark);
+            }
             // The machine gets the log's end before it gets the high watermark.
             self.tell(Input::Heard(epoch, high_watermark));
             self.ask_for_place(epoch, leader);
         }
+    }
+
+    /// The epoch of the record before `offset`, if this node has it.
+    fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
+        let at = self.position().filter(|at| offset <= at.end)?;
+        if offset == at.end { Some(at.last_epoch) } else { self.partition.epoch_at(offset + -1) }
     }
 
     /// Whether a cut at `to` keeps all that this node ever saw committed. If not, the leader has another log, and this node

@@ -32,7 +32,10 @@ use std::{
 
 pub(crate) use ottla_core::controller::METADATA_TOPIC;
 use ottla_core::{
-    controller::{Image, records::QuorumState},
+    controller::{
+        Image,
+        records::{QuorumState, Record},
+    },
     env::{Env, disk::read_file, until},
     raft::{Ballot, ElectionState, Input, Membership, Raft, ReplicaKey, Vote},
     types::{ClusterId, LeaderEpoch, NodeId, Offset, Uuid},
@@ -84,6 +87,8 @@ pub(crate) struct Quorum<E: Env> {
     settings: QuorumSettings,
     state: parking_lot::Mutex<State>,
     members: Members,
+    /// What this node appends as the controller of a cluster that has never had a user.
+    initial_users: Vec<Record>,
     snapshots: Snapshots,
     mending: Mending,
     peers: Peers<E>,
@@ -140,6 +145,9 @@ pub(crate) struct Parts<'a, E: Env> {
     pub(crate) partition: Arc<Partition<E>>,
     pub(crate) flusher: Arc<Flusher<E>>,
     pub(crate) found: Found,
+    /// How this node connects to controllers.
+    pub(crate) security: ottla_client::Security,
+    pub(crate) initial_users: Vec<Record>,
     pub(crate) state: Option<ElectionState>,
     pub(crate) stopping: CancellationToken,
 }
@@ -177,7 +185,8 @@ impl<E: Env> Quorum<E> {
 
         let (from, now) = (replayed.end, parts.env.now());
         let quorum = Arc::new(Quorum {
-            peers: Peers::new(parts.env.clone()),
+            peers: Peers::new(parts.env.clone(), parts.security),
+            initial_users: parts.initial_users,
             incarnation: Uuid::from_random(|| parts.env.random_u64()),
             env: parts.env,
             node,
@@ -303,6 +312,12 @@ impl<E: Env> Quorum<E> {
     /// Returns the offset below which this node has applied all metadata.
     pub(crate) fn applied(&self) -> Offset {
         self.state.lock().applied.end
+    }
+
+    /// Whether this node has replayed what was committed when it first met a leader. Until then its ACLs and users may be old.
+    pub(crate) fn has_caught_up(&self) -> bool {
+        let state = self.state.lock();
+        state.contact.first_commit.is_some_and(|end| end <= state.replayed.end)
     }
 
     /// The partition of the log.

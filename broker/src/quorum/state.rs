@@ -147,6 +147,8 @@ impl Followers {
 /// This node's contact with the other controllers.
 #[derive(Default)]
 pub(super) struct Contact {
+    /// An offset that covers everything committed before this process started, once a leader has shown one.
+    pub(super) first_commit: Option<Offset>,
     /// The leader whose connection was lost last, with its epoch, unless it has responded since.
     pub(super) lost: Option<(LeaderEpoch, NodeId)>,
     /// When this node last heard from the leader, or was the leader.

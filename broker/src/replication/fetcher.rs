@@ -294,7 +294,8 @@ impl<E: Env> Fetcher<E> {
         let unknown = || ClientError::Connect(format!("broker {} is not registered", self.leader));
         let address = all.channel.address_of(self.leader).ok_or_else(unknown)?;
         let config = peer_config(NODE_CLIENTS[1], all.settings().silence_max);
-        let connection = Connection::open(&all.env, &address, &config).await?;
+        let connection =
+            Connection::open_secured(&all.env, &address, &config, &all.channel.brokers.security).await?;
         all.channel.reach.found_leader(self.leader);
         let result = self.fetch_over(all, &connection, outage).await;
         connection.close();

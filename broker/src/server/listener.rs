@@ -6,9 +6,13 @@ use ottla_core::{
     config::BrokerConfig,
     env::{Env, Incoming, Listener, Network, Stream},
 };
+use ottla_security::Protocol;
 use tokio::sync::watch;
 
-use super::connection::Connection;
+use super::{
+    authentication::{Authentication, Established},
+    connection::Connection,
+};
 use crate::{
     broker::Broker,
     common::{
@@ -18,7 +22,8 @@ use crate::{
         metrics::Refusal,
         topology::{ListenerSpec, ListenerType, Topology, address},
     },
-    handlers::request::Origin,
+    handlers::request::{Close, Origin},
+    security::{listener::ListenerSecurity, unauthenticated::Ticket},
 };
 
 pub(crate) type ListenerOf<E> = <<E as Env>::Network as Network>::Listener;
@@ -95,15 +100,16 @@ impl<E: Env> Broker<E> {
         is_for_nodes: bool,
         tracker: &watch::Sender<()>,
     ) {
-        let name = spec.name.as_str().into();
-        let accept = self.clone().accept(listener, name, spec.listener_type, is_for_nodes, tracker.clone());
+        let security = self.security.listener(&spec.name).expect("each listener has been loaded").clone();
+        let accept =
+            self.clone().accept(listener, security, spec.listener_type, is_for_nodes, tracker.clone());
         self.env.spawn("accept", accept);
     }
 
     async fn accept<L: Listener>(
         self: Arc<Self>,
         mut listener: L,
-        name: Arc<str>,
+        security: Arc<ListenerSecurity>,
         listener_type: ListenerType,
         is_for_nodes: bool,
         tracker: watch::Sender<()>,
@@ -124,29 +130,80 @@ impl<E: Env> Broker<E> {
                     if self.metrics.may_log("", self.env.now()) {
                         tracing::warn!("accepting a connection failed: {e}");
                     }
-                    self.env.sleep(ACCEPT_PAUSE).await;
+                    if self.unauthenticated.evict(None) {
+                        self.env.yield_now().await;
+                    } else {
+                        self.env.sleep(ACCEPT_PAUSE).await;
+                    }
                     continue;
                 }
             };
             let host = incoming.peer_host();
-            let admission = self.connections.admit(&host, &name, is_for_nodes, incoming.is_on_reserve());
+            let delay =
+                if is_for_nodes { Some(Duration::ZERO) } else { self.usage.connect(&host, self.env.now()) };
+            let Some(delay) = delay else {
+                self.refuse(&host, Refusal::ConnectionRate);
+                continue;
+            };
+            let admission = self.connections.admit(
+                &host,
+                &security.name,
+                is_for_nodes,
+                incoming.is_on_reserve(),
+                |host| self.unauthenticated.evict(host),
+            );
             if admission == Admission::Refused {
                 self.refuse(&host, Refusal::TooManyConnections);
                 continue;
             }
             core += 1;
-            let (broker, listener) = (self.clone(), name.clone());
-            let token = tracker.subscribe();
-            let origin = Origin::new(host.clone(), name.clone(), listener_type);
+            let (broker, own, token) = (self.clone(), security.clone(), tracker.subscribe());
+            let origin = Origin::new(&host, security.name.clone(), listener_type, &self.security.policy);
+            let ticket =
+                (security.protocol != Protocol::Plaintext).then(|| self.unauthenticated.enter(&host));
             self.env.spawn_on(core, "connection", async move {
-                let is_extra = admission == Admission::Extra;
-                let is_extra = match incoming.open() {
-                    Ok(stream) => Connection::new(broker.clone(), stream, origin, is_extra).run().await,
-                    Err(_) => is_extra,
-                };
-                broker.connections.leave(&host, &listener, is_extra);
+                let mut is_extra = admission == Admission::Extra;
+                if !delay.is_zero() {
+                    broker.env.sleep(delay).await;
+                }
+                if let Ok(stream) = incoming.open()
+                    && let Err(Close::Refused(refusal)) =
+                        broker.serve_connection(stream, &own, origin, ticket, &mut is_extra).await
+                {
+                    broker.refuse(&host, refusal);
+                }
+                broker.connections.leave(&host, &own.name, is_extra);
                 drop(token);
             });
+            let pause =
+                self.connections.pause(&security.name, is_for_nodes, self.usage.saved, self.env.now());
+            if !pause.is_zero() {
+                self.env.sleep(pause.min(self.usage.window)).await;
+            }
         }
+    }
+
+    /// Authenticates a connection if it has a `ticket`, and serves it. The two phases are boxed, so that neither holds the other's memory.
+    async fn serve_connection<S: Stream<Region = E::Region>>(
+        self: &Arc<Self>,
+        stream: S,
+        listener: &ListenerSecurity,
+        mut origin: Origin,
+        ticket: Option<Ticket>,
+        is_extra: &mut bool,
+    ) -> Result<(), Close> {
+        let established = match ticket {
+            Some(ticket) => {
+                Box::pin(Authentication { broker: self, listener, origin: &mut origin, ticket }.run(stream))
+                    .await?
+            }
+            None => Established::plaintext(stream, Default::default()),
+        };
+        let unmigrated = i64::from(origin.is_unmigrated);
+        self.metrics.security.unmigrated.inc_by(unmigrated);
+        let mut connection = Box::new(Connection::new(self.clone(), established, origin, *is_extra));
+        *is_extra = Box::pin(connection.run()).await;
+        self.metrics.security.unmigrated.dec_by(unmigrated);
+        Ok(())
     }
 }

@@ -1,6 +1,10 @@
 //! Bytes in, bytes out: listeners, connections, and the operator's endpoints.
 
+mod authentication;
 pub(crate) mod connection;
 mod http;
+mod http_users;
 pub(crate) mod listener;
+mod outcomes;
+mod sasl;
 mod scrape;

@@ -10,6 +10,7 @@ mod hunt;
 mod live;
 mod mutants;
 mod progress;
+mod scenario;
 mod signals;
 mod telling;
 
@@ -76,6 +77,8 @@ enum Command {
     Live(live::Live),
     /// Inject known bugs and report how many seeds it takes to detect each.
     Mutants(mutants::Mutants),
+    /// Test a subsystem, such as security, with its own workload, faults and checker.
+    Scenario(scenario::Scenario),
     /// Run a plan from a file.
     Replay {
         /// One or more plan files, as printed by `run` or saved by `hunt`.
@@ -246,6 +249,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         Command::Guarantees(guarantees) => guarantees.carry_out(),
         Command::Live(live) => live.carry_out(),
         Command::Mutants(mutants) => mutants.carry_out(),
+        Command::Scenario(scenario) => scenario.carry_out(),
         Command::Replay { file, set, telling } => replay(&file, &set, &telling),
         Command::Report { file, output } => read(&file).and_then(|plan| {
             let output = output.unwrap_or_else(|| file.with_extension("html"));

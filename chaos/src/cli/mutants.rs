@@ -135,7 +135,8 @@ pub(super) fn planted() -> String {
 /// Puts a bug back, by its name, for as long as this process lives. Where it is not compiled in, a program in which it is
 /// does what was asked for, and has ended.
 pub(super) fn plant_one(name: &str) -> Result<Option<ExitCode>, String> {
-    if !ALL.iter().any(|mutant| mutant.name == name) {
+    let is_of_scenario = ottla_chaos_scenarios::ALL.iter().any(|scenario| scenario.bugs.contains(&name));
+    if !is_of_scenario && !ALL.iter().any(|mutant| mutant.name == name) {
         return Err(format!(
             "--plant {name}: there is no such mutant; `cargo chaos mutants --list` has their names"
         ));

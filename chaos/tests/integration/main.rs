@@ -8,6 +8,7 @@ mod hostile;
 mod pipelining;
 mod promises;
 mod scenarios;
+mod subsystems;
 mod sweep;
 mod wire;
 

@@ -165,6 +165,53 @@ impl Broker {
         Broker::new("Kafka", command, port, dir)
     }
 
+    /// Starts Ottla's binary, or Kafka, with an authorizer and the users `u0`, `u1` and so on. Also returns the SASL addresses of
+    /// the broker and of the controller. Clients of the plaintext listener are super users.
+    pub(crate) fn with_users(
+        ottla: Option<&Path>,
+        users: usize,
+        is_open: bool,
+    ) -> Result<(Broker, [String; 2]), String> {
+        let (dir, port) = (directory()?, ottla_harness::port());
+        let [controller, clients, operators] =
+            [(); 3].map(|()| format!("127.0.0.1:{}", ottla_harness::port()));
+        let users: String = (0..users).map(|n| format!(" user_u{n}=\"secret\"")).collect();
+        let mut lines: Vec<String> = SETTINGS
+            .iter()
+            .filter(|(name, _)| !name.contains("listener"))
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
+        lines.extend([
+            format!("controller.quorum.voters=1@{controller}"),
+            format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://{controller},CLIENTS://{clients},OPERATORS://{operators}"),
+            format!("log.dirs={}", dir.path().join("data").display()),
+            format!("allow.everyone.if.no.acl.found={is_open}"),
+            "controller.listener.names=CONTROLLER,OPERATORS".into(),
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,OPERATORS:SASL_PLAINTEXT".into(),
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".into(),
+            "super.users=User:ANONYMOUS".into(),
+            "sasl.enabled.mechanisms=PLAIN".into(),
+        ]);
+        let module = "org.apache.kafka.common.security.plain.PlainLoginModule";
+        lines
+            .extend(["clients", "operators"].map(|name| {
+                format!("listener.name.{name}.plain.sasl.jaas.config={module} required{users};")
+            }));
+        let file = dir.path().join("server.properties");
+        fs::write(&file, lines.join("\n")).map_err(|e| e.to_string())?;
+        let (what, mut command) = if let Some(binary) = ottla {
+            let mut command = Command::new(binary);
+            command.args(["serve", "--set", "ottla.http.listener=", "--config"]);
+            ("Ottla", command)
+        } else {
+            let jars = jars()?;
+            ottla_harness::kafka::format(&jars, &file)?;
+            ("Kafka", java(&jars, "kafka.Kafka"))
+        };
+        command.arg(&file);
+        Ok((Broker::new(what, command, port, dir)?, [clients, operators]))
+    }
+
     /// Starts Ottla, the binary that lies beside this one.
     ///
     /// # Errors

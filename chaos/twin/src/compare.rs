@@ -163,8 +163,11 @@ impl Names {
                     normal[at] = self.normal(field, &items[at], prefix);
                 }
                 let is_deleted = field == "responses" && items.iter().all(|i| i.get("error_code").is_some());
-                if is_deleted || ["subscribed_topic_names", "unknown_state_filters"].contains(&field) {
-                    // Kafka shuffles what it deleted, what members read, and what it does not know.
+                if is_deleted
+                    || ["subscribed_topic_names", "unknown_state_filters", "credential_infos", "values"]
+                        .contains(&field)
+                {
+                    // Kafka shuffles what it deleted, what members read, credentials, quotas, and what it does not know.
                     normal.sort_by_key(Value::to_string);
                 }
                 Value::List(normal)

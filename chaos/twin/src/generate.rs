@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use ottla_codegen::schema::{Api, Field, Struct, Type};
 
 use crate::{
+    access,
     case::{Action, Case, Step, Wait},
     codec::{self, Codec},
     draw::Draw,
@@ -138,7 +139,9 @@ pub fn case(api: &Api, version: i16, seed: u64) -> Case {
         if draw.one_in(4) {
             let change = match groups::APIS.contains(&api.name.as_str()) {
                 true => groups::change(&mut draw),
-                false => draw.pick(CHANGES).to_owned(),
+                false => {
+                    access::change(&api.name, &mut draw).unwrap_or_else(|| draw.pick(CHANGES).to_owned())
+                }
             };
             case.extend(&change);
             // A connection refuses the batches behind one whose partition was missing; Kafka takes them (KAFKA-14312).
@@ -147,7 +150,10 @@ pub fn case(api: &Api, version: i16, seed: u64) -> Case {
             }
         }
         let drawn = Drawn { codec: Codec::new(api, &api.request, version), api, version };
-        let mut body = drawn.body(&mut draw, drawn.codec.top(), 0);
+        let mut body = match access::request(&api.name, &mut draw) {
+            Some(request) => parse(&request),
+            None => drawn.body(&mut draw, drawn.codec.top(), 0),
+        };
         if api.name == "Produce" {
             name_each_partition_once(&mut body);
         }

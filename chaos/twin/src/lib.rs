@@ -9,6 +9,8 @@
 // The twin compares real processes over real sockets: nothing here runs in simulation.
 #![allow(clippy::disallowed_methods)]
 
+mod access;
+pub mod authorization;
 pub mod batch;
 pub mod brokers;
 pub mod case;

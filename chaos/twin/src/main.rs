@@ -13,6 +13,7 @@ use std::{
 
 use clap::Parser;
 use ottla_twin::{
+    authorization,
     brokers::Broker,
     differences,
     report::Report,
@@ -44,6 +45,9 @@ struct Arguments {
     /// Run only the `ottla-client` tests, against both brokers.
     #[arg(long)]
     client: bool,
+    /// Give both brokers the same generated ACLs, and compare only their authorization verdicts.
+    #[arg(long, conflicts_with_all = ["against", "client", "script", "minutes"])]
+    authorization: bool,
     /// The directory for scripts that reproduce differences.
     #[arg(long, default_value = "target/twin")]
     out: PathBuf,
@@ -75,10 +79,6 @@ fn compare(arguments: Arguments) -> Result<bool, String> {
     let apis = apis()?;
     let own = std::env::current_exe().map_err(|e| e.to_string())?;
     let folder = own.parent().unwrap_or(&own).to_owned();
-    let reference = match &arguments.against {
-        Some(address) => Target::new(address, &apis)?,
-        None => Target::of(Broker::kafka()?, &apis)?,
-    };
     // Run by cargo, it compares what the sources say.
     if let Ok(cargo) = std::env::var("CARGO") {
         let profile = folder.file_name().and_then(|n| n.to_str()).filter(|n| *n != "debug").unwrap_or("dev");
@@ -87,10 +87,23 @@ fn compare(arguments: Arguments) -> Result<bool, String> {
             return Err("the broker cannot be built".into());
         }
     }
-    let ottla = Target::of(Broker::ottla(&folder.join("ottla"))?, &apis)?;
     let fresh = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| u64::from(d.subsec_nanos()));
     let seed = arguments.seed.unwrap_or_else(fresh);
     println!("seed {seed}");
+    if arguments.authorization {
+        return authorization::compare(
+            &folder.join("ottla"),
+            &apis,
+            &arguments.api,
+            seed,
+            arguments.requests,
+        );
+    }
+    let reference = match &arguments.against {
+        Some(address) => Target::new(address, &apis)?,
+        None => Target::of(Broker::kafka()?, &apis)?,
+    };
+    let ottla = Target::of(Broker::ottla(&folder.join("ottla"))?, &apis)?;
     let options = Options {
         apis: arguments.api,
         seed,

@@ -369,7 +369,12 @@ impl<'a> Target<'a> {
             "CreatePartitions" if !validate => (texts(reply.get("results"), "name"), true),
             "DeleteTopics" => (texts(reply.get("responses"), "name"), false),
             "Metadata" if creates => (texts(reply.get("topics"), "name"), true),
-            "AlterConfigs" | "IncrementalAlterConfigs" if !validate => {
+            "AlterConfigs"
+            | "IncrementalAlterConfigs"
+            | "AlterClientQuotas"
+            | "AlterUserScramCredentials"
+                if !validate =>
+            {
                 self.pass();
                 return Vec::new();
             }
@@ -384,7 +389,7 @@ impl<'a> Target<'a> {
 
     /// Waits until all that was decided so far is known: a topic is made, and when it is there so is what was decided before
     /// it. It is gone again afterwards.
-    fn pass(&mut self) {
+    pub(crate) fn pass(&mut self) {
         let name = Value::Text("twin-passes".into());
         let topic = fields(&[
             ("name", name.clone()),
@@ -484,7 +489,7 @@ fn asked_count(body: &Value, name: &Value) -> Option<i64> {
 }
 
 /// Puts names and variables in their places.
-fn resolve(value: &Value, name: &str, variables: &BTreeMap<String, Value>) -> Value {
+pub(crate) fn resolve(value: &Value, name: &str, variables: &BTreeMap<String, Value>) -> Value {
     let inner = |v: &Value| resolve(v, name, variables);
     let fields = |fields: &[(String, Value)]| fields.iter().map(|(n, v)| (n.clone(), inner(v))).collect();
     match value {

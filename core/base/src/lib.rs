@@ -3,8 +3,12 @@
 //! The codec, the client and the simulator depend on this crate alone, so a change to the broker's state machines does not
 //! rebuild them. `ottla-core` re-exports every module.
 
+pub mod acl;
 pub mod env;
 pub mod errors;
 pub mod limits;
+pub mod properties;
+pub mod quota;
 pub mod record;
+pub mod secret;
 pub mod types;

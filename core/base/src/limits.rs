@@ -117,3 +117,10 @@ const _: () = assert!(RECEIVE_BUFFER_IDLE_BYTES < RECEIVE_BUFFER_BYTES);
 const _: () = assert!(PARTITIONS_PER_REQUEST_MAX < PARTITIONS_MAX);
 // The answer to a fetch has less than 100 bytes for each partition beside its records.
 const _: () = assert!(RECORDS_MAX_BYTES + 100 * PARTITIONS_MAX <= ANSWER_SIZE_MAX_BYTES);
+
+/// The most ACLs in a cluster, and likewise the most SCRAM users and the most entities with quotas.
+pub const ACCESS_ENTRIES_MAX: usize = 200_000;
+/// The longest name in an ACL, of a user, or of a quota's entity.
+pub const ACCESS_NAME_MAX_BYTES: usize = 1_024;
+/// The most ACLs, credentials or quota entities that one request changes.
+pub const ACCESS_CHANGES_MAX: usize = 10_000;

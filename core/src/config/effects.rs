@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{BrokerConfig, HONOURED, OTTLA_BROKER, Scope, Setting, broker_setting, print_property};
+use super::{BrokerConfig, HONOURED, OTTLA_BROKER, Scope, Setting, print_property};
 
 impl Setting {
     /// The effect in this release, if the setting has one.
@@ -13,7 +13,7 @@ impl Setting {
 
     /// The unit of the value, if it has one.
     pub fn unit(&self) -> Option<&'static str> {
-        if self.name.ends_with(".rate") || self.name.ends_with(".per.second") {
+        if self.name.ends_with(".throttled.rate") || self.name.ends_with(".per.second") {
             return Some("bytes/s");
         }
         let named = ["ms", "seconds", "minutes", "hours", "bytes"]
@@ -27,7 +27,7 @@ impl BrokerConfig {
     /// These settings as a file: the defaults in comments, then each given one below its origin and its effect.
     pub fn listed(&self, origins: &BTreeMap<String, String>) -> String {
         let effect = |name: &str| {
-            let effect = broker_setting(name)
+            let effect = super::listener::definition(name)
                 .and_then(Setting::effect)
                 .filter(|_| !self.ignored().any(|idle| idle == name));
             effect.unwrap_or("no effect in this release")
@@ -37,7 +37,11 @@ impl BrokerConfig {
             |name| format!("# {name}={}  (default: {})\n", self.get(name).unwrap_or_default(), effect(name));
         let given = |(name, value)| {
             let origin = origins.get(name).map_or("other settings", String::as_str).escape_debug();
-            format!("# from {origin}: {}\n{}", effect(name), print_property(name, value))
+            format!(
+                "# from {origin}: {}\n{}",
+                effect(name),
+                print_property(name, super::printable(name, value))
+            )
         };
         names
             .filter(|name| self.given(name).is_none())

@@ -7,7 +7,7 @@ mod effects;
 mod file;
 pub mod kafka;
 pub mod keys;
-mod properties;
+mod listener;
 mod protection;
 mod providers;
 mod running;
@@ -20,6 +20,8 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 pub use canonical::canonical_topic_value;
 pub use file::{ConfigFile, FILE_MAX_BYTES};
 pub use keys::{HONOURED, OTTLA_BROKER, OTTLA_TOPIC, TOPIC_NOT_HONOURED};
+pub use listener::{Override, printable};
+use ottla_base::properties;
 pub use properties::{decode_text, parse_properties, print_property};
 pub use running::{changes_at_run_time, check_running};
 pub use sources::{Read, VARIABLE_PREFIX};
@@ -161,7 +163,10 @@ const INDEX_BYTES_MIN: u64 = 1024;
 
 /// Whether a broker goes by its setting of this name.
 pub fn has_effect(name: &str) -> bool {
-    name.starts_with("ottla.") || matches!(name, "cluster.id" | ZOOKEEPER) || HONOURED.contains(&name)
+    name.starts_with("ottla.")
+        || matches!(name, "cluster.id" | ZOOKEEPER)
+        || HONOURED.contains(&name)
+        || Override::parse(name).is_some_and(|found| found.has_effect())
 }
 
 /// Finds a broker's setting.
@@ -242,8 +247,14 @@ fn known_topic_setting(name: &str) -> Result<&'static Setting, ConfigError> {
 }
 
 /// The broker's settings: what was given, over the defaults.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct BrokerConfig(BTreeMap<String, String>);
+
+impl fmt::Debug for BrokerConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.all_given().map(|(name, value)| (name, printable(name, value)))).finish()
+    }
+}
 
 impl BrokerConfig {
     /// Takes a setting. Later calls win.
@@ -254,12 +265,14 @@ impl BrokerConfig {
         if let Some(mistake) = unknown(name) {
             return Err(mistake);
         }
-        let Some(setting) = broker_setting(name) else {
+        let overridden = || Override::parse(name).filter(|found| found.has_effect() && !value.is_empty());
+        let Some(setting) = broker_setting(name).or_else(|| Some(overridden()?.setting)) else {
             self.0.insert(name.into(), value.into());
             return Ok(());
         };
-        setting.check(value.trim())?;
-        if STRING_LENGTH_MAX_BYTES < value.len() {
+        setting.check(value.trim()).map_err(|e| ConfigError { name: name.into(), ..e })?;
+        // Passwords are never sent, and a bundle of certificates may be long.
+        if STRING_LENGTH_MAX_BYTES < value.len() && setting.kind != Kind::Password {
             let why =
                 format!("the value has {} bytes; the maximum is {STRING_LENGTH_MAX_BYTES}", value.len());
             return Err(ConfigError { name: name.into(), why });

@@ -1,15 +1,15 @@
 //! Values that a settings file takes from elsewhere: `${env:DATA_DIR}`, with `config.providers=env` (KIP-297).
 
+use crate::env::ReadFile;
+use ottla_base::properties::{decode_text, parse_properties};
 use std::collections::BTreeMap;
-
-/// Kafka's provider that gives the environment's variables.
-const OF_ENVIRONMENT: &str = "EnvVarConfigProvider";
 
 /// The providers that a settings file names.
 pub(super) struct Providers<'a> {
     /// The class of each by its name.
     classes: BTreeMap<&'a str, &'a str>,
     environment: &'a BTreeMap<String, String>,
+    files: ReadFile<'a>,
 }
 
 /// Whether a setting is about providers themselves: it has done its work once the file is read.
@@ -21,18 +21,23 @@ impl<'a> Providers<'a> {
     pub(super) fn new(
         file: &'a [(String, String)],
         environment: &'a BTreeMap<String, String>,
+        files: ReadFile<'a>,
     ) -> Providers<'a> {
         let value =
             |wanted: &str| file.iter().rfind(|(name, _)| name == wanted).map(|(_, value)| value.trim());
         let names = value("config.providers").unwrap_or_default().split(',').map(str::trim);
         let class = |name| value(&format!("config.providers.{name}.class")).unwrap_or_default();
-        Providers { classes: names.filter(|n| !n.is_empty()).map(|n| (n, class(n))).collect(), environment }
+        Providers {
+            classes: names.filter(|n| !n.is_empty()).map(|n| (n, class(n))).collect(),
+            environment,
+            files,
+        }
     }
 
     /// A value with what it names put in its place. What names no provider stays as it is, as in Kafka.
     ///
     /// # Errors
-    /// A sentence: the variable is not set, or the provider is another one.
+    /// A sentence: the value does not exist, or the provider is not supported.
     pub(super) fn resolve(&self, value: &str) -> Result<String, String> {
         let (mut resolved, mut rest) = (String::new(), value);
         while let Some((before, behind)) = rest.split_once("${") {
@@ -46,18 +51,26 @@ impl<'a> Providers<'a> {
                 rest = behind;
                 continue;
             };
-            if !class.ends_with(OF_ENVIRONMENT) {
-                return Err(format!(
-                    "${{{inside}}} cannot be resolved, because the only supported provider is \
-                     {OF_ENVIRONMENT}: write the value into the file"
-                ));
-            }
-            let variable = key.rsplit_once(':').map_or(key, |(_, key)| key);
-            let found = self.environment.get(variable);
-            resolved += found.ok_or_else(|| format!("${{{inside}}}: the variable {variable} is not set"))?;
+            resolved += &self.look_up(class, key).map_err(|why| format!("${{{inside}}}: {why}"))?;
             rest = after;
         }
         Ok(resolved + rest)
+    }
+
+    fn look_up(&self, class: &str, reference: &str) -> Result<String, String> {
+        let (path, key) = reference.rsplit_once(':').unwrap_or(("", reference));
+        let read = |path: &str| {
+            (self.files)(path).map(|bytes| decode_text(&bytes)).map_err(|e| format!("{path}: {e}"))
+        };
+        match class.rsplit('.').next().unwrap_or_default() {
+            name if name.ends_with("EnvVarConfigProvider") => self.environment.get(key).cloned().ok_or_else(|| format!("the variable {key} is not set")),
+            "DirectoryConfigProvider" => read(&format!("{path}/{key}")),
+            "FileConfigProvider" => {
+                let found = parse_properties(&read(path)?).map_err(|line| format!("{path}: line {line} is malformed"))?;
+                found.into_iter().rfind(|(name, _)| name == key).map(|(_, value)| value).ok_or_else(|| format!("{path} has no key {key}"))
+            }
+            _ => Err("use EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider, or write the value into the file".into()),
+        }
     }
 }
 
@@ -74,15 +87,14 @@ mod tests {
         ];
         let file = file.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let environment = BTreeMap::from([("DIR".to_owned(), "/data".to_owned())]);
-        let providers = Providers::new(&file, &environment);
+        let providers = Providers::new(&file, &environment, &|_| Ok(b"password = secret".into()));
         let resolved = |value| providers.resolve(value);
         assert_eq!(resolved("${env:DIR}/kafka,${env::DIR}").unwrap(), "/data/kafka,/data");
         for plain in ["/data", "${DIR}", "${other:DIR}", "${env:DIR", "a$"] {
             assert_eq!(resolved(plain).unwrap(), plain);
         }
         assert_eq!(resolved("${env:RACK}").unwrap_err(), "${env:RACK}: the variable RACK is not set");
-        assert!(
-            resolved("${file:/secrets:password}").unwrap_err().ends_with("write the value into the file")
-        );
+        assert_eq!(resolved("${file:/secrets:password}").unwrap(), "secret");
+        assert!(resolved("${file:/secrets:user}").unwrap_err().ends_with("/secrets has no key user"));
     }
 }

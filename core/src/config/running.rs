@@ -6,6 +6,9 @@ use super::{BrokerConfig, ConfigError, broker_setting};
 
 /// Whether a setting of a broker may change while it runs.
 pub fn changes_at_run_time(name: &str) -> bool {
+    let name = super::Override::parse(name)
+        .filter(|found| found.has_effect())
+        .map_or(name, |found| found.setting.name);
     let is_read_at_start = super::Scope::Broker.key(name).is_some_and(|key| key.is_read_at_start)
         || name.starts_with("ssl.")
         || name.starts_with("sasl.");
@@ -17,7 +20,10 @@ pub fn changes_at_run_time(name: &str) -> bool {
 /// # Errors
 /// There is no such setting, it is read at the start, or it cannot have that value.
 pub fn check_running(name: &str, value: &str) -> Result<(), ConfigError> {
-    if matches!(name, "max.connections" | "max.connections.per.ip") && value.trim() == "0" {
+    let own = super::listener::definition(name).map_or(name, |setting| setting.name);
+    if matches!(own, "max.connections" | "max.connections.per.ip" | "max.connection.creation.rate")
+        && value.trim() == "0"
+    {
         let why = "0 would block all connections, including the one needed to undo it: use 1 or more";
         return Err(ConfigError { name: name.into(), why: why.into() });
     }
@@ -26,6 +32,11 @@ pub fn check_running(name: &str, value: &str) -> Result<(), ConfigError> {
     if let Some(why) = alone.unprotected().pop() {
         let why = why.strip_prefix(&format!("{name}: ")).unwrap_or(&why).to_owned();
         return Err(ConfigError { name: name.into(), why });
+    }
+    if matches!(own, "ssl.keystore.location" | "ssl.truststore.location") {
+        let why =
+            "Cannot update these configs dynamically: replace the file, and the broker reloads it by itself";
+        return Err(ConfigError { name: name.into(), why: why.into() });
     }
     if !changes_at_run_time(name) {
         let in_ms = name

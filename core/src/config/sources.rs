@@ -8,11 +8,12 @@ use super::{
     slips::slip,
     unknown::{NO_SUCH, is_meant_to_protect, unknown},
 };
+use crate::env::ReadFile;
 
 /// The prefix of the environment's variables.
 pub const VARIABLE_PREFIX: &str = "OTTLA_";
-/// The address that the command line's tools ask; no setting of a broker.
-const BOOTSTRAP: &str = "OTTLA_BOOTSTRAP";
+/// The variables of the command line's clients, which are not settings of a broker.
+const OF_CLIENTS: [&str; 2] = ["OTTLA_BOOTSTRAP", "OTTLA_COMMAND_CONFIG"];
 
 /// The variable of a setting.
 fn variable(name: &str) -> String {
@@ -40,11 +41,21 @@ impl BrokerConfig {
         environment: impl IntoIterator<Item = (String, String)>,
         flags: &[String],
     ) -> Read {
+        BrokerConfig::read_with(file, environment, flags, &|_| Err(std::io::ErrorKind::Unsupported.into()))
+    }
+
+    /// The same as [`read`](Self::read), where references such as `${file:PATH:KEY}` are resolved through `files`.
+    pub fn read_with(
+        file: Option<(&str, &[u8])>,
+        environment: impl IntoIterator<Item = (String, String)>,
+        flags: &[String],
+        files: ReadFile<'_>,
+    ) -> Read {
         let mut config = BrokerConfig::default();
         let (mut warnings, mut mistakes) = (Vec::new(), Vec::new());
         let environment: BTreeMap<String, String> = environment.into_iter().collect();
         if let Some((file, bytes)) = file {
-            config.read_file(file, bytes, &environment, &mut warnings, &mut mistakes);
+            config.read_file(file, bytes, &environment, files, &mut warnings, &mut mistakes);
         }
         config.read_environment(&environment, &mut warnings, &mut mistakes);
         for flag in flags {
@@ -120,6 +131,7 @@ impl BrokerConfig {
         file: &str,
         bytes: &[u8],
         environment: &BTreeMap<String, String>,
+        files: ReadFile<'_>,
         warnings: &mut Vec<String>,
         mistakes: &mut Vec<String>,
     ) {
@@ -135,11 +147,12 @@ impl BrokerConfig {
         }
         let last: BTreeMap<&str, usize> = found.iter().map(|(name, _)| name.as_str()).zip(0..).collect();
         let mut strange = Vec::new();
-        let providers = Providers::new(&found, environment);
+        let providers = Providers::new(&found, environment, files);
         for (at, (name, value)) in found.iter().enumerate() {
             let counts = last[name.as_str()];
             if has_effect(name) && value.trim() != found[counts].1.trim() {
-                let (value, counts) = (value.trim(), found[counts].1.trim());
+                let [value, counts] =
+                    [value, &found[counts].1].map(|value| super::printable(name, value.trim()));
                 warnings.push(format!(
                     "--config {file}: {name} is set more than once: using '{counts}', not '{value}'"
                 ));
@@ -149,8 +162,6 @@ impl BrokerConfig {
             }
             let value = &match providers.resolve(value) {
                 Ok(value) => value,
-                // The setting is refused with any value.
-                Err(_) if is_refused(name, value) => value.clone(),
                 Err(why) => {
                     mistakes.push(format!("--config {file}: {name}: {why}"));
                     continue;
@@ -176,7 +187,10 @@ impl BrokerConfig {
             }
         }
         if !strange.is_empty() {
-            let is_text = |name: &str| name.len() <= 100 && !name.contains(char::is_control);
+            // A long word may be a line of a PEM key that lacks its continuation mark.
+            let is_text = |name: &str| {
+                name.len() <= if name.contains('.') { 100 } else { 40 } && !name.contains(char::is_control)
+            };
             let shown: Vec<&str> =
                 strange.into_iter().map(|name| if is_text(name) { name } else { "(unreadable)" }).collect();
             warnings.push(format!("--config {file}: there are no such settings: {}", shown.join(", ")));
@@ -211,17 +225,12 @@ impl BrokerConfig {
             }
             let plain = variable[VARIABLE_PREFIX.len()..].to_lowercase().replace('_', ".");
             let name = names.get(variable).copied();
-            if variable != BOOTSTRAP && (name.is_some() || !is_of_a_service(&plain, value)) {
+            if !OF_CLIENTS.contains(&&**variable) && (name.is_some() || !is_of_a_service(&plain, value)) {
                 let set = self.set(name.unwrap_or(&plain), value);
                 mistakes.extend(set.err().map(|e| format!("{variable}: {e}")));
             }
         }
     }
-}
-
-/// Whether a setting alone stops the start, as it protects what this release does not.
-fn is_refused(name: &str, value: &str) -> bool {
-    !BrokerConfig(BTreeMap::from([(name.to_owned(), value.to_owned())])).unprotected().is_empty()
 }
 
 /// Whether a broker's setting keeps strangers out. Programs that are clients have variables for `ssl.*` and `sasl.*`, too.

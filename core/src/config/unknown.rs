@@ -1,14 +1,13 @@
 //! Names that are no settings: misspelt ones, and those that Kafka had once.
 
-use super::{ConfigError, OTTLA_BROKER, broker_setting, kafka, protection::lacks, topic_setting};
+use super::{ConfigError, OTTLA_BROKER, broker_setting, kafka, protection::is_protective, topic_setting};
 
 /// All that can be said of a name that resembles no other.
 pub(super) const NO_SUCH: &str = "there is no such setting";
 
-/// Settings that belong to a part of a name: an authorizer's, a listener's, a remote storage's.
+/// Settings that belong to a part of a name: a listener's, or a remote storage's.
 pub(super) fn is_of_a_part(name: &str) -> bool {
-    matches!(name, "super.users" | "allow.everyone.if.no.acl.found")
-        || ["listener.name.", "rsm.config.", "rlmm.config."].iter().any(|prefix| name.starts_with(prefix))
+    ["listener.name.", "rsm.config.", "rlmm.config."].iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Why a name is no setting, and which one was meant or took its place; `None` if it is a setting.
@@ -43,7 +42,9 @@ pub(super) fn unknown(name: &str) -> Option<ConfigError> {
 
 /// Whether a name that is no setting was meant to protect the cluster.
 pub(super) fn is_meant_to_protect(name: &str) -> bool {
-    lacks(name).or_else(|| nearest(name).and_then(lacks)).is_some()
+    // Images of Kafka always set the mechanisms, which protect nothing by themselves.
+    is_protective(name)
+        || nearest(name).is_some_and(|near| is_protective(near) && !near.contains("mechanism"))
 }
 
 /// The advice about a setting of Kafka 2 or 3 that Kafka 4 lacks.
@@ -54,7 +55,7 @@ fn gone(name: &str) -> Option<&'static str> {
         "advertised.host.name" | "advertised.port" => "specify the address in advertised.listeners",
         "broker.id.generation.enable" | "reserved.broker.max.id" => "set a unique node.id on each node",
         "control.plane.listener.name" => "give controller.listener.names",
-        "delegation.token.master.key" => "remove it, as there is no authentication yet",
+        "delegation.token.master.key" => "remove it, as delegation tokens are not supported",
         "inter.broker.protocol.version" | "log.message.format.version" => {
             "remove it, as the nodes negotiate versions automatically"
         }
@@ -63,7 +64,7 @@ fn gone(name: &str) -> Option<&'static str> {
             "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"
         }
         "offsets.commit.required.acks" => "remove it, as a commit waits for all in-sync replicas",
-        "quota.consumer.default" | "quota.producer.default" => "remove it, as there are no quotas yet",
+        "quota.consumer.default" | "quota.producer.default" => "use `ottla quota set --default-client-id`",
         "auto.include.jmx.reporter" => "remove it, as metrics are served on ottla.http.listener",
         "controlled.shutdown.max.retries"
         | "controlled.shutdown.retry.backoff.ms"

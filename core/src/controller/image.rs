@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::records::{self, AbsentDirectory, Endpoint, Record, uuid};
+use super::{
+    access::{Access, is_about_access},
+    records::{self, AbsentDirectory, Endpoint, Record, uuid},
+};
 use crate::types::{
     BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicName, Uuid,
 };
@@ -149,12 +152,18 @@ pub struct Image {
     features: BTreeMap<String, (i16, i64)>,
     /// The settings of all else than topics, by Kafka's number for what it is and by its name.
     configs: BTreeMap<(i32, String), BTreeMap<String, String>>,
+    access: Access,
 }
 
 /// The settings of whatever has none.
 static NO_CONFIGS: BTreeMap<String, String> = BTreeMap::new();
 
 impl Image {
+    /// The ACLs, users and quotas.
+    pub fn access(&self) -> &Access {
+        &self.access
+    }
+
     /// A broker that runs an earlier release, if one is registered.
     pub fn older_broker(&self) -> Option<&BrokerImage> {
         self.brokers().find(|broker| broker.newest_kind < records::NEWEST_KIND)
@@ -322,6 +331,7 @@ impl Image {
             partition_count: topic.partitions.len(),
             cluster_id: self.cluster_id.clone(),
             features: self.features.clone(),
+            access: self.access.clone(),
             configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect(),
             ..*self
         }
@@ -418,6 +428,7 @@ impl Image {
             Record::Feature(r) => {
                 self.features.insert(r.name.clone(), (r.level as i16, r.epoch));
             }
+            Record::Config(r) if is_about_access(r) => self.access.replay(r),
             Record::Config(r) => {
                 let key = (r.resource_type, r.resource.clone());
                 let configs = self.configs.entry(key.clone()).or_default();
@@ -524,6 +535,7 @@ impl Image {
                 Record::Config(records::Config { resource_type, resource, name, value })
             }));
         }
+        self.access.snapshot(&mut records);
         records.extend(self.brokers.values().map(|b| {
             Record::RegisterBroker(records::RegisterBroker {
                 node: b.node.0,

@@ -4,6 +4,8 @@
 //! state, on the controller and on every broker alike. What the controller knows beside the log, who was heard of
 //! and when, is in [`Sessions`].
 
+pub mod access;
+mod access_changes;
 pub mod brokers;
 mod client_metrics;
 mod clocks;
@@ -21,6 +23,7 @@ pub mod snapshot;
 mod topics;
 pub mod version;
 
+pub use access_changes::{alter_credential, alter_quotas, create_acl};
 pub use client_metrics::CLIENT_METRICS;
 pub use configs::{ConfigChange, Subject, alter_configs, check_inherited_policy, replace_configs};
 pub use features::{FeatureChange, update_features};

@@ -213,6 +213,7 @@ impl GroupCoordinator {
             stored: &mut stored,
             live: &mut live,
             config: &self.config,
+            requester: self.requester.as_ref(),
             now,
             records: &mut records,
         };
@@ -225,7 +226,7 @@ impl GroupCoordinator {
         }
         self.news = Some(super::news(name, format_args!("epoch {} begins", stored.target_epoch)));
         self.stored.insert(name.to_owned(), Stored::Consumers(stored));
-        self.begin(name, Live::Consumers(live));
+        self.begin(name, Live::Consumers(Box::new(live)));
         self.counts.rebalances += 1;
         Ok(beaten)
     }

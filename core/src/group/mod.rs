@@ -30,6 +30,7 @@ use records::{CommittedOffset, Record, StoredGroup};
 use stored::Change;
 
 use crate::{
+    acl::Requester,
     planted,
     shard::{Decided, Decision, Now, Shard, Ticket},
     types::{Mono, PartitionIndex, ProducerId, Uuid},
@@ -78,7 +79,7 @@ pub enum Stored {
 #[derive(Debug)]
 enum Live {
     Classic(Box<ClassicGroup>),
-    Consumers(consumer::Live),
+    Consumers(Box<consumer::Live>),
 }
 
 impl Live {
@@ -120,6 +121,8 @@ fn news(group: &str, what: std::fmt::Arguments<'_>) -> String {
 
 /// A coordinator of some groups.
 pub struct GroupCoordinator {
+    /// The sender of the current consumer group heartbeat, if ACLs restrict it.
+    requester: Option<Requester>,
     config: GroupConfig,
     /// Durable: groups as they are stored.
     stored: BTreeMap<String, Stored>,
@@ -151,6 +154,7 @@ impl GroupCoordinator {
             checked: None,
             counts: Counts::default(),
             news: None,
+            requester: None,
         }
     }
 
@@ -200,6 +204,11 @@ impl GroupCoordinator {
         Some(result)
     }
 
+    /// Names the sender of the next consumer group heartbeat.
+    pub fn set_requester(&mut self, requester: &Requester) {
+        self.requester = (!requester.is_unrestricted).then(|| requester.clone());
+    }
+
     /// Lets `step` work on a group of the consumer protocol, and keeps the list of alarms.
     fn with_consumers<T>(
         &mut self,
@@ -212,7 +221,15 @@ impl GroupCoordinator {
         let Some(Stored::Consumers(stored)) = self.stored.get_mut(name) else { return None };
         let (before, epoch) = (live.alarm(), stored.target_epoch);
         let records = &mut out.decision.records;
-        let mut group = consumer::Group { name, stored, live, config: &self.config, now, records };
+        let mut group = consumer::Group {
+            name,
+            stored,
+            live,
+            config: &self.config,
+            requester: self.requester.as_ref(),
+            now,
+            records,
+        };
         let result = step(&mut group);
         if epoch < stored.target_epoch {
             self.counts.rebalances += 1;
@@ -419,7 +436,7 @@ impl Shard for GroupCoordinator {
                 Stored::Classic(stored) => Live::Classic(Box::new(ClassicGroup::restore(name, stored, now))),
                 Stored::Consumers(stored) => {
                     stored.mend();
-                    Live::Consumers(consumer::Live::restore(stored, &self.config.consumer, now))
+                    Live::Consumers(Box::new(consumer::Live::restore(stored, &self.config.consumer, now)))
                 }
             };
             if live.alarm() != Mono::NEVER {

@@ -42,13 +42,21 @@ pub(crate) fn is_one(address: &str) -> bool {
 /// Why a text is the address of no broker.
 pub(crate) fn refusal(address: &str) -> String {
     match address.split_once("://") {
-        Some((protocol, _)) => format!("'{address}': this client supports only PLAINTEXT, not {protocol}"),
+        Some((protocol, _)) => {
+            format!("'{address}': give host:port alone, and {protocol} as security.protocol")
+        }
         None => format!("'{address}' is not the address of a broker: use host:port"),
     }
 }
 
 /// The error that names each address with its last failure. An address without one has not answered yet.
 pub(crate) fn unreachable(addresses: &[String], failures: &BTreeMap<String, ClientError>) -> ClientError {
+    // Wrong credentials are the cause, even if other brokers are down.
+    let is_refusal =
+        |e: &&ClientError| matches!(e, ClientError::Misuse(_) | ClientError::Broker(..)) && !e.is_retriable();
+    if let Some(refusal) = addresses.iter().filter_map(|address| failures.get(address)).find(is_refusal) {
+        return refusal.clone();
+    }
     let why = |address: &String| match failures.get(address) {
         Some(ClientError::Connect(why)) => why.clone(),
         Some(e) => format!("{address}: {e}"),

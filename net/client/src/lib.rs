@@ -17,6 +17,7 @@
 //! types are generic over an [`Env`], which defaults to tokio, so the same application code can run in Ottla's
 //! simulator.
 
+pub mod access_admin;
 mod address;
 pub mod admin;
 pub mod assignor;
@@ -32,6 +33,7 @@ mod metadata;
 pub mod partitioner;
 pub mod producer;
 mod reach;
+pub mod security;
 mod soon;
 mod sticky;
 pub mod transaction;
@@ -51,7 +53,7 @@ use std::{
 pub use bytes::Bytes;
 pub use futures_util::stream::{Stream, StreamExt, TryStreamExt};
 use ottla_base::types::Mono;
-pub use ottla_base::{env::Env, errors::ErrorCode, record::Codec, types::Uuid};
+pub use ottla_base::{acl, env::Env, errors::ErrorCode, quota, record::Codec, types::Uuid};
 /// The Kafka protocol's request and response types, for [`connection::Connection`] and [`Client::call`].
 pub use ottla_net::messages;
 pub use ottla_net::{env::TokioEnv, wire::Str};
@@ -64,10 +66,13 @@ use ottla_net::{
 };
 
 pub use metadata::TopicInfo;
+pub use security::Security;
 
 use backoff::Backoff;
 use connection::Connection;
 use metadata::Cluster;
+use ottla_base::properties::{decode_text, parse_properties};
+use ottla_net::env::read_config_file;
 use reach::Waiter;
 use soon::Left;
 
@@ -190,6 +195,12 @@ fn in_words(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::InvalidTimestamp => {
             "a timestamp is beyond the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms"
         }
+        ErrorCode::TopicAuthorizationFailed => "no ACL allows this operation on the topic",
+        ErrorCode::GroupAuthorizationFailed => "no ACL allows this operation on the group",
+        ErrorCode::TransactionalIdAuthorizationFailed => {
+            "no ACL allows this operation on the transactional id"
+        }
+        ErrorCode::ClusterAuthorizationFailed => "no ACL allows this operation on the cluster",
         ErrorCode::NonEmptyGroup => "the group has members: stop its consumers first",
         ErrorCode::GroupIdNotFound => "there is no such group",
         ErrorCode::CoordinatorLoadInProgress => {
@@ -273,6 +284,21 @@ pub struct ClientConfig {
 }
 
 impl ClientConfig {
+    /// Reads `bootstrap.servers`, `client.id` and `request.timeout.ms`.
+    ///
+    /// # Errors
+    /// The timeout is not a number.
+    pub fn from_properties(properties: &security::Properties) -> Result<ClientConfig, ClientError> {
+        let mut config = ClientConfig::new(properties.get("bootstrap.servers").unwrap_or_default());
+        if let Some(id) = properties.get("client.id") {
+            config.client_id = id.into();
+        }
+        if let Some(ms) = properties.parse::<u32>("request.timeout.ms").map_err(ClientError::Misuse)? {
+            config.request_timeout = Duration::from_millis(ms.into());
+        }
+        Ok(config)
+    }
+
     /// Creates a default configuration from a comma-separated list of brokers. The default port is 9092.
     ///
     /// ```
@@ -379,17 +405,43 @@ impl Client<TokioEnv> {
     /// # Errors
     /// An address is invalid, or the caller is not inside a tokio runtime.
     pub fn with(config: ClientConfig) -> Result<Client, ClientError> {
+        Client::with_security(config, Security::default())
+    }
+
+    /// Creates a client from a Kafka `client.properties` file: `bootstrap.servers`, `client.id`, `request.timeout.ms`, and the
+    /// keys of [`Security`].
+    ///
+    /// # Errors
+    /// The file cannot be read or has an invalid setting, or there is no tokio runtime.
+    pub fn from_file(path: &str) -> Result<Client, ClientError> {
+        let invalid = |why: String| ClientError::Misuse(format!("{path}: {why}"));
+        let bytes = read_config_file(path).map_err(|e| invalid(e.to_string()))?;
+        let pairs = parse_properties(&decode_text(&bytes))
+            .map_err(|line| invalid(format!("line {line} is malformed")))?;
+        let properties = pairs.into_iter().collect();
+        Client::with_security(
+            ClientConfig::from_properties(&properties)?,
+            Security::load(&properties, &read_config_file)?,
+        )
+    }
+
+    /// The same as [`with`](Self::with), for a client that uses TLS or SASL. See [`security`] for an example.
+    ///
+    /// # Errors
+    /// An address is invalid, or there is no tokio runtime.
+    pub fn with_security(config: ClientConfig, security: Security) -> Result<Client, ClientError> {
         config.check()?;
         let env = TokioEnv::current().ok_or_else(|| {
             ClientError::Misuse("a client needs tokio's runtime: call it inside #[tokio::main]".into())
         })?;
-        Ok(Client::new(env, config))
+        Ok(Client::secured(env, config, security))
     }
 }
 
 struct Inner<E: Env> {
     env: E,
     config: ClientConfig,
+    security: Security,
     cluster: Mutex<Cluster>,
     connections: Mutex<BTreeMap<String, Arc<Connection<E>>>>,
     /// Why the last connection to an address could not be opened, until one to any address is.
@@ -428,12 +480,37 @@ impl<E: Env> Client<E> {
     /// # }
     /// ```
     pub fn new(env: E, config: ClientConfig) -> Client<E> {
+        Client::secured(env, config, Security::default())
+    }
+
+    /// The client's TLS and SASL configuration.
+    pub fn security(&self) -> &Security {
+        &self.0.security
+    }
+
+    /// Creates another client with the same environment and security.
+    #[must_use]
+    pub fn reconfigured(&self, config: ClientConfig) -> Client<E> {
+        Client::secured(self.env().clone(), config, self.security().clone())
+    }
+
+    /// Opens a separate connection to one broker, with this client's configuration and security.
+    ///
+    /// # Errors
+    /// The broker is unreachable, or refuses the client.
+    pub async fn connection_to(&self, address: &str) -> Result<Arc<Connection<E>>, ClientError> {
+        Connection::open_secured(self.env(), address, self.config(), self.security()).await
+    }
+
+    /// The same as [`new`](Self::new), for a client that uses TLS or SASL.
+    pub fn secured(env: E, config: ClientConfig, security: Security) -> Client<E> {
         let (cluster, connections, waiting) = (Mutex::default(), Mutex::default(), Mutex::default());
         let (metadata, offsets) = (Left::default(), Left::default());
         let (retries, failures) = (AtomicU64::new(0), Mutex::default());
         Client(Arc::new(Inner {
             env,
             config,
+            security,
             cluster,
             connections,
             failures,

@@ -81,12 +81,14 @@ impl<E: Env> Client<E> {
     /// The same; other brokers are asked about one that hangs only while `is_wanted`.
     fn open_while(&self, address: String, is_wanted: fn(&Client<E>, &str) -> bool) -> OpeningSoon<E> {
         let (client, env, config) = (Arc::downgrade(&self.0), self.env().clone(), self.config().clone());
+        let security = self.security().clone();
         soon(self.env(), "client-connect", async move {
             let is_given_up = async {
                 env.sleep(SUSPECT_AFTER).await;
                 given_up(&env, &client, &address, |client| is_wanted(client, &address)).await;
             };
-            let opened = until(is_given_up, Connection::open(&env, &address, &config)).await;
+            let opened =
+                until(is_given_up, Connection::open_secured(&env, &address, &config, &security)).await;
             let gone = || {
                 ClientError::Connect(format!(
                     "{address}: no response, and the cluster no longer lists this broker"
@@ -236,7 +238,7 @@ impl<E: Env> Client<E> {
     ) -> Result<A, ClientError> {
         match called {
             Err(e) if !self.cluster().has_given_up(connection.address()) => {
-                Err(Box::pin(login::explain(self.env(), self.config(), connection, e)).await)
+                Err(Box::pin(login::explain(self, connection, e)).await)
             }
             answer => answer,
         }

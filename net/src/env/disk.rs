@@ -23,7 +23,7 @@ use std::{
 use bytes::Bytes;
 use ottla_base::{
     env::{
-        Disk, File, OpenMode, Region,
+        Chunk, Disk, File, OpenMode, Region,
         disk::{Trouble, Volume, parent},
     },
     types::{METADATA_TOPIC, Timestamp},
@@ -67,6 +67,12 @@ pub struct TokioRegion {
 }
 
 impl Region for TokioRegion {
+    fn read_front(&self, buf: &mut [u8]) -> io::Result<Chunk<TokioRegion>> {
+        self.file.read_exact_at(buf, self.at)?;
+        let count = buf.len() as u64;
+        Ok(Chunk::Region(TokioRegion { at: self.at + count, len: self.len - count, ..self.clone() }))
+    }
+
     fn len(&self) -> u64 {
         self.len
     }

@@ -171,6 +171,20 @@ fn kernel_boot() -> Option<Uuid> {
     Some(Uuid(number.to_be_bytes()))
 }
 
+/// Reads a file that a configuration names, such as a key store.
+///
+/// # Errors
+/// The file cannot be read, or exceeds 4 MiB.
+pub fn read_config_file(path: &str) -> io::Result<Vec<u8>> {
+    use io::Read;
+    const MAX_BYTES: usize = 4 << 20;
+    let mut bytes = Vec::new();
+    if MAX_BYTES < std::fs::File::open(path)?.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes)? {
+        return Err(io::Error::other("the file exceeds the limit of 4 MiB"));
+    }
+    Ok(bytes)
+}
+
 impl Env for TokioEnv {
     type Region = TokioRegion;
     type Disk = TokioDisk;
@@ -189,6 +203,10 @@ impl Env for TokioEnv {
     fn sleep_until(&self, at: Mono) -> tokio::time::Sleep {
         let at = self.start + Duration::from_nanos(at.0).min(NEVER);
         tokio::time::sleep_until(at.into())
+    }
+
+    fn read_config_file(&self, path: &str) -> io::Result<Vec<u8>> {
+        read_config_file(path)
     }
 
     fn random_u64(&self) -> u64 {

@@ -13,7 +13,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use ottla_client::{Client, ClientConfig};
+use ottla_client::Client;
 use ottla_core::{
     config,
     env::{Env, until},
@@ -28,7 +28,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    Connect, Failure, Output,
+    Connect, Failure, Output, private_file, profile, secure,
     status::{self, Status, StatusArguments},
     topic::{changes, note_settings, settings},
 };
@@ -160,6 +160,9 @@ struct Local {
     /// A setting for every node, as name=value.
     #[arg(long = "set", value_name = "NAME=VALUE")]
     settings: Vec<String>,
+    /// Runs the nodes that `ottla secure init --nodes N` has configured in this directory.
+    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = secure::DIR, conflicts_with_all = ["nodes", "port"])]
+    secure: Option<PathBuf>,
     /// This program's path at the start: after an upgrade the kernel names a file that is gone.
     #[arg(skip = std::env::current_exe().unwrap_or_else(|_| "ottla".into()))]
     program: PathBuf,
@@ -357,14 +360,34 @@ impl Local {
         ];
         let mut command = Command::new(&self.program);
         command.arg("serve").arg("--ends-with").arg(std::process::id().to_string());
-        own.iter().chain(&self.settings).for_each(|setting| {
+        command.args(self.secure.iter().map(|dir| dir.join(format!("node-{node}.properties"))));
+        let is_in_file = |setting: &&String| {
+            self.secure.is_some() && (setting.starts_with("listeners=") || setting.starts_with("controller."))
+        };
+        own.iter().filter(|setting| !is_in_file(setting)).chain(&self.settings).for_each(|setting| {
             command.arg("--set").arg(setting);
         });
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         Ok(command.spawn()?)
     }
 
-    async fn run(&self, env: &TokioEnv) -> Result<(), Failure> {
+    /// Takes the nodes and ports of a secured cluster from its administrator's properties, and returns those.
+    fn adopt_secured(&mut self) -> Result<BTreeMap<String, String>, Failure> {
+        let Some(dir) = &self.secure else { return Ok(BTreeMap::new()) };
+        const ADVICE: &str = "run `ottla secure init --nodes 3` first";
+        let admin = private_file::read_properties(&dir.join("admin.properties"))
+            .map_err(|why| format!("{why}: {ADVICE}"))?;
+        let servers = admin.get(profile::SERVERS).map_or("", String::as_str).split(',');
+        let ports: Option<Vec<u16>> =
+            servers.map(|server| server.strip_prefix("127.0.0.1:")?.parse().ok()).collect();
+        let ports = ports
+            .ok_or_else(|| format!("--secure: {} is not for a local cluster: {ADVICE}", dir.display()))?;
+        (self.nodes, self.port) = (ports.len() as u16, ports[0]);
+        Ok(admin)
+    }
+
+    async fn run(mut self, env: &TokioEnv) -> Result<(), Failure> {
+        let properties = self.adopt_secured()?;
         if self.nodes == 0 || u16::MAX - 10_000 < self.port.saturating_add(self.nodes) {
             return Err(format!(
                 "--nodes and --port: specify at least 1 node and ports below {}",
@@ -400,8 +423,8 @@ impl Local {
         }
         let addresses: Vec<String> =
             (1..=self.nodes).map(|node| format!("127.0.0.1:{}", self.client_port(node))).collect();
-        let connect = Connect { bootstrap: addresses.join(",") };
-        let client = Client::new(env.clone(), ClientConfig::new(&connect.bootstrap));
+        let connect = Connect { bootstrap: addresses.join(","), properties };
+        let client = connect.unchecked_client(env)?;
         let watched = async {
             let stop = until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv());
             until(

@@ -1,17 +1,19 @@
 //! How a command finds the brokers.
 
 use std::{
+    collections::BTreeMap,
     env,
     io::{self, Write},
+    path::PathBuf,
     time::Duration,
 };
 
 use clap::{Args, parser::ValueSource};
-use ottla_client::{Client, ClientConfig, ClientError, connection::Connection};
+use ottla_client::{Client, ClientConfig, ClientError, ErrorCode, Security};
 use ottla_core::env::{Env, until};
 use ottla_net::{env::TokioEnv, messages::ApiKey};
 
-use super::{Failure, SAID_AFTER, cluster, profile};
+use super::{Failure, SAID_AFTER, cluster, private_file, profile};
 
 const VARIABLE: &str = "OTTLA_BOOTSTRAP";
 const LOCAL: &str = "127.0.0.1:9092";
@@ -29,21 +31,38 @@ pub(super) struct Connect {
     /// Bootstrap broker addresses, comma-separated. The default port is 9092.
     #[arg(long, short = 'b', global = true, env = VARIABLE, default_value = LOCAL)]
     pub(super) bootstrap: String,
+    /// The contents of the profile or the client properties file.
+    #[arg(skip)]
+    pub(super) properties: BTreeMap<String, String>,
 }
 
 impl Connect {
-    /// Settles the addresses: from `-b`, the `named` profile, the variable or the default profile, in this order.
+    /// Chooses the properties: the `named` profile, a `file`, or the default profile unless addresses are given, so that its
+    /// credentials go to no other cluster. `-b` overrides their addresses.
     pub(super) fn resolve(
         &mut self,
         source: Option<ValueSource>,
         named: Option<String>,
+        file: Option<PathBuf>,
     ) -> Result<(), Failure> {
         let is_given = matches!(source, Some(ValueSource::CommandLine | ValueSource::EnvVariable));
-        let Some(name) = named.or_else(|| profile::current().filter(|_| !is_given)) else { return Ok(()) };
-        let servers = profile::read(&name)?.remove(profile::SERVERS);
-        if source != Some(ValueSource::CommandLine) {
-            self.bootstrap =
-                servers.ok_or_else(|| format!("the profile {name} has no {}", profile::SERVERS))?;
+        let file = file.or_else(|| {
+            env::var_os("OTTLA_COMMAND_CONFIG")
+                .filter(|path| !path.is_empty() && named.is_none())
+                .map(PathBuf::from)
+        });
+        if let Some(file) = file {
+            self.properties = private_file::read_properties(&file)?;
+        } else if let Some(name) = named.or_else(|| profile::current().filter(|_| !is_given)) {
+            self.properties = profile::read(&name)?;
+            if source != Some(ValueSource::CommandLine) && !self.properties.contains_key(profile::SERVERS) {
+                return Err(format!("the profile {name} has no {}", profile::SERVERS).into());
+            }
+        }
+        if let Some(servers) =
+            self.properties.get(profile::SERVERS).filter(|_| source != Some(ValueSource::CommandLine))
+        {
+            self.bootstrap = servers.clone();
         }
         Ok(())
     }
@@ -61,8 +80,10 @@ impl Connect {
             (None, Ok(given)) => (ValueSource::EnvVariable, given),
             (None, Err(_)) => (ValueSource::DefaultValue, LOCAL.into()),
         };
-        let mut connect = Connect { bootstrap };
-        connect.resolve(Some(source), after(&["--profile"])).map(|()| connect)
+        let mut connect = Connect { bootstrap, properties: BTreeMap::new() };
+        connect
+            .resolve(Some(source), after(&["--profile"]), after(&["--command-config"]).map(PathBuf::from))
+            .map(|()| connect)
     }
 
     /// A client that has not tried to reach a broker yet.
@@ -75,11 +96,14 @@ impl Connect {
         if let Some(host) = ["http://", "https://"].iter().find_map(|web| self.bootstrap.strip_prefix(web)) {
             return Err(format!("-b {}: Kafka's protocol is not HTTP: use {host}", self.bootstrap).into());
         }
-        let config = ClientConfig::new(&self.bootstrap);
+        let config = ClientConfig {
+            bootstrap: ClientConfig::new(&self.bootstrap).bootstrap,
+            ..ClientConfig::from_properties(&self.properties.iter().collect())?
+        };
         if config.bootstrap.iter().all(|address| address.contains("://")) {
-            config.check().map_err(|e| format!("-b: {e}: use host:port of a PLAINTEXT listener"))?;
+            config.check().map_err(|e| format!("-b: {e} in a --command-config file"))?;
         }
-        Ok(Client::new(env.clone(), config))
+        Ok(Client::secured(env.clone(), config, Security::from_properties(&self.properties)?))
     }
 
     /// A client of the brokers. One that was started in the line before gets a moment.
@@ -120,6 +144,20 @@ impl Connect {
                 self.bootstrap
             )
             .into()),
+            Some(Err(
+                e @ (ClientError::Misuse(_)
+                | ClientError::Broker(
+                    ErrorCode::SaslAuthenticationFailed | ErrorCode::UnsupportedSaslMechanism,
+                    _,
+                )),
+            )) => {
+                let advice = if self.properties.is_empty() {
+                    ". Give such settings with --command-config FILE or --profile NAME"
+                } else {
+                    ""
+                };
+                Err(format!("{e}{advice}").into())
+            }
             // The command itself tells what else is wrong.
             Some(_) => Ok(client),
             None => Err(format!(
@@ -141,7 +179,7 @@ pub(super) fn name_unreachable(client: &Client<TokioEnv>) {
         let Ok(cluster) = client.describe_cluster().await else { return };
         for broker in cluster.brokers.iter().filter(|broker| !broker.is_fenced) {
             let (node, address) = (broker.broker_id, format!("{}:{}", broker.host, broker.port));
-            if let Err(e) = Connection::open(client.env(), &address, &ClientConfig::new(&address)).await {
+            if let Err(e) = client.connection_to(&address).await {
                 // The reader of standard error may be gone.
                 let _ = writeln!(
                     io::stderr(),
@@ -160,5 +198,5 @@ pub(super) fn client_at(client: &Client<TokioEnv>, address: &str) -> Client<Toki
         request_timeout: NODE_WITHIN,
         ..client.config().clone()
     };
-    Client::new(client.env().clone(), config)
+    client.reconfigured(config)
 }

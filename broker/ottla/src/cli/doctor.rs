@@ -125,7 +125,11 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
     let config = arguments.broker.read().map_err(|mistakes| mistakes.join("\n"))?.config;
     let mut findings = vec![open_files()];
     findings.extend(clock());
-    let refusal = real::check_directory(env, &config).err();
+    // An open listener may be intended, so these do not fail the command.
+    let (exposures, refusal) = match real::security_warnings(env, &config) {
+        Ok(exposures) => (exposures, real::check_directory(env, &config).err()),
+        Err(refusal) => (Vec::new(), Some(refusal)),
+    };
     // A directory that a start refuses may be another program's: write no test file there.
     let dirs = if refusal.is_none() { config.log_dirs() } else { Vec::new() };
     findings.extend(
@@ -144,7 +148,8 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
     match output {
         Output::Json => {
             let one = |finding: &Finding| json!({ "found": finding.what, "mend": finding.mend });
-            writeln!(stdout(), "{}", json!(findings.iter().map(one).collect::<Vec<_>>()))?;
+            let warned = exposures.iter().map(|what| json!({ "found": what, "mend": null, "warning": true }));
+            writeln!(stdout(), "{}", json!(findings.iter().map(one).chain(warned).collect::<Vec<_>>()))?;
         }
         Output::Text => {
             for Finding { what, mend } in &findings {
@@ -153,6 +158,7 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
                     Some(mend) => writeln!(stdout(), "FAILED {what}: {mend}")?,
                 }
             }
+            exposures.iter().try_for_each(|what| writeln!(stdout(), "WARN   {what}"))?;
         }
     }
     if bad == 0 { Ok(()) } else { Err(format!("{bad} of {} checks failed", findings.len()).into()) }

@@ -12,17 +12,18 @@ use std::{
     time::Duration,
 };
 
+use ottla_broker::AUDIT_TARGET;
 use tracing::{Level, Subscriber};
 use tracing_subscriber::{
     Layer, Registry,
-    filter::Targets,
+    filter::{Targets, dynamic_filter_fn},
     fmt::{self, MakeWriter},
     layer::SubscriberExt,
     reload,
     util::SubscriberInitExt,
 };
 
-use super::Output;
+use super::{Output, audit_file::AuditFile};
 
 /// Most bytes that wait for the reader.
 const QUEUE_MAX_BYTES: usize = 1024 * 1024;
@@ -84,7 +85,10 @@ struct Shared {
 
 /// Takes lines for the thread that writes them.
 #[derive(Clone, Default)]
-pub(super) struct Log(Arc<Shared>);
+pub(super) struct Log {
+    shared: Arc<Shared>,
+    pub(super) audit: Arc<AuditFile>,
+}
 
 /// Takes directives that tell what is logged, such as `warn,ottla=info`.
 type Change = Box<dyn Fn(&str) + Send + Sync>;
@@ -102,11 +106,18 @@ fn filter(directives: &str) -> Option<Targets> {
 }
 
 /// A subscriber that formats events for `writer`, and what changes its filter.
-fn subscriber<W>(format: Output, filtered: Targets, writer: W) -> (Box<dyn Subscriber + Send + Sync>, Change)
+fn subscriber<W>(
+    format: Output,
+    filtered: Targets,
+    writer: W,
+    audit: &Arc<AuditFile>,
+) -> (Box<dyn Subscriber + Send + Sync>, Change)
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
-    let (filtered, handle) = reload::Layer::new(filtered);
+    // No log level turns auditing off.
+    let audited = |targets: Targets| targets.with_target(AUDIT_TARGET, Level::INFO);
+    let (filtered, handle) = reload::Layer::new(audited(filtered));
     // The subscriber would report a failed write with `eprintln!`, which panics where the reader is gone.
     let lines = fmt::layer().log_internal_errors(false).with_writer(writer);
     let lines = match format {
@@ -116,10 +127,22 @@ where
     let change = move |wanted: &str| {
         if let Some(wanted) = filter(wanted) {
             // The subscriber lives as long as the process.
-            let _ = handle.reload(wanted);
+            let _ = handle.reload(audited(wanted));
         }
     };
-    (Box::new(Registry::default().with(filtered).with(lines)), Box::new(change))
+    let is_in_file = |wanted: bool| {
+        let audit = audit.clone();
+        dynamic_filter_fn(move |event, _| (event.target() == AUDIT_TARGET && audit.is_started()) == wanted)
+    };
+    let events = fmt::layer()
+        .log_internal_errors(false)
+        .json()
+        .flatten_event(true)
+        .with_level(false)
+        .with_target(false)
+        .with_writer(audit.clone());
+    let layers = lines.with_filter(is_in_file(false)).and_then(events.with_filter(is_in_file(true)));
+    (Box::new(Registry::default().with(filtered).with(layers)), Box::new(change))
 }
 
 /// Writes a line. A broker whose reader is gone serves all the same.
@@ -144,25 +167,27 @@ impl Log {
         if filter(&first).is_some_and(|filter| filter.default_level().is_none()) {
             first.insert_str(0, "warn,");
         }
-        let (subscriber, change) = subscriber(format, filter(&first).expect("it was read"), log.clone());
+        let (subscriber, change) =
+            subscriber(format, filter(&first).expect("it was read"), log.clone(), &log.audit);
         subscriber.init();
         (log, Levels { first, change })
     }
 
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.0.queue.lock().expect(NO_PANIC)
+        self.shared.queue.lock().expect(NO_PANIC)
     }
 
     /// Says what is never dropped.
     pub(super) fn say(&self, to: To, line: String) {
         self.queue().push(to, line.into_bytes());
-        self.0.changed.notify_all();
+        self.shared.changed.notify_all();
     }
 
     /// Waits until everything is written, for as long as the end of a process may take.
     pub(super) fn finish(&self) {
+        self.audit.finish();
         let is_busy = |queue: &mut Queue| queue.is_writing || !queue.entries.is_empty() || 0 < queue.dropped;
-        drop(self.0.changed.wait_timeout_while(self.queue(), END_MAX, is_busy));
+        drop(self.shared.changed.wait_timeout_while(self.queue(), END_MAX, is_busy));
     }
 
     fn run(&self, format: Output) {
@@ -171,7 +196,7 @@ impl Log {
                 Entry::Line(to, line) => write(to, &line),
                 Entry::Dropped(count) => {
                     let warnings = Targets::new().with_default(Level::WARN);
-                    let (direct, _) = subscriber(format, warnings, io::stderr);
+                    let (direct, _) = subscriber(format, warnings, io::stderr, &self.audit);
                     tracing::subscriber::with_default(direct, || {
                         tracing::warn!(
                             "{count} lines were dropped here: the process reading this log stalled"
@@ -188,8 +213,8 @@ impl Log {
             if let Some(entry) = queue.pop() {
                 return entry;
             }
-            self.0.changed.notify_all();
-            queue = self.0.changed.wait(queue).expect(NO_PANIC);
+            self.shared.changed.notify_all();
+            queue = self.shared.changed.wait(queue).expect(NO_PANIC);
         }
     }
 }
@@ -212,7 +237,7 @@ impl Write for &Log {
             queue.push(To::Error, line.to_vec());
         }
         drop(queue);
-        self.0.changed.notify_all();
+        self.shared.changed.notify_all();
         Ok(line.len())
     }
 

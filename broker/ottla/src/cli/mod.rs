@@ -1,5 +1,7 @@
 //! The command line: one file a command.
 
+mod acl;
+mod audit_file;
 mod bench;
 mod cluster;
 mod complete;
@@ -14,19 +16,24 @@ mod group;
 mod log;
 mod offsets_file;
 mod owner;
+mod private_file;
 mod produce;
 mod profile;
 mod quorum;
+mod quota;
 mod reassign;
 mod restore;
+mod secure;
 mod serve;
 mod sizes;
 mod status;
 mod supervisor;
+mod table;
 mod terminal;
 mod topic;
 mod traces;
 mod txn;
+mod user;
 
 use std::{
     env,
@@ -68,6 +75,9 @@ struct Arguments {
     /// The profile of the cluster to connect to; see `ottla profile`.
     #[arg(long, global = true, value_name = "NAME", add = complete::profiles())]
     profile: Option<String>,
+    /// A Kafka client properties file with TLS and SASL settings [env: OTTLA_COMMAND_CONFIG].
+    #[arg(long, global = true, value_name = "FILE", alias = "client-config", conflicts_with = "profile")]
+    command_config: Option<std::path::PathBuf>,
 }
 
 #[derive(Subcommand)]
@@ -102,7 +112,15 @@ enum Command {
     Health(status::health::HealthArguments),
     /// Checks whether this machine suits a broker, and says what to change.
     Doctor(doctor::DoctorArguments),
-    /// Saves the addresses of clusters under names.
+    /// Creates the certificates, configuration and first user of a secured cluster.
+    Secure(secure::SecureArguments),
+    /// Creates, lists and deletes SCRAM users.
+    User(user::UserArguments),
+    /// Adds, lists, deletes and explains ACLs.
+    Acl(acl::AclArguments),
+    /// Sets, lists and removes client quotas.
+    Quota(quota::QuotaArguments),
+    /// Saves the addresses and credentials of clusters under names.
     Profile(profile::ProfileArguments),
 }
 
@@ -121,7 +139,11 @@ impl Command {
             Command::Elect(arguments) => Some(&mut arguments.connect),
             Command::Bench(arguments) => Some(&mut arguments.connect),
             Command::Health(arguments) => Some(&mut arguments.connect),
+            Command::User(arguments) => Some(&mut arguments.connect),
+            Command::Acl(arguments) => Some(&mut arguments.connect),
+            Command::Quota(arguments) => Some(&mut arguments.connect),
             Command::Serve(_)
+            | Command::Secure(_)
             | Command::Restore(_)
             | Command::Generate(_)
             | Command::Doctor(_)
@@ -205,22 +227,27 @@ pub(crate) fn main() -> ExitCode {
     let read = Arguments::command()
         .try_get_matches()
         .and_then(|matches| Ok((Arguments::from_arg_matches(&matches)?, matches)));
-    let (Arguments { command, output, log_format, bootstrap, profile }, matches) = match read {
+    let (Arguments { command, output, log_format, bootstrap, profile, command_config }, matches) = match read
+    {
         Ok(read) => read,
         Err(error) => return misused(error),
     };
     let mut command = command.unwrap_or_else(|| Command::Serve(serve::ServeArguments::default()));
+    let ignores_file = command_config.is_some() && !matches!(command, Command::Profile(_));
     let resolved = match (command.connect(), bootstrap) {
         (Some(connect), bootstrap) => {
             let levels = std::iter::successors(Some(&matches), |level| Some(level.subcommand()?.1));
             let given = levels.filter(|level| level.try_contains_id("bootstrap").unwrap_or(false));
             let source: Option<ValueSource> = given.filter_map(|level| level.value_source("bootstrap")).max();
             connect.bootstrap = bootstrap.unwrap_or(connect.bootstrap.clone());
-            connect.resolve(source, profile)
+            connect.resolve(source, profile, command_config.clone())
         }
         (None, Some(_)) => Err("--bootstrap: this command does not connect to brokers".into()),
         (None, None) if profile.is_some() => {
             Err("--profile: this command does not connect to brokers".into())
+        }
+        (None, None) if ignores_file => {
+            Err("--command-config: this command does not connect to brokers".into())
         }
         (None, None) => Ok(()),
     };
@@ -252,7 +279,11 @@ pub(crate) fn main() -> ExitCode {
         Command::Restore(arguments) => {
             TokioEnv::run(1, async |env| restore::main(env, arguments, output).await)
         }
-        Command::Profile(arguments) => profile::main(arguments, output),
+        Command::User(arguments) => TokioEnv::run(1, async |env| user::main(env, arguments, output).await),
+        Command::Acl(arguments) => TokioEnv::run(1, async |env| acl::main(env, arguments, output).await),
+        Command::Quota(arguments) => TokioEnv::run(1, async |env| quota::main(env, arguments, output).await),
+        Command::Secure(arguments) => TokioEnv::run(1, async |env| secure::main(&env, &arguments, output)),
+        Command::Profile(arguments) => profile::main(arguments, command_config, output),
         Command::Generate(arguments) => {
             generate::text(&arguments).and_then(|text| Ok(io::stdout().write_all(&text)?))
         }

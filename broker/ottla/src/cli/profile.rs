@@ -4,17 +4,16 @@ use std::{
     collections::BTreeMap,
     env,
     fs::{self, DirBuilder},
-    io::{self, Write, stdout},
+    io::{Write, stdout},
     os::unix::fs::DirBuilderExt,
     path::PathBuf,
 };
 
 use clap::{Args, Subcommand};
-use ottla_client::ClientConfig;
-use ottla_core::config::{decode_text, parse_properties, print_property};
+use ottla_client::{ClientConfig, Security};
 use serde_json::{Value, json};
 
-use super::{Failure, Output, complete, topic::done};
+use super::{Failure, Output, complete, private_file, topic::done};
 
 pub(super) const SERVERS: &str = "bootstrap.servers";
 /// The file that has the name of the default profile.
@@ -28,14 +27,14 @@ pub(super) struct ProfileArguments {
 
 #[derive(Subcommand)]
 enum ProfileCommand {
-    /// Creates a profile, or changes it.
+    /// Creates a profile, or changes it. With --command-config, it takes the settings of that file.
     #[command(visible_alias = "create")]
     Set {
         /// The profile's name.
         name: String,
         /// Bootstrap broker addresses, comma-separated.
         #[arg(long, short)]
-        bootstrap: String,
+        bootstrap: Option<String>,
     },
     /// Makes a profile the default of all commands.
     Use {
@@ -83,47 +82,69 @@ pub(super) fn current() -> Option<String> {
         .filter(|name| !name.is_empty())
 }
 
+pub(super) fn exists(name: &str) -> Result<bool, Failure> {
+    Ok(path(name)?.exists())
+}
+
 pub(super) fn read(name: &str) -> Result<BTreeMap<String, String>, Failure> {
-    let path = path(name)?;
-    let bytes = fs::read(&path).map_err(|e| match e.kind() {
-        io::ErrorKind::NotFound => format!("there is no profile {name}: see `ottla profile list`"),
-        _ => format!("{}: {e}", path.display()),
-    })?;
-    let found = parse_properties(&decode_text(&bytes))
-        .map_err(|line| format!("{}: line {line} is malformed", path.display()))?;
-    Ok(found.into_iter().collect())
+    if !exists(name)? {
+        return Err(format!("there is no profile {name}: see `ottla profile list`").into());
+    }
+    Ok(private_file::read_properties(&path(name)?)?)
 }
 
 fn write(path: PathBuf, text: &str) -> Result<(), Failure> {
-    let written = DirBuilder::new()
+    DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(directory()?)
-        .and_then(|()| fs::write(&path, text));
-    Ok(written.map_err(|e| format!("{}: {e}", path.display()))?)
+        .map_err(|e| format!("{}: {e}", path.display()))?;
+    Ok(private_file::write(&path, text)?)
 }
 
-pub(super) fn main(arguments: ProfileArguments, output: Output) -> Result<(), Failure> {
+pub(super) fn save(name: &str, properties: &BTreeMap<String, String>) -> Result<(), Failure> {
+    write(path(name)?, &private_file::properties_text(properties))
+}
+
+/// An empty name selects none.
+pub(super) fn make_current(name: &str) -> Result<(), Failure> {
+    write(directory()?.join(CURRENT), name)
+}
+
+pub(super) fn main(
+    arguments: ProfileArguments,
+    file: Option<PathBuf>,
+    output: Output,
+) -> Result<(), Failure> {
     match arguments.command {
         ProfileCommand::Set { name, bootstrap } => {
-            ClientConfig::new(&bootstrap).check()?;
-            let mut properties = if path(&name)?.exists() { read(&name)? } else { BTreeMap::new() };
-            properties.insert(SERVERS.into(), bootstrap);
-            write(
-                path(&name)?,
-                &properties.iter().map(|(key, value)| print_property(key, value)).collect::<String>(),
-            )?;
+            let mut properties = if exists(&name)? { read(&name)? } else { BTreeMap::new() };
+            if let Some(file) = file {
+                properties.retain(|key, _| key == SERVERS);
+                properties.extend(private_file::read_properties(&file)?);
+                // A profile is used from any directory.
+                for (_, path) in
+                    properties.iter_mut().filter(|(key, path)| key.ends_with(".location") && !path.is_empty())
+                {
+                    *path = std::path::absolute(path.trim())?.display().to_string();
+                }
+                Security::from_properties(&properties)?;
+            }
+            properties.extend(bootstrap.map(|servers| (SERVERS.into(), servers)));
+            ClientConfig::new(properties.get(SERVERS).ok_or("give the brokers' addresses with --bootstrap")?)
+                .check()?;
+            save(&name, &properties)?;
             done(output, "saved", &name)?;
         }
         ProfileCommand::Use { name } => {
             name.as_deref().map(read).transpose()?;
-            write(directory()?.join(CURRENT), name.as_deref().unwrap_or_default())?;
+            make_current(name.as_deref().unwrap_or_default())?;
             done(output, "using", name.as_deref().unwrap_or("no profile"))?;
         }
         ProfileCommand::Delete { name } => {
             read(&name)?;
             if current().as_ref() == Some(&name) {
-                write(directory()?.join(CURRENT), "")?;
+                make_current("")?;
             }
             fs::remove_file(path(&name)?)?;
             done(output, "deleted", &name)?;

@@ -81,7 +81,7 @@ async fn joins_again(client: &Client<Env>, node: i32) -> bool {
     };
     // Each tells of its own settings alone.
     let config = ClientConfig::new(&address(broker));
-    let own = Client::new(client.env().clone(), ClientConfig { request_timeout: STARTED_WITHIN, ..config });
+    let own = client.reconfigured(ClientConfig { request_timeout: STARTED_WITHIN, ..config });
     let resource = DescribeConfigsResource {
         resource_type: BROKER,
         resource_name: node.to_string().as_str().into(),

@@ -1,11 +1,11 @@
 //! `ottla serve`: settings from flags, environment and file; then a broker until it is told to stop.
 
-use std::io::Read as _;
 use std::{
     backtrace::{Backtrace, BacktraceStatus},
     cell::Cell,
     collections::BTreeMap,
     env, fs,
+    io::Read as _,
     net::ToSocketAddrs,
     panic::PanicHookInfo,
     path::PathBuf,
@@ -15,12 +15,12 @@ use std::{
 
 use clap::Args;
 use ottla_broker::{StartError, real};
-use ottla_core::config::{ConfigFile, FILE_MAX_BYTES};
 use ottla_core::{
-    config::{BrokerConfig, Read},
+    config::{BrokerConfig, ConfigFile, FILE_MAX_BYTES, Read, printable},
     env::{Env, net::is_loopback, until},
 };
-use ottla_net::env::TokioEnv;
+use ottla_net::env::{TokioEnv, read_config_file};
+use ottla_security::Protocol;
 use rustix::{
     process::{Resource, Signal, getppid, getrlimit, set_parent_process_death_signal},
     system::uname,
@@ -48,6 +48,10 @@ pub(super) struct SettingsArguments {
     /// A setting, as name=value. Overrides the environment and the file.
     #[arg(long = "set", alias = "override", value_name = "NAME=VALUE")]
     settings: Vec<String>,
+    /// A first user, as `kafka-storage.sh` takes it: 'SCRAM-SHA-512=[name=admin,password=...]'. Other users of the machine can see
+    /// arguments, so prefer the setting ottla.scram.initial.users.
+    #[arg(long, value_name = "CREDENTIAL")]
+    add_scram: Vec<String>,
 }
 
 #[derive(Args, Default)]
@@ -94,8 +98,15 @@ fn settings(arguments: &SettingsArguments, is_check: bool) -> Result<Read, Vec<S
         .map_err(|why| vec![format!("{prefix}{why}")])?;
     let environment =
         env::vars_os().map(|(n, v)| (n.to_string_lossy().into_owned(), v.to_string_lossy().into_owned()));
+    let mut flags = arguments.settings.clone();
+    flags.extend(
+        arguments
+            .add_scram
+            .first()
+            .map(|_| format!("ottla.scram.initial.users={}", arguments.add_scram.join(";"))),
+    );
     let Read { mut config, mut warnings, mut mistakes, origins } =
-        BrokerConfig::read(file, environment, &arguments.settings);
+        BrokerConfig::read_with(file, environment, &flags, &read_config_file);
     let faults = lines.faults().into_iter().map(|fault| format!("{prefix}{fault}"));
     if is_check {
         mistakes.extend(faults)
@@ -121,7 +132,9 @@ fn settings(arguments: &SettingsArguments, is_check: bool) -> Result<Read, Vec<S
     }
     // The next start should not bring the next mistakes.
     let others = real::check(&config).err().map(|e| e.to_string()).unwrap_or_default();
-    mistakes.extend(others.lines().map(str::to_owned));
+    let others: Vec<String> =
+        others.lines().map(str::to_owned).filter(|other| !mistakes.contains(other)).collect();
+    mistakes.extend(others);
     for mistake in &mut mistakes {
         let key = mistake.strip_prefix(&prefix).unwrap_or(mistake).split(':').next().unwrap_or_default();
         let is_from_file = mistake.starts_with(&prefix) || origins.get(key).map(String::as_str) == name;
@@ -192,7 +205,8 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
     let checked = real::check(&config);
     // The warnings follow the long list, so that a terminal still shows them.
     if arguments.check && checked.is_ok() {
-        let given: BTreeMap<&str, &str> = config.all_given().collect();
+        let given: BTreeMap<&str, &str> =
+            config.all_given().map(|(name, value)| (name, printable(name, value))).collect();
         log.say(To::Output, if is_json { format!("{}\n", json!(given)) } else { config.listed(&origins) });
     }
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -348,6 +362,9 @@ async fn serve(
     arguments: &ServeArguments,
 ) -> Result<ExitCode, StartError> {
     check_open_files()?;
+    if let Some(path) = config.given("ottla.audit.file").filter(|path| !path.is_empty()) {
+        log.audit.start(path).map_err(|e| StartError::Refused(format!("ottla.audit.file: {path}: {e}")))?;
+    }
     let dir = config.log_dirs().join(",");
     let node = config.number("node.id");
     let has_replicas = 1 < config.number("default.replication.factor");
@@ -414,7 +431,11 @@ async fn serve(
     let near = nearest(&advertised, &running.addresses);
     let formatted = running.formatted.map_or(String::new(), |what| format!(" (formatted now, for {what})"));
     let is_lone = has_replicas && !expects_others && running.is_alone();
-    let serves = if running.is_broker {
+    let serves = if running.is_broker
+        && let protocol @ (Protocol::Ssl | Protocol::SaslPlaintext | Protocol::SaslSsl) = running.protocol()
+    {
+        format!("ottla serves Kafka clients on {address} with {protocol}, data in {dir}{formatted}\n")
+    } else if running.is_broker {
         format!(
             "ottla serves Kafka clients on {address}, data in {dir}{formatted}\n\
              try: {}echo hello | ottla produce greetings -b {near} && ottla consume greetings -b {near}\n",

@@ -72,7 +72,7 @@ fn table<'a>(scope: Scope, keys: impl Iterator<Item = &'a Key>) -> String {
 fn configuration() {
     let mut page = String::from(
         "# Configuration\n\nOttla uses Kafka's configuration keys. This page lists those that have an effect. Kafka's other keys are \
-         accepted\nand named in a warning, except for security keys, with which Ottla does not start.\n\n\
+         accepted\nand named in a warning. A security setting that Ottla cannot enforce stops the start.\n\n\
          `ottla cluster config` and `ottla topic config NAME` show the values in force.\n\n## The ten that matter first\n\n",
     );
     page += &table(Scope::Broker, FIRST_KEYS.iter().map(|name| Scope::Broker.key(name).expect(name)));
@@ -109,8 +109,8 @@ fn describe(words: &[&str], page: &mut String) {
     let own = usage.lines().filter(|line| !line.trim().is_empty()).filter(|line| {
         if !line.starts_with("        ") {
             let flag = line.split_whitespace().find(|word| word.starts_with("--")).unwrap_or_default();
-            is_shared =
-                !words.is_empty() && ["--output", "--log-format", "--profile", "--help"].contains(&flag);
+            is_shared = !words.is_empty()
+                && ["--output", "--log-format", "--profile", "--command-config", "--help"].contains(&flag);
         }
         !is_shared
     });

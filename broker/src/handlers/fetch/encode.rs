@@ -31,7 +31,7 @@ pub(super) fn encode<E: Env>(
     reply.out.extend_from_slice(&[0; 4]);
     let mut w = Writer::new(&mut reply.out, false);
     encode_response_header(&mut w, ApiKey::Fetch, v, r.header.correlation_id);
-    w.i32(r.throttle_ms);
+    w.i32(reply.throttle_ms);
     if 7 <= v {
         w.i16(error.code());
         w.i32(session);

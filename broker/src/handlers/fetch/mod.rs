@@ -13,8 +13,10 @@ use std::{
 };
 
 use ottla_core::{
+    acl::Operation,
     env::{Env, ready, until},
     errors::ErrorCode,
+    quota::QuotaKind,
     types::{NodeId, Offset, PartitionIndex, Uuid},
 };
 use tokio::sync::Notify;
@@ -26,6 +28,7 @@ use self::{
     read::{Replica, read},
 };
 use super::{
+    caller::Caller,
     fetch_buffers::{Answer, FetchBuffers},
     request::{Close, Origin, Reply, Request},
 };
@@ -61,6 +64,7 @@ struct Round {
 
 /// The parts of a broker that the handlers of fetches use.
 pub(super) struct FetchApi<'a, E: Env> {
+    caller: Caller<'a>,
     env: &'a E,
     settings: &'a Published<Settings>,
     quorum: &'a Quorum<E>,
@@ -73,11 +77,11 @@ pub(super) struct FetchApi<'a, E: Env> {
 }
 
 impl<'a, E: Env> FetchApi<'a, E> {
-    pub(super) fn of(broker: &'a Broker<E>) -> Self {
+    pub(super) fn of(broker: &'a Broker<E>, caller: Caller<'a>) -> Self {
         let Broker {
             env, settings, quorum, channel, replicas, in_sync, throttle, sessions, stopping, ..
         } = broker;
-        FetchApi { env, settings, quorum, channel, replicas, in_sync, throttle, sessions, stopping }
+        FetchApi { caller, env, settings, quorum, channel, replicas, in_sync, throttle, sessions, stopping }
     }
 }
 
@@ -127,7 +131,11 @@ impl<E: Env> FetchApi<'_, E> {
             }
         };
         let is_legal = matches!(request.isolation_level, 0 | 1);
-        if !is_legal && partitions.iter().any(|p| self.partition_of(&p.key).is_some()) {
+        if !is_legal
+            && partitions
+                .iter()
+                .any(|p| self.authorize(&p.key).is_ok() && self.partition_of(&p.key).is_some())
+        {
             let id = request.session_id;
             // Versions that have a code for the whole need none for the parts.
             if uses_ids {
@@ -140,7 +148,12 @@ impl<E: Env> FetchApi<'_, E> {
             encode(buffers, r, code, id, &image, &origin.listener, reply);
             return Ok(());
         }
-        let replica = Replica::of(&buffers.request, r.version, origin, &self.quorum.image());
+        let mut replica = Replica::of(&buffers.request, r.version, origin, &self.quorum.image());
+        if let Some(replica) = &mut replica
+            && self.caller.require_node(replica.node).is_err()
+        {
+            (replica.is_denied, replica.is_trusted) = (true, false);
+        }
         self.wait_for_bytes(buffers, r.version, replica, began, origin, signal).await;
         self.answer(context, buffers, r, &origin.listener, replica, reply);
         Ok(())
@@ -158,6 +171,8 @@ impl<E: Env> FetchApi<'_, E> {
     ) {
         let wanted = buffers.request.min_bytes.max(0) as u64;
         let deadline = began + Duration::from_millis(buffers.request.max_wait_ms.max(0) as u64);
+        // A long wait must not return records that were written after the session has ended.
+        let deadline = deadline.min(origin.session_end);
         let is_follower = replica.is_some_and(|replica| replica.is_trusted);
         let mut round = self.look(buffers, version, replica).await;
         // Before it waits: when more has come, what it has told is behind that.
@@ -201,6 +216,14 @@ impl<E: Env> FetchApi<'_, E> {
         }
     }
 
+    fn authorize(&self, key: &FetchKey) -> Result<(), ErrorCode> {
+        self.caller.require_on_topic(
+            Operation::Read,
+            &key.topic,
+            (13 <= self.caller.version).then_some(key.topic_id),
+        )
+    }
+
     fn partition_of(&self, key: &FetchKey) -> Option<Arc<Partition<E>>> {
         if key.topic_id == Uuid::ZERO {
             self.replicas.find(&key.topic, key.index)
@@ -217,6 +240,10 @@ impl<E: Env> FetchApi<'_, E> {
         let rack = Some(&*request.rack_id).filter(|rack| replica.is_none() && !rack.is_empty());
         // A negative limit is an error where there is something to read, for the first partition.
         let mut limit = (settings.fetch_max_bytes as i64).min(request.max_bytes.into());
+        if let Some(meter) = self.caller.origin.meters.of(QuotaKind::Fetch) {
+            // One response must not put the client into debt for minutes.
+            limit = limit.min(meter.lock().burst() as i64);
+        }
         let mut round = Round { bytes: 0, is_urgent: false, present: 0 };
         let is_stable = request.isolation_level == 1;
         let is_deposed = replica.is_none() && self.channel.reach.is_deposed();
@@ -227,8 +254,14 @@ impl<E: Env> FetchApi<'_, E> {
             if (at + 1).is_multiple_of(LOOKS_AT_ONCE) {
                 self.env.yield_now().await;
             }
-            let partition = self.partition_of(&p.key);
+            let allowed = match replica {
+                Some(Replica { is_denied: true, .. }) => Err(ErrorCode::TopicAuthorizationFailed),
+                Some(_) => Ok(()),
+                None => self.authorize(&p.key),
+            };
+            let partition = allowed.ok().and_then(|()| self.partition_of(&p.key));
             let answer = match &partition {
+                None if let Err(code) = allowed => Answer::error(code),
                 None if version < 13 => Answer::error(self.replicas.absence(&p.key.topic, p.key.index)),
                 None => Answer::error(self.replicas.absence_by_id(p.key.topic_id, p.key.index)),
                 Some(partition) => {
@@ -368,6 +401,12 @@ impl<E: Env> FetchApi<'_, E> {
                 }
                 session
             }
+        };
+        let bytes: u64 = buffers.answers.iter().map(Answer::len).sum();
+        reply.throttle_ms = if follower.is_some() {
+            0
+        } else {
+            self.caller.origin.meters.throttle_ms(QuotaKind::Fetch, bytes as f64, || self.env.now())
         };
         encode(buffers, r, ErrorCode::None, session, &self.quorum.image(), listener, reply);
     }

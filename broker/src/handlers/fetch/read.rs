@@ -28,6 +28,8 @@ pub(super) struct Replica {
     /// The fetch names a broker epoch. It came on the listener of brokers, or the epoch is the node's own: while
     /// `inter.broker.listener.name` is changed node by node, some use another listener.
     pub(super) is_trusted: bool,
+    /// The principal may not act as this node.
+    pub(super) is_denied: bool,
     /// The broker epoch in which the node is registered, as far as this one knows.
     known_epoch: Option<BrokerEpoch>,
 }
@@ -47,7 +49,7 @@ impl Replica {
         let known_epoch = image.broker(NodeId(node)).map(|broker| broker.epoch);
         let is_trusted = broker_epoch != BrokerEpoch::NONE
             && (origin.listener_type == ListenerType::Brokers || known_epoch == Some(broker_epoch));
-        (0 <= node).then_some(Replica { node, broker_epoch, is_trusted, known_epoch })
+        (0 <= node).then_some(Replica { node, broker_epoch, is_trusted, is_denied: false, known_epoch })
     }
 }
 

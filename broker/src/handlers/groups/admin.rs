@@ -24,10 +24,7 @@ use ottla_net::{
 };
 
 use super::{GroupApis, unanswered};
-use crate::handlers::{
-    apis::{Resource, operations},
-    message,
-};
+use crate::handlers::message;
 
 /// The first version that has an error for a group that is not there.
 const NOT_FOUND_SINCE: i16 = 6;
@@ -98,9 +95,7 @@ impl<E: Env> GroupApis<'_, E> {
                 }
                 other => group.error_code = unanswered(ApiKey::DescribeGroups, other).code(),
             }
-            if request.include_authorized_operations && group.error_code == 0 {
-                group.authorized_operations = operations(Resource::Group);
-            }
+
             let of = |m: &DescribedGroupMember| m.member_metadata.len() + m.member_assignment.len();
             bytes += group.members.iter().map(of).sum::<usize>();
             response.groups.push(group);

@@ -34,10 +34,7 @@ use ottla_net::{
 };
 
 use super::{Client, GroupApis, kept, unanswered};
-use crate::handlers::{
-    apis::{Resource, operations},
-    message,
-};
+use crate::handlers::message;
 
 /// The first version whose clients draw their members' ids (KIP-1082).
 const OWN_MEMBER_IDS: i16 = 1;
@@ -114,7 +111,8 @@ impl<E: Env> GroupApis<'_, E> {
         });
         let group = request.group_id.to_string();
         // The topics as they are once it is this request's turn: no request is older than the one before it.
-        let make = || {
+        let make = |coordinator: &mut ottla_core::group::GroupCoordinator| {
+            coordinator.set_requester(client.requester);
             beat.image = self.quorum.image();
             Request::Consumer(group, beat)
         };
@@ -201,9 +199,7 @@ impl<E: Env> GroupApis<'_, E> {
                 },
             };
             group.group_id = name.clone();
-            if request.include_authorized_operations && group.error_code == 0 {
-                group.authorized_operations = operations(Resource::Group);
-            }
+
             response.groups.push(group);
         }
         response

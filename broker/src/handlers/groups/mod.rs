@@ -7,7 +7,6 @@ mod offsets;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_core::types::NodeId;
 use ottla_core::{
     controller::Image,
     env::Env,
@@ -17,7 +16,7 @@ use ottla_core::{
         partition_of,
     },
     limits::MEMBER_ID_NAME_MAX_BYTES,
-    types::Uuid,
+    types::{NodeId, Uuid},
 };
 use ottla_net::{
     header::RequestHeader,
@@ -55,6 +54,7 @@ const SHARE: i8 = 2;
 pub(super) struct Client<'a> {
     pub(super) header: &'a RequestHeader,
     pub(super) host: &'a str,
+    pub(super) requester: &'a ottla_core::acl::Requester,
 }
 
 /// A string of a request that is kept: it does not hold on to the frame that it came in.
@@ -100,7 +100,7 @@ impl<E: Env> GroupApis<'_, E> {
         group: &str,
         make: impl FnOnce(Arc<Image>) -> Request,
     ) -> Result<Answer, Unanswered> {
-        self.groups.coordinator(group)?.ask_with(|| make(self.quorum.image())).await
+        self.groups.coordinator(group)?.ask_with(|_| make(self.quorum.image())).await
     }
 
     pub(super) async fn find_coordinator(

@@ -5,9 +5,11 @@ mod topic_partitions;
 use std::{collections::BTreeSet, time::Duration};
 
 use ottla_core::{
+    acl::{CLUSTER, Operation, ResourceType},
     controller::{BrokerImage, FEATURES, Image, NewTopic, PartitionImage, TopicDefaults, TopicImage},
     env::Env,
     errors::ErrorCode,
+    quota::QuotaKind,
     types::{NodeId, PartitionIndex, TopicName, Uuid, is_internal},
 };
 use ottla_net::{
@@ -32,7 +34,8 @@ use ottla_net::{
 };
 
 use super::{
-    apis::{APIS, Api, Resource, operations},
+    apis::{APIS, Api},
+    caller::Caller,
     codes::known_to,
     message, text,
 };
@@ -103,6 +106,7 @@ pub(super) fn host(broker: &BrokerImage, listener: &str) -> (Str, i32) {
 
 /// The parts of a broker that the handlers of metadata use.
 pub(super) struct MetadataApis<'a, E: Env> {
+    caller: &'a Caller<'a>,
     env: &'a E,
     node: NodeId,
     settings: &'a Published<Settings>,
@@ -113,13 +117,29 @@ pub(super) struct MetadataApis<'a, E: Env> {
 }
 
 impl<'a, E: Env> MetadataApis<'a, E> {
-    pub(super) fn of(broker: &'a Broker<E>) -> Self {
+    pub(super) fn of(broker: &'a Broker<E>, caller: &'a Caller<'a>) -> Self {
         let Broker { env, node, settings, metrics, quorum, channel, replicas, .. } = broker;
-        MetadataApis { env, node: *node, settings, metrics, quorum, channel, replicas }
+        MetadataApis { caller, env, node: *node, settings, metrics, quorum, channel, replicas }
     }
 }
 
 impl<E: Env> MetadataApis<'_, E> {
+    /// Whether the caller may see a topic, and may create it if it is missing and the request `creates`.
+    fn authorize(&self, image: &Image, id: Uuid, name: Option<&Str>, creates: bool) -> Result<(), ErrorCode> {
+        let caller = self.caller;
+        match name {
+            _ if caller.is_node() => Ok(()),
+            None => caller.require_on_topic(Operation::Describe, "", Some(id)),
+            Some(name) => {
+                caller.require(Operation::Describe, ResourceType::Topic, name)?;
+                if creates && image.topic(name).is_none() && !caller.may_on_cluster(Operation::Create) {
+                    caller.require(Operation::Create, ResourceType::Topic, name)?;
+                }
+                Ok(())
+            }
+        }
+    }
+
     pub(super) fn api_versions(
         &self,
         request: &ApiVersionsRequest,
@@ -162,9 +182,6 @@ impl<E: Env> MetadataApis<'_, E> {
             (response.error_code, response.error_message) = (code.code(), message(why));
             return response;
         }
-        if request.include_cluster_authorized_operations {
-            response.cluster_authorized_operations = operations(Resource::Cluster);
-        }
         response.cluster_id = Str::from(self.quorum.served_cluster_id().to_string());
         let image = self.quorum.image();
         response.controller_id = self.controller_told(&image);
@@ -203,8 +220,13 @@ impl<E: Env> MetadataApis<'_, E> {
         let find = |asked: &MetadataRequestTopic| {
             image.topic_by_id(asked.topic_id).or_else(|| image.topic(asked.name.as_deref()?))
         };
-        let mut partitions =
-            request.topics.iter().flatten().filter_map(find).flat_map(|topic| topic.partitions.iter());
+        let mut partitions = request
+            .topics
+            .iter()
+            .flatten()
+            .filter_map(find)
+            .filter(|topic| self.caller.sees(topic.name.as_str()))
+            .flat_map(|topic| topic.partitions.iter());
         partitions.any(|p| 1 < p.in_sync.len() && p.leader.is_some_and(|leader| lost.contains(&leader)))
     }
 
@@ -263,6 +285,7 @@ impl<E: Env> MetadataApis<'_, E> {
             };
         }
         let mut missing: BTreeSet<Str> = BTreeSet::new();
+        let creates = request.allow_auto_topic_creation && self.settings.latest().creates_topics_by_use;
         {
             let image = self.quorum.image();
             let mut hidden = self.channel.reach.lost_leaders(self.env.now());
@@ -279,7 +302,13 @@ impl<E: Env> MetadataApis<'_, E> {
             }
             let view = View { image: &image, hidden: &hidden, listener, version };
             match asked {
-                None => response.topics = image.topics().map(|t| view.topic(t)).collect(),
+                None => {
+                    response.topics = image
+                        .topics()
+                        .filter(|t| self.caller.sees(t.name.as_str()))
+                        .map(|t| view.topic(t))
+                        .collect()
+                }
                 Some(asked) => {
                     let mut seen = BTreeSet::new();
                     // Where one is named by its id, names count for nothing.
@@ -287,7 +316,15 @@ impl<E: Env> MetadataApis<'_, E> {
                         let name = one.name.as_ref().filter(|_| !by_id);
                         let first = seen.insert((one.topic_id, name));
                         if first {
-                            let found = view.find(one.topic_id, name);
+                            let found = match self.authorize(&image, one.topic_id, name, creates) {
+                                Ok(()) => view.find(one.topic_id, name),
+                                Err(code) => MetadataResponseTopic {
+                                    error_code: code.code(),
+                                    name: name.cloned(),
+                                    topic_id: one.topic_id,
+                                    ..Default::default()
+                                },
+                            };
                             if found.error_code == ErrorCode::UnknownTopicOrPartition.code() {
                                 missing.extend(name.cloned());
                             }
@@ -297,19 +334,22 @@ impl<E: Env> MetadataApis<'_, E> {
                 }
             }
         }
-        if request.allow_auto_topic_creation
-            && self.settings.latest().creates_topics_by_use
-            && !missing.is_empty()
-        {
+        if creates && !missing.is_empty() {
             self.create_missing(missing).await;
         }
         if request.include_topic_authorized_operations {
-            let there = response.topics.iter_mut().filter(|t| t.name.is_some());
-            let allowed = operations(Resource::Topic);
-            there.for_each(|t| t.topic_authorized_operations = allowed);
+            for topic in response
+                .topics
+                .iter_mut()
+                .filter(|topic| topic.error_code != ErrorCode::TopicAuthorizationFailed.code())
+            {
+                if let Some(name) = &topic.name {
+                    topic.topic_authorized_operations = self.caller.operations(ResourceType::Topic, name);
+                }
+            }
         }
         if request.include_cluster_authorized_operations {
-            response.cluster_authorized_operations = operations(Resource::Cluster);
+            response.cluster_authorized_operations = self.caller.operations(ResourceType::Cluster, CLUSTER);
         }
         self.name_offline(&mut response.topics);
         // Kafka lists ids that it does not know first, and names that are not there last.
@@ -349,10 +389,18 @@ impl<E: Env> MetadataApis<'_, E> {
             replication_factor,
             ..NewTopic::default()
         };
+        let charge = |count: i32| {
+            self.caller.origin.meters.charge(QuotaKind::Mutation, count.into(), || self.env.now())
+        };
+        let is_within_quota = || charge(0).is_zero().then(|| charge(partitions.max(1))).is_some();
         let id = || Uuid::from_random(|| self.env.random_u64());
-        let names: Vec<Str> = names.into_iter().filter(|name| !is_internal(name)).collect();
+        let names: Vec<Str> =
+            names.into_iter().filter(|name| !is_internal(name) && is_within_quota()).collect();
         let new: Vec<(NewTopic, Uuid)> = names.iter().map(|name| (new(name), id())).collect();
         for (name, outcome) in names.iter().zip(self.channel.create_topics(new).await) {
+            if outcome.is_ok() {
+                self.caller.changed(ResourceType::Topic, name, "created automatically", 0);
+            }
             // Another client may have asked first, and without a controller this one asks again.
             if let Err(refusal) = outcome
                 && !matches!(refusal.code, ErrorCode::TopicAlreadyExists | ErrorCode::NotController)

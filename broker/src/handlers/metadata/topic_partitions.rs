@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::types::{PartitionIndex, Uuid};
 use ottla_core::{
+    acl::{Operation, ResourceType},
     controller::{PartitionImage, TopicImage},
     env::Env,
     errors::ErrorCode,
-    types::{TopicName, is_internal},
+    types::{PartitionIndex, TopicName, Uuid, is_internal},
 };
 use ottla_net::{
     messages::generated::describe_topic_partitions::{
@@ -21,10 +21,7 @@ use ottla_net::{
 };
 
 use super::{MetadataApis, View};
-use crate::handlers::{
-    apis::{Resource, operations},
-    text,
-};
+use crate::handlers::text;
 
 impl<E: Env> MetadataApis<'_, E> {
     pub(in crate::handlers) fn describe_topic_partitions(
@@ -51,8 +48,13 @@ impl<E: Env> MetadataApis<'_, E> {
         let largest = self.settings.latest().described_partitions_max;
         let mut room = i64::from(request.response_partition_limit).min(largest).max(1) as usize;
         let all = image.topics().map(|topic| topic.name.as_str()).filter(|name| begins_at <= *name);
-        let names: Vec<&str> =
-            if request.topics.is_empty() { all.collect() } else { named.into_iter().collect() };
+        let (names, denied): (Vec<&str>, Vec<&str>) = if request.topics.is_empty() {
+            (all.filter(|name| self.caller.sees(name)).collect(), Vec::new())
+        } else {
+            named
+                .into_iter()
+                .partition(|name| self.caller.require(Operation::Describe, ResourceType::Topic, name).is_ok())
+        };
         for name in names {
             let next =
                 |partition_index| Some(Cursor { topic_name: Str::from(name.to_owned()), partition_index });
@@ -60,6 +62,7 @@ impl<E: Env> MetadataApis<'_, E> {
                 response.next_cursor = next(0);
                 break;
             }
+            let topic_authorized_operations = self.caller.operations(ResourceType::Topic, name);
             let Some(topic) = image.topic(name) else {
                 let is_valid = TopicName::new(name).is_ok();
                 let code = if is_valid {
@@ -69,7 +72,7 @@ impl<E: Env> MetadataApis<'_, E> {
                 };
                 response.topics.push(Topic {
                     is_internal: is_internal(name),
-                    topic_authorized_operations: operations(Resource::Topic),
+                    topic_authorized_operations,
                     ..failed(code, &Str::from(name.to_owned()))
                 });
                 continue;
@@ -86,24 +89,27 @@ impl<E: Env> MetadataApis<'_, E> {
                 .collect();
             room -= partitions.len();
             let reached = first + partitions.len();
-            response.topics.push(described(topic, partitions));
+            response.topics.push(described(topic, partitions, topic_authorized_operations));
             if reached < topic.partitions.len() {
                 response.next_cursor = next(reached as i32);
                 break;
             }
         }
         response
+            .topics
+            .extend(denied.into_iter().map(|name| failed(ErrorCode::TopicAuthorizationFailed, &name.into())));
+        response
     }
 }
 
-fn described(topic: &TopicImage, partitions: Vec<Partition>) -> Topic {
+fn described(topic: &TopicImage, partitions: Vec<Partition>, topic_authorized_operations: i32) -> Topic {
     Topic {
         error_code: 0,
         name: text(topic.name.as_str()),
         topic_id: topic.id,
         is_internal: is_internal(topic.name.as_str()),
         partitions,
-        topic_authorized_operations: operations(Resource::Topic),
+        topic_authorized_operations,
     }
 }
 

@@ -18,6 +18,7 @@ use std::{
 
 use bytes::BytesMut;
 use ottla_core::{
+    acl::{Operation, ResourceType},
     env::Env,
     errors::ErrorCode,
     record::{
@@ -35,6 +36,7 @@ use self::{
     decoder::Decoder,
     gaps::{BatchSequence, Gaps},
 };
+use super::caller::Caller;
 use crate::{
     common::metrics::Requests,
     storage::{
@@ -174,6 +176,7 @@ struct Head {
 
 /// The broker state that is needed to handle produce requests.
 pub(crate) struct ProduceContext<'a, E: Env> {
+    pub(crate) caller: Caller<'a>,
     pub(crate) replicas: &'a ReplicaManager<E>,
     pub(crate) requests: &'a Requests,
     /// The client's listener. Responses give the addresses of leaders on this listener (KIP-951).
@@ -262,7 +265,7 @@ impl<E: Env> Produce<E> {
         let head = Head { acks, transactional, version, is_deposed: context.is_deposed };
         let read = read_topics(&mut decoder, &head, &mut pending);
         if read.is_ok() {
-            self.check(&head, &mut pending, context.replicas, wall);
+            self.check(&head, &mut pending, context, wall);
             self.pending.push_back(pending);
         }
         read
@@ -273,10 +276,11 @@ impl<E: Env> Produce<E> {
         &mut self,
         head: &Head,
         pending: &mut Pending<E>,
-        replicas: &ReplicaManager<E>,
+        context: &ProduceContext<'_, E>,
         wall: Timestamp,
     ) {
-        if let Some((code, why)) = refusal(head, pending) {
+        let ProduceContext { replicas, caller, .. } = context;
+        if let Some((code, why)) = refusal(head, pending, caller) {
             why.iter().for_each(|why| Refused::note(&mut self.refused, || why.to_string()));
             for part in &mut pending.parts {
                 part.state = State::Refused(code, why.clone().map(Box::new), -1);
@@ -289,7 +293,11 @@ impl<E: Env> Produce<E> {
             let topic = &pending.topics[part.topic];
             let State::Read(records) = &mut part.state else { continue };
             let (name, records) = (str::from_utf8(&topic.name).expect("it was checked"), records.take());
-            let partition = if head.version < 13 {
+            let allowed =
+                caller.require_on_topic(Operation::Write, name, (13 <= head.version).then_some(topic.id));
+            let partition = if allowed.is_err() {
+                None
+            } else if head.version < 13 {
                 replicas.find(name, part.index)
             } else {
                 replicas.find_by_id(topic.id, part.index)
@@ -299,6 +307,7 @@ impl<E: Env> Produce<E> {
             let after_gap =
                 part.batch_sequence.filter(|batch_sequence| self.gaps.follows_gap(*batch_sequence));
             part.state = match partition.as_ref() {
+                None if let Err(code) = allowed => refuse(code),
                 None if 13 <= head.version => refuse(replicas.absence_by_id(topic.id, part.index)),
                 None => refuse(replicas.absence(name, part.index)),
                 // For a known producer, the log's sequence check finds the gap. Every client retries on
@@ -611,13 +620,27 @@ fn read_topics<E: Env>(
 /// Kafka inspects the first batch of each partition to see whether the request is transactional. The whole
 /// request fails if such a batch is unreadable, if it is transactional but the request has no transactional
 /// id, or if transactional batches name different producers.
-fn refusal<E: Env>(head: &Head, pending: &Pending<E>) -> Option<(ErrorCode, Option<BatchError>)> {
+fn refusal<E: Env>(
+    head: &Head,
+    pending: &Pending<E>,
+    caller: &Caller<'_>,
+) -> Option<(ErrorCode, Option<BatchError>)> {
     let (mut has_transaction, mut first) = (false, None);
     for part in &pending.parts {
         let State::Read(Some(records)) = &part.state else { continue };
         match check::first_batch(records) {
             Ok(Some(view)) if view.is_transactional() => {
-                if head.transactional.is_none() {
+                // The batch's own flag decides, whatever the request says.
+                let is_allowed = |id: &BytesMut| {
+                    caller
+                        .require(
+                            Operation::Write,
+                            ResourceType::TransactionalId,
+                            &String::from_utf8_lossy(id),
+                        )
+                        .is_ok()
+                };
+                if !has_transaction && !head.transactional.as_ref().is_some_and(is_allowed) {
                     return Some((ErrorCode::TransactionalIdAuthorizationFailed, None));
                 }
                 has_transaction = true;

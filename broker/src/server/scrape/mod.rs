@@ -6,6 +6,7 @@
 
 mod family;
 mod groups;
+mod security;
 
 use std::time::Duration;
 
@@ -44,6 +45,7 @@ impl<E: Env> Broker<E> {
             .partitions_offline
             .set(all.iter().filter(|p| p.is_offline() || p.lacks_records()).count() as i64);
         let mut text = self.metrics.text();
+        security::write(self, &mut text);
         let usage = self.env.usage().unwrap_or_default();
         let (before, counts) = (last.clone().unwrap_or_default(), &self.quorum.counts);
         let stays = usage.held_max < before.held.0 && now.since(before.held.1) < HELD_FOR;

@@ -35,6 +35,7 @@ impl Delta {
             match record {
                 Record::TopicConfig(c) => drop(delta.touched.insert(uuid(&c.topic_id), None)),
                 // A registration begins new leader epochs; a topic takes what it does not say itself from the broker.
+                Record::Config(config) if ottla_core::controller::access::is_about_access(config) => {}
                 Record::RegisterBroker(_) | Record::Defaults(_) | Record::Config(_) => delta.touch_all(image),
                 _ => {}
             }

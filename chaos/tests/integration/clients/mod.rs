@@ -6,6 +6,7 @@ mod library;
 mod mishaps;
 mod nodes;
 mod operations;
+mod quotas;
 mod recreated;
 mod rotten;
 mod settings;

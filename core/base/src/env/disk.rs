@@ -56,6 +56,16 @@ pub trait Region: Clone + Send + Sync + 'static {
     /// # Errors
     /// The disk cannot read them.
     fn read(&self) -> io::Result<Bytes>;
+
+    /// Fills `buf`, which must not be longer than the range, from its start. Returns the rest of the range.
+    ///
+    /// # Errors
+    /// The disk cannot read the bytes.
+    fn read_front(&self, buf: &mut [u8]) -> io::Result<super::Chunk<Self>> {
+        let mut bytes = self.read()?;
+        buf.copy_from_slice(&bytes.split_to(buf.len()));
+        Ok(super::Chunk::Bytes(bytes))
+    }
 }
 
 /// An open file.

@@ -59,7 +59,7 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// Waits until `at`.
     fn sleep_until(&self, at: Mono) -> Self::Sleep;
 
-    /// Sixty-four random bits.
+    /// Sixty-four random bits. In production they must be unpredictable, because nonces and salts are made of them.
     fn random_u64(&self) -> u64;
 
     /// The boot of the machine's kernel: what was written since is in the page cache, or on the medium.
@@ -86,6 +86,15 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// # Errors
     /// The path or the machine's threads do not allow it.
     fn open_disk(&self, dir: &str) -> io::Result<Self::Disk>;
+
+    /// Reads a file that the configuration names, such as a key store.
+    ///
+    /// # Errors
+    /// The file cannot be read, or is too large for its purpose.
+    fn read_config_file(&self, path: &str) -> io::Result<Vec<u8>> {
+        let (dir, name) = path.rsplit_once('/').unwrap_or((".", path));
+        disk::read_file(&self.open_disk(dir)?, name)?.ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
 
     /// Keeps descriptors back for so many files: connections do not take them. Says whether the process may have that
     /// many.
@@ -162,3 +171,6 @@ pub fn ready<T>(future: &mut (impl Future<Output = T> + Unpin)) -> Option<T> {
         Poll::Pending => None,
     }
 }
+
+/// Reads a file that a configuration names, as [`Env::read_config_file`] does.
+pub type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Vec<u8>>;

@@ -8,6 +8,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("cluster.id", String, Some(""), Any, false)
         .effect(Node, "The id of the cluster that this node must belong to; the node refuses a log directory with another \
             id. If it is not set, a new cluster generates one."),
+    row("ottla.audit.file", String, Some(""), Any, false)
+        .effect(Authorization, "The file to which audit events are appended as JSON lines. Without it, a node that has an authorizer or \
+            a secured listener writes them to its log."),
     row("ottla.cores", Int, Some("0"), Between(0, 1024), false)
         .effect(Node, "The number of threads that serve connections. 0 starts one for each available CPU core."),
     row("ottla.format.directory", Boolean, Some("true"), Any, false)
@@ -19,8 +22,20 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.http.listener", String, Some("127.0.0.1:9644"), Any, false)
         .effect(Network, "The `host:port` of the HTTP server for metrics and health probes. An empty value turns the server \
             off."),
+    row("ottla.http.security.listener", String, Some(""), Any, false)
+        .effect(Authentication, "The name of a listener whose TLS configuration and users the HTTP server shares. Reading metrics then \
+            needs `Describe` on the cluster."),
+    row("ottla.node.principal", String, Some(""), Any, false)
+        .effect(Authorization, "The principal of each node, with `{id}` in place of its id, as in `User:CN=node-{id}`. These principals \
+            are super users, and only they can replicate, vote or register, each under its own id."),
+    row("ottla.scram.initial.users", Password, None, Any, false)
+        .effect(Authentication, "The SCRAM users that a controller creates if the cluster has never had any, as in \
+            `SCRAM-SHA-512=[name=admin,password=secret]`, separated by semicolons."),
     row("ottla.scrub.interval.ms", Long, Some("86400000"), AtLeast(0), false)
         .effect(Durability, "How often the broker reads all its logs in the background to find corruption. 0 turns scrubbing off."),
+    row("ottla.security.migration", String, Some("off"), OneOf(&["off", "prepare", "switch"]), false)
+        .effect(Encryption, "For securing a running cluster. Unless it is `off`, TLS listeners also accept plaintext connections, \
+            which may do everything. With `prepare`, this node still connects to other nodes in plaintext."),
     row("ottla.validate.compressed", Boolean, Some("false"), Any, false)
         .effect(Records, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. With \
             `false`, most are checked only by header, checksum and counts, which saves CPU."),
@@ -38,9 +53,15 @@ pub(in crate::config) const THROTTLES: &[Key] = &[
     row("replica.alter.log.dirs.io.max.bytes.per.second", Long, None, AtLeast(0), true),
 ];
 
-/// Keys that Kafka reads and does not document.
+/// Keys that Kafka or its authorizer reads, and that are not in its table of broker settings.
 #[rustfmt::skip]
 pub(in crate::config) const INTERNAL: &[Key] = &[
+    row("allow.everyone.if.no.acl.found", String, None, Any, false)
+        .effect(Authorization, "With `true`, a resource that no ACL covers is open to every client. Otherwise only super users may use \
+            it."),
+    row("super.users", String, None, Any, false)
+        .effect(Authorization, "The principals to which ACLs do not apply, separated by semicolons. Include the principals of the nodes, \
+            unless `ottla.node.principal` covers them."),
     row("producer.id.expiration.check.interval.ms", Int, Some("600000"), AtLeast(1), false)
         .effect(Transactions, "The longest time between two checks for producer ids that are past `producer.id.expiration.ms`."),
 ];
@@ -56,7 +77,9 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("alter.config.policy.class.name", Class, None, Any, false),
     row("alter.log.dirs.replication.quota.window.num", Int, Some("11"), AtLeast(1), false),
     row("alter.log.dirs.replication.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
-    row("authorizer.class.name", String, Some(""), Any, false),
+    row("authorizer.class.name", String, Some(""), Any, false)
+        .effect(Authorization, "Set it to `org.apache.kafka.metadata.authorizer.StandardAuthorizer` to enforce ACLs. Without it, every \
+            client that can connect may do everything."),
     row("auto.create.topics.enable", Boolean, Some("true"), Any, false)
         .effect(Topics, "Whether a missing topic is created when a client asks for its metadata and allows creation, as most \
             producers do."),
@@ -87,11 +110,14 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Records, "The level that the broker uses when it recompresses a batch with zstd. Higher levels save space and \
             cost more CPU."),
     row("config.providers", List, Some(""), Any, true).read_at_start(),
-    row("connection.failed.authentication.delay.ms", Int, Some("100"), AtLeast(0), false),
+    row("connection.failed.authentication.delay.ms", Int, Some("100"), AtLeast(0), false)
+        .effect(Authentication, "How long the node waits before it reports a failed authentication and closes the connection."),
     row("connections.max.idle.ms", Long, Some("600000"), Any, false)
         .effect(Network, "The broker closes a connection that has been idle for this long. A negative value keeps idle \
             connections open."),
-    row("connections.max.reauth.ms", Long, Some("0"), Any, false),
+    row("connections.max.reauth.ms", Long, Some("0"), Any, false)
+        .effect(Authentication, "How long a SASL session lasts before the client must authenticate again. With 0, only the expiry of a \
+            token ends a session, so a deleted user keeps its open connections."),
     row("controlled.shutdown.enable", Boolean, Some("true"), Any, false),
     row("controller.listener.names", List, None, Any, false).ottla_default("CONTROLLER")
         .effect(Quorum, "The names of the listeners that carry the traffic of the controller quorum."),
@@ -115,8 +141,10 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("controller.quorum.voters", List, Some(""), Any, false)
         .effect(Quorum, "The initial voters of the quorum, each as `id@host:port`. It is an alternative to \
             `controller.quorum.bootstrap.servers`."),
-    row("controller.quota.window.num", Int, Some("11"), AtLeast(1), false),
-    row("controller.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("controller.quota.window.num", Int, Some("11"), AtLeast(1), false)
+        .effect(Quotas, "An idle client saves up its `controller_mutation_rate` for this many windows."),
+    row("controller.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false)
+        .effect(Quotas, "The length of one window of the controller mutation quota."),
     row("controller.socket.timeout.ms", Int, Some("30000"), Any, false),
     row("cordoned.log.dirs", List, Some(""), Any, true).read_at_start(),
     row("create.topic.policy.class.name", Class, None, Any, false),
@@ -225,8 +253,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Replication, "How often the controller returns leadership to preferred replicas, if `auto.leader.rebalance.enable` \
             is on."),
     row("listener.security.protocol.map", String, Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), Any, true).read_at_start()
-        .effect(Network, "Maps listener names to security protocols, as `NAME:PROTOCOL`. Every listener in use must map to \
-            `PLAINTEXT`."),
+        .effect(Network, "The security protocol of each listener, as `NAME:PROTOCOL`. The protocols are `PLAINTEXT`, `SSL`, \
+            `SASL_PLAINTEXT` and `SASL_SSL`."),
     row("listeners", List, Some("PLAINTEXT://:9092"), Any, true).ottla_default("PLAINTEXT://127.0.0.1:9092").read_at_start()
         .effect(Network, "The addresses to listen on, each as `NAME://host:port`. An empty host or `0.0.0.0` means all \
             interfaces."),
@@ -321,13 +349,16 @@ pub(in crate::config) const KAFKA: &[Key] = &[
             so smaller ones free disk space sooner."),
     row("log.segment.delete.delay.ms", Long, Some("60000"), AtLeast(0), true)
         .effect(Segments, "How long the files of a deleted segment stay on disk before they are removed."),
-    row("max.connection.creation.rate", Int, Some("2147483647"), AtLeast(0), true),
+    row("max.connection.creation.rate", Int, Some("2147483647"), AtLeast(0), true)
+        .effect(Quotas, "The most new connections per second. Further ones wait to be accepted. Listeners that only nodes use are \
+            exempt, unless they have their own value."),
     row("max.connections", Int, Some("2147483647"), AtLeast(0), true)
         .effect(Network, "The maximum number of open connections. A few more are accepted from other nodes and from \
             administration tools."),
     row("max.connections.per.ip", Int, Some("2147483647"), AtLeast(0), true)
         .effect(Network, "The maximum number of open connections from one IP address."),
-    row("max.connections.per.ip.overrides", String, Some(""), Any, true),
+    row("max.connections.per.ip.overrides", String, Some(""), Any, true)
+        .effect(Network, "Addresses with another limit than `max.connections.per.ip`, as in `10.0.0.7:200,10.0.0.8:0`."),
     row("max.incremental.fetch.session.cache.slots", Int, Some("1000"), AtLeast(0), false)
         .effect(Network, "The maximum number of fetch sessions that the broker caches. A client without a session must list \
             all its partitions in every fetch."),
@@ -403,8 +434,11 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("producer.purgatory.purge.interval.requests", Int, Some("1000"), Any, false),
     row("queued.max.request.bytes", Long, Some("-1"), Any, false),
     row("queued.max.requests", Int, Some("500"), AtLeast(1), false),
-    row("quota.window.num", Int, Some("11"), AtLeast(1), false),
-    row("quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
+    row("quota.window.num", Int, Some("11"), AtLeast(1), false)
+        .effect(Quotas, "An idle client saves up its quota for this many windows less one, and may then use it in a burst."),
+    row("quota.window.size.seconds", Int, Some("1"), AtLeast(1), false)
+        .effect(Quotas, "The length of one quota window. It is also the longest delay for exceeding `request_percentage` or a \
+            connection rate."),
     row("remote.fetch.max.wait.ms", Int, Some("500"), AtLeast(1), true),
     row("remote.list.offsets.request.timeout.ms", Long, Some("30000"), AtLeast(1), true),
     row("remote.log.index.file.cache.total.size.bytes", Long, Some("1073741824"), AtLeast(1), true),
@@ -459,15 +493,20 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("replication.quota.window.size.seconds", Int, Some("1"), AtLeast(1), false),
     row("request.timeout.ms", Int, Some("30000"), Any, false),
     row("sasl.client.callback.handler.class", Class, None, Any, false),
-    row("sasl.enabled.mechanisms", List, Some("GSSAPI"), Any, true),
-    row("sasl.jaas.config", Password, None, Any, true),
+    row("sasl.enabled.mechanisms", List, Some("GSSAPI"), Any, true)
+        .effect(Authentication, "The mechanisms that a SASL listener accepts: any of `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` and \
+            `OAUTHBEARER`. Kafka's default is not supported."),
+    row("sasl.jaas.config", Password, None, Any, true)
+        .effect(Authentication, "The users of PLAIN, as options `user_NAME`, and the `username` and `password` with which this node \
+            authenticates to other nodes."),
     row("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Any, true),
     row("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Any, true),
     row("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), Any, true),
     row("sasl.kerberos.service.name", String, None, Any, true),
     row("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Any, true),
     row("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Any, true),
-    row("sasl.login.callback.handler.class", Class, None, Any, false),
+    row("sasl.login.callback.handler.class", Class, None, Any, false)
+        .effect(Authentication, "Optional. Only Kafka's `OAuthBearerLoginCallbackHandler` is accepted, and its behaviour is built in."),
     row("sasl.login.class", Class, None, Any, false),
     row("sasl.login.connect.timeout.ms", Int, None, Any, false),
     row("sasl.login.read.timeout.ms", Int, None, Any, false),
@@ -477,8 +516,10 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("sasl.login.refresh.window.jitter", Double, Some("0.05"), Any, true),
     row("sasl.login.retry.backoff.max.ms", Long, Some("10000"), Any, false),
     row("sasl.login.retry.backoff.ms", Long, Some("100"), Any, false),
-    row("sasl.mechanism.controller.protocol", String, Some("GSSAPI"), Any, false),
-    row("sasl.mechanism.inter.broker.protocol", String, Some("GSSAPI"), Any, true),
+    row("sasl.mechanism.controller.protocol", String, Some("GSSAPI"), Any, false)
+        .effect(Authentication, "The mechanism with which this node authenticates to controllers, if their listener uses SASL."),
+    row("sasl.mechanism.inter.broker.protocol", String, Some("GSSAPI"), Any, true)
+        .effect(Authentication, "The mechanism with which this node authenticates to brokers, if the inter-broker listener uses SASL."),
     row("sasl.oauthbearer.assertion.algorithm", String, Some("RS256"), Any, false),
     row("sasl.oauthbearer.assertion.claim.aud", String, None, Any, false),
     row("sasl.oauthbearer.assertion.claim.exp.seconds", Int, Some("300"), Between(0, 86400), false),
@@ -490,24 +531,38 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("sasl.oauthbearer.assertion.private.key.file", String, None, Any, false),
     row("sasl.oauthbearer.assertion.private.key.passphrase", Password, None, Any, false),
     row("sasl.oauthbearer.assertion.template.file", String, None, Any, false),
-    row("sasl.oauthbearer.client.credentials.client.id", String, None, Any, false),
-    row("sasl.oauthbearer.client.credentials.client.secret", Password, None, Any, false),
-    row("sasl.oauthbearer.clock.skew.seconds", Int, Some("30"), Any, false),
-    row("sasl.oauthbearer.expected.audience", List, Some(""), Any, false),
-    row("sasl.oauthbearer.expected.issuer", String, None, Any, false),
-    row("sasl.oauthbearer.jwks.endpoint.refresh.ms", Long, Some("3600000"), Any, false),
+    row("sasl.oauthbearer.client.credentials.client.id", String, None, Any, false)
+        .effect(Authentication, "The client id with which this node requests its own token."),
+    row("sasl.oauthbearer.client.credentials.client.secret", Password, None, Any, false)
+        .effect(Authentication, "The secret with which this node requests its own token."),
+    row("sasl.oauthbearer.clock.skew.seconds", Int, Some("30"), Any, false)
+        .effect(Authentication, "How far the clock of the token issuer may differ from this node's."),
+    row("sasl.oauthbearer.expected.audience", List, Some(""), Any, false)
+        .effect(Authentication, "A token's `aud` claim must contain one of these values. Required for OAUTHBEARER."),
+    row("sasl.oauthbearer.expected.issuer", String, None, Any, false)
+        .effect(Authentication, "A token's `iss` claim must have this value. Required for OAUTHBEARER."),
+    row("sasl.oauthbearer.jwks.endpoint.refresh.ms", Long, Some("3600000"), Any, false)
+        .effect(Authentication, "How often the node fetches the issuer's keys again. A token with an unknown key id makes it do so \
+            sooner."),
     row("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Long, Some("10000"), Any, false),
     row("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Long, Some("100"), Any, false),
-    row("sasl.oauthbearer.jwks.endpoint.url", String, None, Any, false),
+    row("sasl.oauthbearer.jwks.endpoint.url", String, None, Any, false)
+        .effect(Authentication, "The `https:`, `http:` or `file:` URL of the token issuer's public keys. Required for OAUTHBEARER."),
     row("sasl.oauthbearer.jwt.retriever.class", Class, Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever"), Any, false),
     row("sasl.oauthbearer.jwt.validator.class", Class, Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator"), Any, false),
-    row("sasl.oauthbearer.scope", String, None, Any, false),
+    row("sasl.oauthbearer.scope", String, None, Any, false)
+        .effect(Authentication, "The scope that this node requests for its own token."),
     row("sasl.oauthbearer.scope.claim.name", String, Some("scope"), Any, false),
-    row("sasl.oauthbearer.sub.claim.name", String, Some("sub"), Any, false),
-    row("sasl.oauthbearer.token.endpoint.url", String, None, Any, false),
-    row("sasl.server.callback.handler.class", Class, None, Any, false),
-    row("sasl.server.max.receive.size", Int, Some("524288"), Any, false),
-    row("security.inter.broker.protocol", String, Some("PLAINTEXT"), OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), false),
+    row("sasl.oauthbearer.sub.claim.name", String, Some("sub"), Any, false)
+        .effect(Authentication, "The claim of a token that holds the user's name."),
+    row("sasl.oauthbearer.token.endpoint.url", String, None, Any, false)
+        .effect(Authentication, "Where this node gets its own token, if nodes authenticate to each other with OAUTHBEARER."),
+    row("sasl.server.callback.handler.class", Class, None, Any, false)
+        .effect(Authentication, "Optional. Only Kafka's `OAuthBearerValidatorCallbackHandler` is accepted, and its behaviour is built in."),
+    row("sasl.server.max.receive.size", Int, Some("524288"), Any, false)
+        .effect(Authentication, "The largest request, in bytes, that a client may send before it has authenticated."),
+    row("security.inter.broker.protocol", String, Some("PLAINTEXT"), OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), false)
+        .effect(Network, "Selects the listener of this name for replication. Use either this or `inter.broker.listener.name`."),
     row("security.providers", String, None, Any, false),
     row("share.coordinator.append.linger.ms", Int, Some("-1"), AtLeast(-1), false),
     row("share.coordinator.cached.buffer.max.bytes", Int, Some("1048588"), AtLeast(524288), true),
@@ -530,27 +585,49 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("socket.send.buffer.bytes", Int, Some("102400"), Any, false),
     row("ssl.allow.dn.changes", Boolean, Some("false"), Any, false),
     row("ssl.allow.san.changes", Boolean, Some("false"), Any, false),
-    row("ssl.cipher.suites", List, Some(""), Any, true),
-    row("ssl.client.auth", String, Some("none"), OneOf(&["required", "requested", "none"]), true),
-    row("ssl.enabled.protocols", List, Some("TLSv1.2,TLSv1.3"), Any, true),
-    row("ssl.endpoint.identification.algorithm", String, Some("https"), Any, true),
+    row("ssl.cipher.suites", List, Some(""), Any, true)
+        .effect(Encryption, "The allowed cipher suites, by their IANA names. By default, all suites with AES-GCM or ChaCha20 and \
+            forward secrecy."),
+    row("ssl.client.auth", String, Some("none"), OneOf(&["required", "requested", "none"]), true)
+        .effect(Encryption, "Whether clients must present a certificate. With `requested`, a client without one is `User:ANONYMOUS`. \
+            A `SASL_SSL` listener uses only a value that has its prefix."),
+    row("ssl.enabled.protocols", List, Some("TLSv1.2,TLSv1.3"), Any, true)
+        .effect(Encryption, "The allowed TLS versions. Versions before 1.2 are never used."),
+    row("ssl.endpoint.identification.algorithm", String, Some("https"), Any, true)
+        .effect(Encryption, "With `https`, this node checks that another node's certificate names the host that it connects to. An \
+            empty value turns that check off."),
     row("ssl.engine.factory.class", Class, None, Any, true),
-    row("ssl.key.password", Password, None, Any, true),
+    row("ssl.key.password", Password, None, Any, true)
+        .effect(Encryption, "The password of an encrypted PEM key."),
     row("ssl.keymanager.algorithm", String, Some("SunX509"), Any, true),
-    row("ssl.keystore.certificate.chain", Password, None, Any, true),
-    row("ssl.keystore.key", Password, None, Any, true),
-    row("ssl.keystore.location", String, None, Any, true),
-    row("ssl.keystore.password", Password, None, Any, true),
-    row("ssl.keystore.type", String, Some("JKS"), Any, true),
-    row("ssl.principal.mapping.rules", String, Some("DEFAULT"), Any, false),
+    row("ssl.keystore.certificate.chain", Password, None, Any, true)
+        .effect(Encryption, "The node's certificate chain as PEM text, instead of a key store file."),
+    row("ssl.keystore.key", Password, None, Any, true)
+        .effect(Encryption, "The node's private key as PEM text, instead of a key store file."),
+    row("ssl.keystore.location", String, None, Any, true)
+        .effect(Encryption, "The PEM or PKCS#12 file with the node's private key and certificate chain. It is reloaded when it \
+            changes."),
+    row("ssl.keystore.password", Password, None, Any, true)
+        .effect(Encryption, "The password of a PKCS#12 key store."),
+    row("ssl.keystore.type", String, Some("JKS"), Any, true)
+        .effect(Encryption, "`PEM`, `PKCS12` or `JKS`. The format is recognized from the contents, and a file that really is JKS must \
+            be converted."),
+    row("ssl.principal.mapping.rules", String, Some("DEFAULT"), Any, false)
+        .effect(Authentication, "Rules that turn the subject of a client's certificate into a user name. `DEFAULT` uses the whole \
+            subject."),
     row("ssl.protocol", String, Some("TLSv1.3"), Any, true),
     row("ssl.provider", String, None, Any, true),
     row("ssl.secure.random.implementation", String, None, Any, true),
     row("ssl.trustmanager.algorithm", String, Some("PKIX"), Any, true),
-    row("ssl.truststore.certificates", Password, None, Any, true),
-    row("ssl.truststore.location", String, None, Any, true),
-    row("ssl.truststore.password", Password, None, Any, true),
-    row("ssl.truststore.type", String, Some("JKS"), Any, true),
+    row("ssl.truststore.certificates", Password, None, Any, true)
+        .effect(Encryption, "The trusted certificates as PEM text, instead of a trust store file."),
+    row("ssl.truststore.location", String, None, Any, true)
+        .effect(Encryption, "The PEM or PKCS#12 file with the authorities that sign the certificates of clients and other nodes. It \
+            is reloaded when it changes."),
+    row("ssl.truststore.password", Password, None, Any, true)
+        .effect(Encryption, "The password of a PKCS#12 trust store."),
+    row("ssl.truststore.type", String, Some("JKS"), Any, true)
+        .effect(Encryption, "The same as `ssl.keystore.type`, for the trust store."),
     row("telemetry.max.bytes", Int, Some("1048576"), AtLeast(1), false),
     row("transaction.abort.timed.out.transaction.cleanup.interval.ms", Int, Some("10000"), AtLeast(1), false)
         .effect(Transactions, "How often the transaction coordinator looks for transactions that have timed out, and aborts them."),

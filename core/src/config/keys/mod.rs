@@ -34,6 +34,10 @@ pub enum Subject {
     Records,
     Groups,
     Transactions,
+    Encryption,
+    Authentication,
+    Authorization,
+    Quotas,
 }
 
 /// A configuration key.

@@ -1,9 +1,13 @@
 //! The state of a group that is not durable: sessions, deadlines for giving partitions back, and indexes.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+};
 
 use super::{ConsumerConfig, after, positive};
 use crate::{
+    acl::{Acls, Requester},
     controller::Image,
     group::{
         member::PROTOCOL_BYTES,
@@ -27,6 +31,11 @@ pub struct Live {
     pub(super) seen: Option<u64>,
     /// The version of the topics in which regular expressions were searched, and when they may be again.
     pub(super) searched: (Option<u64>, Mono),
+    /// The ACLs with which they were searched.
+    pub(super) searched_acls: Weak<Acls>,
+    /// The member that last subscribed by an expression, once there is one; the inner `None` is unrestricted. Expressions match
+    /// only the topics that it may describe.
+    pub(super) subscriber: Option<Option<Box<Requester>>>,
     /// The memory that the members' subscriptions take, in bytes.
     pub(super) bytes: usize,
     /// The topics that members name.
@@ -50,6 +59,8 @@ impl Live {
             revocations: BTreeMap::new(),
             seen: None,
             searched: (None, Mono(0)),
+            searched_acls: Weak::new(),
+            subscriber: None,
             bytes: 0,
             names: Counted::new(),
             regexes: Counted::new(),

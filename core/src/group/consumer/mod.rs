@@ -29,6 +29,7 @@ use super::{
     stored::{Change, Current, Places, Resolved, Stored},
 };
 use crate::{
+    acl::{Operation, Requester, ResourceType},
     controller::Image,
     limits::REGEX_REFRESH_MIN_MS,
     pattern::Pattern,
@@ -96,6 +97,8 @@ pub(super) struct Group<'a> {
     pub(super) stored: &'a mut Stored,
     pub(super) live: &'a mut Live,
     pub(super) config: &'a GroupConfig,
+    /// The sender of the current request, if ACLs restrict it.
+    pub(super) requester: Option<&'a Requester>,
     pub(super) now: Now,
     /// The records that the step has made so far.
     pub(super) records: &'a mut Vec<Record>,
@@ -140,6 +143,11 @@ impl Group<'_> {
         self.live.image = Some(beat.image.clone());
         let until = self.session_end(id);
         self.live.hears_of(id, until);
+        if self.stored.members.get(id).is_some_and(|member| !member.regex.is_empty())
+            && (has_other_topics || self.live.subscriber.is_none())
+        {
+            self.live.subscriber = Some(self.requester.cloned().map(Box::new));
+        }
         self.advance(has_other_topics, &beat.image);
         self.assign(&beat.image);
         let before = self.stored.current(id).clone();
@@ -165,7 +173,17 @@ impl Group<'_> {
     /// seconds; returns whether it found others than before.
     fn search(&mut self, image: &Image) -> bool {
         let version = image.topics_version();
-        let is_due = self.live.searched.0 != Some(version) && self.live.searched.1 <= self.now.mono;
+        // After a failover, the expressions wait for a member that uses one: any other may be allowed to see more.
+        let Some(subscriber) = &self.live.subscriber else { return false };
+        let acls = image.access().acls();
+        let is_visible = |name: &str| {
+            subscriber.as_ref().is_none_or(|who| {
+                acls.decide(who, Operation::Describe, ResourceType::Topic, name).is_allowed()
+            })
+        };
+        let has_other_acls = subscriber.is_some() && !self.live.searched_acls.ptr_eq(&Arc::downgrade(acls));
+        let is_due = (self.live.searched.0 != Some(version) || has_other_acls)
+            && self.live.searched.1 <= self.now.mono;
         let are_known = self.live.regexes.keys().all(|regex| self.stored.regexes.contains_key(regex));
         if are_known && !is_due {
             return false;
@@ -179,13 +197,15 @@ impl Group<'_> {
             // The expression was valid when it came, but another release may have known more syntax.
             let Ok(pattern) = Pattern::new(regex) else { continue };
             let names = image.topics().map(|topic| topic.name.as_str());
-            let topics = names.filter(|name| pattern.matches(name)).map(str::to_owned).collect();
+            let topics =
+                names.filter(|name| pattern.matches(name) && is_visible(name)).map(str::to_owned).collect();
             if known.is_none_or(|known| known.topics != topics) {
                 let (version, at) = (version as i64, self.now.wall);
                 found.push((regex.clone(), Resolved { topics, version, at }));
             }
         }
         if is_due {
+            self.live.searched_acls = Arc::downgrade(acls);
             self.live.searched = (Some(version), after(self.now, REGEX_REFRESH_MIN_MS));
         }
         let found_others = !found.is_empty();

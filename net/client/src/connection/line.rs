@@ -16,15 +16,20 @@ use ottla_base::{
     limits::{ANSWER_SIZE_MAX_BYTES, RECEIVE_LOW_WATER_MAX_MS},
     types::Mono,
 };
-use ottla_net::receive::ReceiveBuffer;
+use ottla_net::{frame::BadLength, messages::ApiKey, receive::ReceiveBuffer};
+use ottla_security::tls::Transport;
 use tokio::sync::{Notify, oneshot};
 
-use crate::{ClientConfig, Inner};
+use crate::{
+    ClientConfig, ClientError, Inner,
+    security::{Security, tls_error},
+};
 
 /// The state that a connection shares with the tasks that send and receive.
 pub(super) struct Line<E: Env> {
     pub(super) env: E,
     pub(super) config: ClientConfig,
+    pub(super) security: Security,
     pub(super) address: String,
     pub(super) client: OnceLock<Weak<Inner<E>>>,
     pub(super) versions: Mutex<BTreeMap<i16, (i16, i16)>>,
@@ -50,6 +55,8 @@ pub(super) struct State {
     pub(super) waiting: BTreeMap<i32, oneshot::Sender<Bytes>>,
     /// Since when the broker owes the next answer, if it owes one.
     pub(super) owes_since: Mono,
+    /// The broker enforces a quota and reads no request before this time.
+    pub(super) throttled_until: Mono,
     /// A task asks other brokers about this one.
     pub(super) is_watched: bool,
     /// The last handle was dropped: the connection is closed once all answers have come.
@@ -57,17 +64,42 @@ pub(super) struct State {
     /// Once everything was sent, the connection is closed.
     is_finishing: bool,
     pub(super) is_closed: bool,
+    /// The number of responses so far.
+    pub(super) responses: u64,
+    /// When the SASL session has to be renewed.
+    pub(super) renew_at: Option<Mono>,
+    /// Why TLS has ended the connection. With TLS 1.3, a client learns only after the handshake that its certificate is refused.
+    pub(super) refusal: Option<ClientError>,
+}
+
+impl State {
+    /// The correlation id of a new request.
+    pub(super) fn next_id(&mut self) -> Result<i32, ClientError> {
+        if self.is_closed {
+            return Err(ClientError::Disconnected);
+        }
+        let id = self.next_id;
+        self.next_id = id.wrapping_add(1) & i32::MAX;
+        Ok(id)
+    }
 }
 
 /// The network is given so many bytes at once: whoever waits for an answer sees that a slow link takes them.
 const SENT_AT_ONCE_BYTES: usize = 128 * 1024;
+/// The first two bytes of the alert with which a TLS server answers plaintext.
+const TLS_ALERT: i32 = 0x1503;
 
-type StreamOf<E> = <<E as Env>::Network as Network>::Stream;
+pub(super) type StreamOf<E> = Transport<<<E as Env>::Network as Network>::Stream>;
 
 impl<E: Env> Line<E> {
     /// Starts the tasks that send and receive on a stream.
-    pub(super) fn start(env: &E, address: &str, config: &ClientConfig, stream: StreamOf<E>) -> Arc<Line<E>> {
-        let stream = Arc::new(stream);
+    pub(super) fn start(
+        env: &E,
+        address: &str,
+        config: &ClientConfig,
+        security: &Security,
+        stream: Arc<StreamOf<E>>,
+    ) -> Arc<Line<E>> {
         let state = State {
             next_id: 0,
             out: BytesMut::new(),
@@ -76,14 +108,19 @@ impl<E: Env> Line<E> {
             taken_at: env.now(),
             waiting: BTreeMap::new(),
             owes_since: Mono(0),
+            throttled_until: Mono(0),
             is_watched: false,
             is_left: false,
             is_finishing: false,
             is_closed: false,
+            renew_at: None,
+            responses: 0,
+            refusal: None,
         };
         let line = Arc::new(Line {
             env: env.clone(),
             config: config.clone(),
+            security: security.clone(),
             address: address.to_owned(),
             client: OnceLock::new(),
             versions: Mutex::default(),
@@ -101,6 +138,19 @@ impl<E: Env> Line<E> {
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect(crate::NO_PANIC)
+    }
+
+    pub(super) fn version(&self, key: ApiKey) -> Result<i16, ClientError> {
+        let ours = key.spec().versions;
+        let theirs = self.versions.lock().expect(crate::NO_PANIC).get(&(key as i16)).copied();
+        let (min, max) = theirs.ok_or(ClientError::Unsupported(key))?;
+        let version = max.min(ours.1);
+        if version < min || version < ours.0 { Err(ClientError::Unsupported(key)) } else { Ok(version) }
+    }
+
+    fn refuse(&self, why: Option<ClientError>) {
+        self.state().refusal = why;
+        self.close();
     }
 
     fn is_closed(&self) -> bool {
@@ -124,10 +174,26 @@ impl<E: Env> Line<E> {
 
     async fn send_loop(self: Arc<Self>, stream: Arc<StreamOf<E>>) {
         let mut queue = OutQueue::default();
+        // The bytes up to the next end of a request at which the session may be renewed.
+        let mut unsent = 0;
         loop {
+            let is_due = |state: &State| {
+                !state.out.is_empty() && state.renew_at.is_some_and(|at| at <= self.env.now())
+            };
+            if unsent == 0
+                && is_due(&self.state())
+                && let Err(e) = Box::pin(self.authenticate(&stream)).await
+            {
+                tracing::debug!("re-authentication failed: {e}");
+                return self.close();
+            }
             let (out, is_closed) = {
                 let mut state = self.state();
-                let part = state.out.len().min(SENT_AT_ONCE_BYTES);
+                if unsent == 0 || state.renew_at.is_none() {
+                    unsent = state.out.len();
+                }
+                let part = unsent.min(SENT_AT_ONCE_BYTES);
+                unsent -= part;
                 let out = state.out.split_to(part).freeze();
                 let is_finished = state.is_finishing && out.is_empty();
                 (out, state.is_closed || is_finished)
@@ -143,6 +209,10 @@ impl<E: Env> Line<E> {
             queue.push(Chunk::Bytes(out));
             let closed = self.closed.notified();
             if !matches!(until(closed, stream.send(&mut queue)).await, Some(Ok(()))) {
+                if self.security.tls().is_some() {
+                    // Let the receiving task read the alert that says why.
+                    until(self.env.sleep(Duration::from_millis(100)), self.sent.notified()).await;
+                }
                 return self.close();
             }
             {
@@ -192,6 +262,7 @@ impl<E: Env> Line<E> {
                     is_slow = true;
                     continue;
                 }
+                Some(Some(Err(e))) => return self.refuse(tls_error(&self.address, &e)),
                 _ => return self.close(),
             }
             loop {
@@ -202,6 +273,7 @@ impl<E: Env> Line<E> {
                         let id = i32::from_be_bytes(*frame.first_chunk().expect("it has four bytes"));
                         let mut state = self.state();
                         state.owes_since = self.env.now();
+                        state.responses += 1;
                         let sender = state.waiting.remove(&id);
                         let is_last = state.is_left && state.waiting.is_empty();
                         drop(state);
@@ -212,6 +284,11 @@ impl<E: Env> Line<E> {
                             // A caller that no longer waits misses the answer: it came too late.
                             let _ = sender.send(frame.freeze());
                         }
+                    }
+                    Err(BadLength(length)) if length >> 16 == TLS_ALERT => {
+                        let why =
+                            format!("{} uses TLS: set security.protocol to SSL or SASL_SSL", self.address);
+                        return self.refuse(Some(ClientError::Misuse(why)));
                     }
                     Ok(Some(_)) | Err(_) => return self.close(),
                 }

@@ -2,16 +2,17 @@
 //!
 //! ```no_run
 //! # use ottla_client::{Client, ClientError};
-//! use ottla_client::{connection::Connection, messages::ApiKey};
+//! use ottla_client::messages::ApiKey;
 //!
 //! # async fn example(client: &Client) -> Result<(), ClientError> {
 //! // Query one specific broker.
-//! let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+//! let broker = client.connection_to("broker-2:9092").await?;
 //! println!("broker 2 supports Produce up to version {}", broker.version(ApiKey::Produce)?);
 //! # Ok(())
 //! # }
 //! ```
 
+mod authentication;
 mod line;
 mod silence;
 
@@ -21,7 +22,7 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use ottla_base::{
     env::{Env, Network, until},
     types::Mono,
@@ -37,7 +38,7 @@ use ottla_net::{
 use tokio::sync::oneshot;
 
 use self::line::Line;
-use crate::{ClientConfig, ClientError, TokioEnv, soon::Soon};
+use crate::{ClientConfig, ClientError, Security, TokioEnv, soon::Soon};
 
 /// A connection to a broker.
 ///
@@ -49,7 +50,7 @@ use crate::{ClientConfig, ClientError, TokioEnv, soon::Soon};
 /// use ottla_client::messages::{ApiKey, generated::metadata::{MetadataRequest, MetadataResponse}};
 /// # async fn probe(client: &Client) -> Result<(), ClientError> {
 /// // Ask broker 2 for its view of the cluster. `Client::call` could pick any broker.
-/// let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+/// let broker = client.connection_to("broker-2:9092").await?;
 /// let response: MetadataResponse = broker.call(ApiKey::Metadata, &MetadataRequest::default()).await?;
 /// println!("broker 2 knows {} others", response.brokers.len().saturating_sub(1));
 /// # Ok(())
@@ -84,7 +85,7 @@ impl<E: Env> Drop for Untaken<E> {
 pub(crate) type OpeningSoon<E> = Soon<Untaken<E>>;
 
 impl<E: Env> Connection<E> {
-    /// Connects to a broker and fetches the API versions that it supports.
+    /// Connects to a plaintext listener and fetches the API versions that it supports.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, connection::Connection};
@@ -104,12 +105,34 @@ impl<E: Env> Connection<E> {
         address: &str,
         config: &ClientConfig,
     ) -> Result<Arc<Connection<E>>, ClientError> {
-        let connected = until(env.sleep(config.request_timeout), env.network().connect(address)).await;
+        Connection::open_secured(env, address, config, &Security::default()).await
+    }
+
+    /// The same as [`open`](Self::open), with TLS and SASL as `security` has them.
+    ///
+    /// # Errors
+    /// The broker is unreachable, does not respond within the request timeout, or refuses the client.
+    pub async fn open_secured(
+        env: &E,
+        address: &str,
+        config: &ClientConfig,
+        security: &Security,
+    ) -> Result<Arc<Connection<E>>, ClientError> {
         let refused = |e: io::Error| ClientError::Connect(format!("{address}: {e}"));
-        let stream = connected.ok_or_else(|| refused(io::ErrorKind::TimedOut.into()))?.map_err(refused)?;
-        let connection = Arc::new(Connection(Line::start(env, address, config, stream)));
+        let connect = Box::pin(async {
+            security.encrypt(env, env.network().connect(address).await.map_err(refused)?, address).await
+        });
+        let connected = until(env.sleep(config.request_timeout), connect).await;
+        let stream = Arc::new(connected.ok_or_else(|| refused(io::ErrorKind::TimedOut.into()))??);
+        let for_login = security.login.as_ref().map(|_| stream.clone());
+        let connection = Arc::new(Connection(Line::start(env, address, config, security, stream)));
         let opened = Untaken::new(connection.clone());
-        connection.negotiate().await?;
+        connection.negotiate().await.map_err(|e| connection.0.state().refusal.take().unwrap_or(e))?;
+        if let Some(stream) = for_login {
+            until(env.sleep(config.request_timeout), Box::pin(connection.0.authenticate(&stream)))
+                .await
+                .ok_or(ClientError::Timeout)??;
+        }
         Ok(opened.take())
     }
 
@@ -119,7 +142,8 @@ impl<E: Env> Connection<E> {
         let mut due = end.max(self.0.env.now() + Duration::from_millis(1));
         while self.0.env.now() < due {
             self.0.env.sleep_until(due).await;
-            due = self.heard_at().max(self.0.state().taken_at) + Duration::from_secs(1);
+            due = Mono(self.0.arrived_at.load(Ordering::Relaxed)).max(self.0.state().taken_at)
+                + Duration::from_secs(1);
         }
         let is_stuck = {
             let state = self.0.state();
@@ -135,9 +159,21 @@ impl<E: Env> Connection<E> {
         &self.0.address
     }
 
-    /// When bytes arrived last.
+    /// Whether the broker has responded to more than the request for its versions.
+    pub(crate) fn has_served(&self) -> bool {
+        1 < self.0.state().responses
+    }
+
+    /// When the broker's silence began: at the last bytes, or at the end of the throttle time that it has announced.
     pub(crate) fn heard_at(&self) -> Mono {
-        Mono(self.0.arrived_at.load(Ordering::Relaxed))
+        Mono(self.0.arrived_at.load(Ordering::Relaxed)).max(self.0.state().throttled_until)
+    }
+
+    /// Takes the throttle time of a response. Request timeouts do not count it.
+    pub(crate) fn throttled(&self, ms: i32) {
+        if let Ok(ms @ 1..) = u64::try_from(ms) {
+            self.0.state().throttled_until = self.0.env.now() + Duration::from_millis(ms);
+        }
     }
 
     async fn negotiate(&self) -> Result<(), ClientError> {
@@ -165,7 +201,7 @@ impl<E: Env> Connection<E> {
     /// # async fn keep(client: &Client, broker: &mut Arc<Connection<TokioEnv>>) -> Result<(), ClientError> {
     /// // Reconnect after a broker restart.
     /// if broker.is_closed() {
-    ///     *broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+    ///     *broker = client.connection_to("broker-2:9092").await?;
     /// }
     /// # Ok(())
     /// # }
@@ -197,7 +233,7 @@ impl<E: Env> Connection<E> {
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, connection::Connection};
     /// # async fn probe(client: &Client) -> Result<(), ClientError> {
-    /// let broker = Connection::open(client.env(), "broker-2:9092", client.config()).await?;
+    /// let broker = client.connection_to("broker-2:9092").await?;
     /// println!("broker 2 is reachable");
     /// // This also affects other tasks that share the connection.
     /// broker.close();
@@ -228,11 +264,7 @@ impl<E: Env> Connection<E> {
     /// # Errors
     /// The client and the broker have no version in common.
     pub fn version(&self, key: ApiKey) -> Result<i16, ClientError> {
-        let ours = key.spec().versions;
-        let theirs = self.0.versions.lock().expect(crate::NO_PANIC).get(&(key as i16)).copied();
-        let (min, max) = theirs.ok_or(ClientError::Unsupported(key))?;
-        let version = max.min(ours.1);
-        if version < min || version < ours.0 { Err(ClientError::Unsupported(key)) } else { Ok(version) }
+        self.0.version(key)
     }
 
     /// The level of a feature of the cluster; 0 if it has none.
@@ -321,7 +353,7 @@ impl<E: Env> Connection<E> {
                 let state = self.0.state();
                 (since, is_sent) = (since.max(state.taken_at), given <= state.taken);
             }
-            let due = since + within;
+            let due = since.max(self.0.state().throttled_until) + within;
             if due <= self.0.env.now() {
                 // The answers behind it would be late too.
                 self.close();
@@ -402,34 +434,8 @@ impl<E: Env> Connection<E> {
         answered: bool,
     ) -> Result<Option<oneshot::Receiver<Bytes>>, ClientError> {
         let mut state = self.0.state();
-        if state.is_closed {
-            return Err(ClientError::Disconnected);
-        }
-        let correlation_id = state.next_id;
-        state.next_id = correlation_id.wrapping_add(1) & i32::MAX;
-        let start = state.out.len();
-        state.out.extend_from_slice(&[0; 4]);
-        let header = RequestHeader {
-            api_key: key as i16,
-            api_version: version,
-            correlation_id,
-            client_id: Some(Str::from(self.0.config.client_id.as_str())),
-        };
-        let flexible = is_flexible(key, version);
-        let mut w = Writer::new(&mut state.out, false);
-        let encoded = w.checked(|w| {
-            header.encode(w, flexible);
-            request.encode(w, version);
-        });
-        if let Err(length) = encoded {
-            state.out.truncate(start);
-            let limit = ottla_base::limits::STRING_LENGTH_MAX_BYTES;
-            return Err(ClientError::Misuse(format!(
-                "a name or value of {length} bytes exceeds the protocol's limit of {limit} bytes"
-            )));
-        }
-        let length = (state.out.len() - start - 4) as i32;
-        state.out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+        let correlation_id = state.next_id()?;
+        let length = encode(&mut state.out, key, version, correlation_id, &self.0.config.client_id, request)?;
         if state.waiting.is_empty() && (answered || state.taken == state.given) {
             state.owes_since = self.0.env.now();
         }
@@ -489,6 +495,41 @@ impl<E: Env> Drop for Connection<E> {
             self.0.finish();
         }
     }
+}
+
+/// Appends the frame of a request, and returns its length.
+fn encode(
+    out: &mut BytesMut,
+    key: ApiKey,
+    version: i16,
+    correlation_id: i32,
+    client_id: &str,
+    request: &impl Message,
+) -> Result<i32, ClientError> {
+    let start = out.len();
+    out.extend_from_slice(&[0; 4]);
+    let header = RequestHeader {
+        api_key: key as i16,
+        api_version: version,
+        correlation_id,
+        client_id: Some(Str::from(client_id)),
+    };
+    let flexible = is_flexible(key, version);
+    let mut w = Writer::new(out, false);
+    let encoded = w.checked(|w| {
+        header.encode(w, flexible);
+        request.encode(w, version);
+    });
+    if let Err(length) = encoded {
+        out.truncate(start);
+        let limit = ottla_base::limits::STRING_LENGTH_MAX_BYTES;
+        return Err(ClientError::Misuse(format!(
+            "a name or value of {length} bytes exceeds the protocol's limit of {limit} bytes"
+        )));
+    }
+    let length = (out.len() - start - 4) as i32;
+    out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+    Ok(length)
 }
 
 /// Reads an answer's frame.

@@ -196,6 +196,7 @@ impl<E: Env> Consumer<E> {
                 return Err(e);
             }
         };
+        source.connection.throttled(response.throttle_time_ms);
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {}
             code @ (ErrorCode::FetchSessionIdNotFound

@@ -278,6 +278,7 @@ impl<E: Env> Inner<E> {
         let answer = connection.call_while_heard((ApiKey::Produce, version), &request, silence, within);
         let response: ProduceResponse =
             until(connection.rest_after(end), answer).await.ok_or(ClientError::Timeout)??;
+        connection.throttled(response.throttle_time_ms);
         let answer: &PartitionProduceResponse = response
             .responses
             .first()

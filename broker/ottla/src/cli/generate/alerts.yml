@@ -55,6 +55,13 @@ groups:
         annotations:
           summary: "{{ $value }} partitions are under-replicated"
           description: "`ottla cluster status` names the brokers that are missing or behind."
+      - alert: OttlaCertificateExpiresSoon
+        expr: ottla_tls_certificate_expiry_days{job="ottla"} < 14
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value }} days"
+          description: "Replace its file, for example with `ottla secure renew`. The node reloads it without a restart."
       - alert: OttlaPartitionsDamaged
         expr: ottla_partitions_offline{job="ottla"} > 0
         for: 1m

@@ -61,8 +61,8 @@ pub(super) async fn main(env: &TokioEnv, arguments: &StatusArguments, output: Ou
         None => arguments.connect.client(env).await?,
         // Brokers that do not answer yet are waited for, too.
         Some(_) => {
-            let config = ClientConfig::new(&arguments.connect.bootstrap);
-            Client::new(env.clone(), ClientConfig { request_timeout: SILENCE_MAX, ..config })
+            let client = arguments.connect.unchecked_client(env)?;
+            client.reconfigured(ClientConfig { request_timeout: SILENCE_MAX, ..client.config().clone() })
         }
     };
     let deadline = arguments.wait.map(|seconds| env.now() + Duration::from_secs(seconds));
@@ -197,7 +197,7 @@ impl Status {
             }
         }
         let config = ClientConfig { request_timeout: CONTROLLER_MAX, ..client.config().clone() };
-        let unled = match Client::new(client.env().clone(), config).describe_quorum().await {
+        let unled = match client.reconfigured(config).describe_quorum().await {
             Ok(quorum) => {
                 status.look_at(&quorum);
                 let is_only_controller =

@@ -7,11 +7,10 @@ mod variables;
 
 use std::thread;
 
-use bytes::Bytes;
-use http_body_util::Full;
 use ottla_broker::Broker;
-use ottla_core::env::{Env, Network, until};
-use ottla_net::{env::TokioEnv, http::HttpStream};
+use ottla_core::env::{Env, until};
+use ottla_http::{Method, client::Endpoint, header};
+use ottla_net::env::{TokioEnv, read_config_file};
 use tokio::sync::mpsc;
 
 use self::{spans::Request, variables::Exporter};
@@ -56,8 +55,7 @@ impl Exporter {
             };
             until(env.sleep(self.delay), fill).await;
             let body = spans::encode(&self.resource, batch, || env.random_u64());
-            let posted = until(env.sleep(self.timeout), self.post(env, body)).await;
-            let failure = posted.unwrap_or_else(|| Err("the request timed out".into())).err();
+            let failure = self.post(env, body).await.err();
             match (std::mem::replace(&mut is_down, failure.is_some()), failure) {
                 (false, Some(why)) => tracing::warn!(
                     "traces are dropped until the collector at {} accepts them: {why}",
@@ -71,19 +69,18 @@ impl Exporter {
     }
 
     async fn post(&self, env: &TokioEnv, body: Vec<u8>) -> Result<(), super::Failure> {
-        let stream = HttpStream::new(env.network().connect(&self.address).await?);
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
-        let request = hyper::Request::post(&self.path)
-            .header("host", &self.address)
-            .header("content-type", "application/x-protobuf");
-        let request = self.headers.iter().fold(request, |request, (name, value)| request.header(name, value));
-        // The response tells why a connection has ended.
-        let drive = async {
-            drop(connection.await);
-            std::future::pending().await
-        };
-        let response = until(drive, sender.send_request(request.body(Full::new(Bytes::from(body)))?)).await;
-        let status = response.expect("only the response ends the wait")?.status();
+        let mut endpoint = Endpoint::new(
+            &format!("http://{}{}", self.address, self.path),
+            &Default::default(),
+            &read_config_file,
+        )?;
+        endpoint.timeout = self.timeout;
+        let mut request = endpoint.request(Method::POST, body);
+        request.headers_mut().insert(header::CONTENT_TYPE, "application/x-protobuf".parse()?);
+        for (name, value) in &self.headers {
+            request.headers_mut().insert(name.parse::<header::HeaderName>()?, value.parse()?);
+        }
+        let status = endpoint.send(env, request).await?.status();
         if status.is_success() { Ok(()) } else { Err(format!("it answers {status}").into()) }
     }
 }

@@ -43,7 +43,7 @@ impl Exporter {
         let base = get("EXPORTER_OTLP_ENDPOINT").unwrap_or_else(|| "http://localhost:4318".into());
         let url = get("EXPORTER_OTLP_TRACES_ENDPOINT")
             .unwrap_or_else(|| format!("{}/v1/traces", base.trim_end_matches('/')));
-        let url = url.parse::<hyper::Uri>().ok().filter(|url| url.scheme_str() == Some("http"));
+        let url = url.parse::<ottla_http::Uri>().ok().filter(|url| url.scheme_str() == Some("http"));
         let url = url.ok_or(
             "OTEL_EXPORTER_OTLP_ENDPOINT: use http://HOST:PORT; for TLS, run a collector on this host",
         )?;

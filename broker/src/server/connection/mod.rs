@@ -7,6 +7,9 @@
 //!
 //! Records with `acks=0` are appended although their producer has left, unless they were sent behind a fetch or a join that waits.
 
+mod session;
+mod throttling;
+
 use std::{
     future::{Future, poll_fn},
     io,
@@ -23,6 +26,7 @@ use ottla_core::{
         CONNECTION_RUN_MAX_MS, FRAME_RATE_MIN_BYTES_PER_S, FRAME_RATE_WINDOW_MS, PRODUCE_IN_FLIGHT_MAX,
         RECEIVE_LOW_WATER_MAX_MS, REPLY_BYTES_MAX, WRITE_STALL_MAX_MS,
     },
+    quota::QuotaKind,
     types::Mono,
 };
 use ottla_net::{
@@ -30,8 +34,13 @@ use ottla_net::{
     receive::ReceiveBuffer,
     wire::{Reader, Str},
 };
+use ottla_security::tls::Transport;
 use tokio::sync::Notify;
 
+use super::{
+    authentication::Established,
+    sasl::{Dialog, Session},
+};
 use crate::{
     broker::Broker,
     common::{
@@ -42,10 +51,9 @@ use crate::{
     },
     handlers::{
         apis::{Api, PRODUCE},
-        authorize,
+        caller::Caller,
         produce::{Produce, ProduceContext, Refused, Settled},
         request::{Close, Origin, Reply},
-        throttle,
     },
     storage::partition::Partition,
 };
@@ -54,9 +62,14 @@ use crate::{
 const SHRINK_AFTER: Duration = Duration::from_secs(5);
 
 /// A connection and what it is in the middle of.
-pub(crate) struct Connection<E: Env, S> {
+pub(crate) struct Connection<E: Env, S: Stream> {
     pub(crate) broker: Arc<Broker<E>>,
-    stream: S,
+    stream: Transport<S>,
+    /// The SASL session, and its renewal while one is in progress.
+    session: Option<Session>,
+    renewal: Option<Box<Dialog>>,
+    /// The quotas of Produce and Fetch, by API key, until the connection has first waited for them.
+    unchecked_quotas: [Option<QuotaKind>; 2],
     /// Where it comes from.
     pub(crate) origin: Origin,
     received: ReceiveBuffer,
@@ -99,18 +112,34 @@ fn client_of(frame: &[u8], api: &Api, version: i16) -> Option<Str> {
 fn context<'a, E: Env>(broker: &'a Broker<E>, origin: &'a Origin) -> ProduceContext<'a, E> {
     let is_deposed = broker.channel.reach.is_deposed();
     let (replicas, requests) = (&*broker.replicas, &broker.metrics.requests);
-    ProduceContext { replicas, requests, listener: &origin.listener, is_deposed }
+    ProduceContext {
+        replicas,
+        requests,
+        listener: &origin.listener,
+        is_deposed,
+        caller: Caller::new(broker, origin, PRODUCE.key),
+    }
 }
 
 impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
-    pub(crate) fn new(broker: Arc<Broker<E>>, stream: S, mut origin: Origin, is_extra: bool) -> Self {
-        let (limits, runs_since) = (broker.settings.latest().connections, broker.env.now());
+    pub(super) fn new(
+        broker: Arc<Broker<E>>,
+        established: Established<S>,
+        mut origin: Origin,
+        is_extra: bool,
+    ) -> Self {
+        let (limits, runs_since) = (&broker.settings.latest().connections, broker.env.now());
+        let mut received = ReceiveBuffer::new(limits.frame_max_bytes);
+        received.prefill(&established.received);
         origin.connection = broker.connections.next_id();
         Connection {
             broker,
-            stream,
+            stream: established.stream,
+            session: established.session,
+            renewal: None,
+            unchecked_quotas: [None; 2],
             origin,
-            received: ReceiveBuffer::new(limits.frame_max_bytes),
+            received,
             reply: Reply::default(),
             queue: OutQueue::default(),
             sources: Vec::new(),
@@ -143,7 +172,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     /// Serves until either side ends it; says whether it was beyond the limit still.
     pub(crate) async fn run(&mut self) -> bool {
         let close = loop {
-            if let Err(close) = self.turn().await {
+            if let Err(close) = self.metered_turn().await {
                 break close;
             }
             self.give_way().await;
@@ -192,6 +221,14 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         while self.produce.in_flight() < PRODUCE_IN_FLIGHT_MAX && self.reply.out.len() < REPLY_BYTES_MAX {
             let Some(frame) = self.received.take_frame()? else { break };
             (self.frame_began, self.frame_slow) = (None, None);
+            let renews = self.is_renewal(&frame);
+            if !matches!(renews, Ok(false)) {
+                clocks = None;
+                self.finish_produce().await?;
+                self.send().await.and(renews)?;
+                Box::pin(self.renew(frame)).await?;
+                continue;
+            }
             let (key, version, correlation_id) =
                 peek(&frame).ok_or(Close::Refused(Refusal::FrameTooShort))?;
             if self.is_extra {
@@ -201,11 +238,17 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                 let client = Api::of(key).and_then(|api| client_of(&frame, api, version));
                 self.client = Some(client.as_deref().unwrap_or_default().into());
             }
-            if PRODUCE.decodes(key, version) {
-                authorize(PRODUCE, &self.origin)?;
-                let throttle_ms = throttle(PRODUCE, &self.origin);
+            let has_new_meters = self.update_meters(&frame);
+            if let Some(delay) = self.inherited_delay(key) {
+                clocks = None;
+                Box::pin(self.mute(delay, key == PRODUCE.key as i16)).await?;
+            }
+            if PRODUCE.decodes(key, version) && self.origin.listener_type != ListenerType::Controllers {
                 let env = &self.broker.env;
                 let (wall, now) = *clocks.get_or_insert_with(|| (self.broker.clock.wall(env), env.now()));
+                let throttle_ms =
+                    self.origin.meters.throttle_ms(QuotaKind::Produce, frame.len() as f64, || now);
+                self.reply.throttle_ms = throttle_ms;
                 if self.watch.begin(PRODUCE.key, correlation_id, throttle_ms, now) {
                     self.timed_produce = self.produce.completed() + self.produce.in_flight();
                 }
@@ -228,6 +271,14 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                 self.finish_produce().await?;
                 self.handle_alone(frame).await?;
                 self.give_way().await;
+            }
+            if let ms @ 1.. = std::mem::take(&mut self.reply.throttle_ms) {
+                clocks = None;
+                Box::pin(self.mute(Duration::from_millis(ms as u64), false)).await?;
+            }
+            if has_new_meters {
+                // Request time is metered from the next turn on.
+                break;
             }
         }
         Ok(())
@@ -256,8 +307,14 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         let (stream, origin, signal) = (&self.stream, &self.origin, &self.signal);
         let asked = peek(&frame).and_then(|(key, _, correlation_id)| Some((Api::of(key)?, correlation_id)));
         let waits = asked.is_some_and(|(api, _)| api.only_waits);
-        let is_timed = asked
-            .is_some_and(|(api, id)| self.watch.begin(api.key, id, throttle(api, origin), broker.env.now()));
+        let is_timed = asked.is_some_and(|(api, id)| {
+            self.watch.begin(
+                api.key,
+                id,
+                origin.meters.throttle_ms(QuotaKind::Request, 0.0, || broker.env.now()),
+                broker.env.now(),
+            )
+        });
         if origin.listener_type == ListenerType::Controllers {
             broker.quorum.counts.requests.inc();
             broker.quorum.counts.incoming_bytes.inc_by(frame.len() as u64);
@@ -355,7 +412,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
 
     /// Sends what was written; a peer that reads nothing for too long is given up.
     async fn send(&mut self) -> Result<(), Close> {
-        let Reply { out, regions, fetch: _ } = &mut self.reply;
+        let Reply { out, regions, .. } = &mut self.reply;
         if out.is_empty() {
             self.note_sent();
             return Ok(());

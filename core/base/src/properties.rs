@@ -33,7 +33,7 @@ pub fn parse_properties(text: &str) -> Result<Vec<(String, String)>, usize> {
 }
 
 /// The same, each with the number of its first line.
-pub(super) fn parse_numbered(text: &str) -> Result<Vec<(usize, String, String)>, usize> {
+pub fn parse_numbered(text: &str) -> Result<Vec<(usize, String, String)>, usize> {
     // A line ends with LF, CR or both.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut lines = text.split('\n').map(|line| line.trim_start_matches(BLANK)).zip(1usize..);

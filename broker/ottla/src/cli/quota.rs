@@ -1,0 +1,149 @@
+//! `ottla quota`: limits on what clients may use of each broker.
+
+use std::{
+    io::{Write, stdout},
+    net::IpAddr,
+};
+
+use bytesize::ByteSize;
+use clap::{Args, Subcommand};
+use ottla_client::{
+    TokioEnv,
+    quota::{Entity, QuotaKind, Selector},
+};
+use serde_json::{Value, json};
+
+use super::{Connect, Failure, Output, table};
+
+#[derive(Args)]
+pub(super) struct QuotaArguments {
+    #[command(flatten)]
+    pub(super) connect: Connect,
+    #[command(subcommand)]
+    command: QuotaCommand,
+}
+
+#[derive(Subcommand)]
+enum QuotaCommand {
+    /// Sets quotas: `ottla quota set --user billing producer_byte_rate=10MB`.
+    #[command(alias = "alter")]
+    Set {
+        #[command(flatten)]
+        clients: Clients,
+        /// Rates per second and broker: producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate,
+        /// or for addresses connection_creation_rate.
+        #[arg(required = true, value_name = "QUOTA=RATE", value_parser = quota)]
+        quotas: Vec<(QuotaKind, f64)>,
+    },
+    /// Lists all quotas.
+    List,
+    /// Removes quotas.
+    Delete {
+        #[command(flatten)]
+        clients: Clients,
+        /// The quotas to remove (default: all of these clients).
+        #[arg(value_name = "QUOTA", value_parser = kind)]
+        quotas: Vec<QuotaKind>,
+    },
+}
+
+#[derive(Args)]
+#[group(required = true, multiple = true)]
+struct Clients {
+    /// A user's name.
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// Each user that has no quota of its own.
+    #[arg(long, conflicts_with = "user")]
+    default_user: bool,
+    /// A client id.
+    #[arg(long, value_name = "ID")]
+    client_id: Option<String>,
+    /// Each client id that has no quota of its own.
+    #[arg(long, conflicts_with = "client_id")]
+    default_client_id: bool,
+    /// A client's IP address.
+    #[arg(long)]
+    ip: Option<IpAddr>,
+    /// Each address that has no quota of its own.
+    #[arg(long, conflicts_with = "ip")]
+    default_ip: bool,
+}
+
+impl Clients {
+    fn entity(self) -> Entity {
+        let selector = |name: Option<String>, is_default| {
+            name.map_or(if is_default { Selector::Default } else { Selector::Absent }, Selector::Named)
+        };
+        Entity {
+            user: selector(
+                self.user.map(|name| name.strip_prefix("User:").unwrap_or(&name).into()),
+                self.default_user,
+            ),
+            client_id: selector(self.client_id, self.default_client_id),
+            ip: selector(self.ip.map(|ip| ip.to_canonical().to_string()), self.default_ip),
+        }
+    }
+}
+
+fn kind(key: &str) -> Result<QuotaKind, String> {
+    QuotaKind::from_key(key).ok_or_else(|| {
+        format!(
+            "use one of {}",
+            QuotaKind::VALUES.iter().map(|kind| kind.key()).collect::<Vec<_>>().join(", ")
+        )
+    })
+}
+
+fn quota(text: &str) -> Result<(QuotaKind, f64), String> {
+    let (key, rate) = text.split_once('=').ok_or("write QUOTA=RATE")?;
+    match kind(key)? {
+        kind @ (QuotaKind::Produce | QuotaKind::Fetch) => Ok((
+            kind,
+            rate.parse::<ByteSize>().map_err(|_| "give bytes per second, such as 1048576 or 1MiB")?.0 as f64,
+        )),
+        kind => Ok((kind, rate.parse().map_err(|_| "the rate is not a number")?)),
+    }
+}
+
+pub(super) async fn main(env: TokioEnv, arguments: QuotaArguments, output: Output) -> Result<(), Failure> {
+    let client = arguments.connect.client(&env).await?;
+    let (entity, changes): (Entity, Vec<_>) = match arguments.command {
+        QuotaCommand::Set { clients, quotas } => {
+            (clients.entity(), quotas.into_iter().map(|(kind, rate)| (kind, Some(rate))).collect())
+        }
+        QuotaCommand::Delete { clients, quotas } => {
+            let entity = clients.entity();
+            let present = client.list_quotas().await?.remove(&entity).unwrap_or_default().into_keys();
+            (
+                entity,
+                present
+                    .filter(|kind| quotas.is_empty() || quotas.contains(kind))
+                    .map(|kind| (kind, None))
+                    .collect(),
+            )
+        }
+        QuotaCommand::List => {
+            let all = client.list_quotas().await?;
+            let rows = all
+                .iter()
+                .flat_map(|(entity, rates)| rates.iter().map(move |(kind, rate)| (entity, kind.key(), rate)));
+            let to_json = |(entity, key, rate): (&Entity, _, _)| {
+                let entity: Value = entity.components().collect();
+                json!({ "entity": entity, "quota": key, "rate": rate })
+            };
+            return Ok(match output {
+                Output::Json => writeln!(stdout(), "{}", rows.map(to_json).collect::<Value>()),
+                Output::Text => table::print(
+                    ["CLIENTS", "QUOTA", "RATE"],
+                    rows.map(|(entity, key, rate)| [entity.to_string(), key.into(), rate.to_string()]),
+                ),
+            }?);
+        }
+    };
+    if changes.is_empty() {
+        return Err(format!("{entity} has no such quota: see `ottla quota list`").into());
+    }
+    client.alter_quotas(&entity, &changes).await?;
+    Ok(super::topic::done(output, "altered", &entity.to_string())?)
+}

@@ -1,0 +1,170 @@
+//! `ottla user`: SCRAM users. Passwords never come from arguments, which other users of the machine can see.
+
+use std::{
+    collections::BTreeMap,
+    io::{Write, stdout},
+    path::{Path, PathBuf},
+};
+
+use clap::{Args, Subcommand};
+use ottla_client::{
+    Client, Env, TokioEnv,
+    acl::AclFilter,
+    security::{Scram, Secret},
+};
+use ottla_security::sasl::{ITERATIONS, Jaas, random_text};
+use serde_json::{Value, json};
+
+use super::{Connect, Failure, Output, counted, printable, private_file, profile, table, terminal};
+
+#[derive(Args)]
+pub(super) struct UserArguments {
+    #[command(flatten)]
+    pub(super) connect: Connect,
+    #[command(subcommand)]
+    command: UserCommand,
+}
+
+#[derive(Subcommand)]
+enum UserCommand {
+    /// Creates a user, by default with a random password that is printed once.
+    #[command(alias = "add")]
+    Create(NewPassword),
+    /// Replaces a user's password.
+    #[command(alias = "alter")]
+    Password(NewPassword),
+    /// Lists the users and their mechanisms.
+    List,
+    /// Deletes a user. Its ACLs and quotas remain, and its open connections last until they have to authenticate again.
+    Delete {
+        /// The user's name.
+        name: String,
+    },
+}
+
+#[derive(Args)]
+struct NewPassword {
+    /// The user's name, without `User:`.
+    name: String,
+    /// Reads the password from the first line of a file, or of standard input with -.
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Sets the password only for SCRAM-SHA-256, or only for SCRAM-SHA-512 (default: both).
+    #[arg(long)]
+    mechanism: Option<Scram>,
+    /// How often the password is hashed, up to 16384.
+    #[arg(long, default_value_t = *ITERATIONS.start())]
+    iterations: u32,
+    /// Writes a client properties file for this user, instead of printing the password.
+    #[arg(long, value_name = "FILE")]
+    save: Option<PathBuf>,
+}
+
+pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output) -> Result<(), Failure> {
+    let client = arguments.connect.client(&env).await?;
+    let users = client.list_users().await?;
+    let find = |name: &String| {
+        users.get(name).ok_or_else(|| format!("there is no user {name}: see `ottla user list`"))
+    };
+    match &arguments.command {
+        UserCommand::Create(new) if users.contains_key(&new.name) => {
+            Err(format!("the user {} exists: use `ottla user password` to change its password", new.name)
+                .into())
+        }
+        UserCommand::Create(new)
+            if new.name.starts_with("User:") || ["*", "ANONYMOUS"].contains(&&*new.name) =>
+        {
+            Err("give the name without User:, and use neither * nor ANONYMOUS".into())
+        }
+        UserCommand::Create(new) => new.set(&client, &arguments.connect, "created", output).await,
+        UserCommand::Password(new) => {
+            find(&new.name)?;
+            new.set(&client, &arguments.connect, "altered", output).await
+        }
+        UserCommand::Delete { name } => {
+            for scram in find(name)?.keys() {
+                client.delete_password(name, *scram).await?;
+            }
+            let own = AclFilter { principal: Some(format!("User:{name}")), ..AclFilter::default() };
+            if let Ok(count @ 1..) = client.describe_acls(&own).await.map(|acls| acls.len()) {
+                terminal::note(format_args!(
+                    "a new user of this name would inherit {}: see `ottla acl delete`",
+                    counted(count, "ACL")
+                ));
+            }
+            Ok(super::topic::done(output, "deleted", name)?)
+        }
+        UserCommand::List if output == Output::Json => {
+            let one = |(name, credentials): (&String, &BTreeMap<Scram, i32>)| {
+                let iterations: BTreeMap<_, _> =
+                    credentials.iter().map(|(scram, count)| (scram.name(), count)).collect();
+                json!({ "name": name, "iterations": iterations })
+            };
+            Ok(writeln!(stdout(), "{}", users.iter().map(one).collect::<Value>())?)
+        }
+        UserCommand::List => {
+            let rows = users.iter().map(|(name, credentials)| {
+                [name.clone(), credentials.keys().map(|scram| scram.name()).collect::<Vec<_>>().join(", ")]
+            });
+            Ok(table::print(["USER", "MECHANISMS"], rows)?)
+        }
+    }
+}
+
+impl NewPassword {
+    async fn set(
+        &self,
+        client: &Client,
+        connect: &Connect,
+        verb: &str,
+        output: Output,
+    ) -> Result<(), Failure> {
+        let password: Secret = match self.password_file.as_deref() {
+            Some(path) if path == "-" => {
+                std::io::stdin().lines().next().transpose()?.unwrap_or_default().into()
+            }
+            Some(path) => private_file::read_text(path)?.lines().next().unwrap_or_default().into(),
+            None => random_text(|| client.env().random_u64()).into(),
+        };
+        for scram in Scram::VALUES.iter().filter(|scram| self.mechanism.is_none_or(|only| only == **scram)) {
+            client.set_password(&self.name, *scram, &password, self.iterations).await?;
+        }
+        let saved = self.save.as_deref().map(|path| self.write_client(path, connect, &password));
+        // A generated password that is in no file would be lost.
+        let shown = (self.password_file.is_none() && saved != Some(Ok(()))).then(|| password.expose());
+        match (output, shown) {
+            (Output::Json, _) => writeln!(stdout(), "{}", json!({ verb: self.name, "password": shown }))?,
+            (Output::Text, Some(password)) => {
+                writeln!(stdout(), "{verb} {} with the password {password}", printable(&self.name))?
+            }
+            (Output::Text, None) => writeln!(stdout(), "{verb} {}", printable(&self.name))?,
+        }
+        Ok(saved.unwrap_or(Ok(()))?)
+    }
+
+    /// The new client trusts what this one trusts, and gets none of its credentials.
+    fn write_client(&self, path: &Path, connect: &Connect, password: &Secret) -> Result<(), String> {
+        let own = &connect.properties;
+        let is_shared = |key: &str| {
+            ["ssl.truststore.", "ssl.ca.", "ssl.endpoint."].iter().any(|prefix| key.starts_with(prefix))
+        };
+        let mut properties: BTreeMap<String, String> =
+            own.clone().into_iter().filter(|(key, _)| is_shared(key)).collect();
+        let scram =
+            self.mechanism.or_else(|| own.get("sasl.mechanism")?.parse().ok()).unwrap_or(Scram::Sha512);
+        let protocol = own
+            .get("security.protocol")
+            .map(String::as_str)
+            .filter(|protocol| protocol.eq_ignore_ascii_case("SASL_PLAINTEXT"))
+            .unwrap_or("SASL_SSL");
+        let login = Jaas::scram_login(&self.name, password);
+        let added = [
+            (profile::SERVERS, &*connect.bootstrap),
+            ("security.protocol", protocol),
+            ("sasl.mechanism", scram.name()),
+            ("sasl.jaas.config", login.expose()),
+        ];
+        properties.extend(added.map(|(key, value)| (key.into(), value.into())));
+        private_file::write_properties(path, &properties)
+    }
+}

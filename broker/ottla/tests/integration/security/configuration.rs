@@ -1,0 +1,96 @@
+//! Settings that would weaken a node, and secrets in its output.
+
+use std::fs;
+
+use super::node::{Secured, command};
+
+#[test]
+fn what_would_silently_weaken_a_node_stops_its_start() {
+    let secured = Secured::configured();
+    for (settings, why) in [
+        ("authorizer.class.name=", "super.users: without an authorizer"),
+        ("listener.name.client.ssl.client.auth=required", "'client' is not a listener"),
+        ("listener.security.protocol.map=CLIENTS:PLAINTEXT", "it would protect nothing"),
+        ("listener.security.protocol.map=CLIENTS:TLS", "not a security protocol"),
+        (
+            "listener.name.clients.ssl.client.auth=required --set ssl.truststore.location=",
+            "no trusted certificates",
+        ),
+        ("sasl.enabled.mechanisms=GSSAPI", "Kerberos"),
+        ("sasl.enabled.mechanisms=OAUTHBEARER", "anyone could forge a token"),
+        (
+            "sasl.enabled.mechanisms=PLAIN",
+            "listener.name.clients.plain.sasl.jaas.config: PLAIN needs its users",
+        ),
+        ("security.inter.broker.protocol=SSL", "there is no listener SSL"),
+        ("ssl.enabled.protocols=TLSv1.1", "allow TLSv1.2"),
+        ("ssl.keystore.location=/dev/zero", "exceeds the limit"),
+        ("ottla.http.security.listener=OTHER", "has no listener OTHER"),
+        ("ottla.audit.file=missing/audit", "ottla.audit.file: missing/audit"),
+    ] {
+        let said = secured.refuses(&format!("serve node-1.properties --set log.dirs=data --set {settings}"));
+        assert!(said.contains(why) && !secured.path("data").exists(), "{settings}: {said}");
+    }
+}
+
+#[test]
+fn doctor_reports_an_open_listener_on_a_public_address() {
+    let secured = Secured::configured();
+    let reports = |line| {
+        String::from_utf8(command(secured.dir.path(), line).output().unwrap().stdout)
+            .unwrap()
+            .contains("is open")
+    };
+    assert!(reports(
+        "doctor --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://localhost:9092"
+    ));
+    assert!(!reports("doctor") && !reports("doctor node-1.properties --set listeners=CLIENTS://:9092"));
+}
+
+#[test]
+fn cve_2019_12399_and_cve_2023_24619_no_output_has_a_secret() {
+    let mut secured = Secured::configured();
+    fs::write(secured.path("secrets"), "key=canary").unwrap();
+    let secrets = "config.providers=file\nconfig.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
+        ssl.key.password=canary-first\nssl.key.password=${file:secrets:key}\nlistener.name.clients.ssl.keystore.password=canary\n\
+        listener.name.clients.scram-sha-512.sasl.jaas.config=\
+        org.apache.kafka.common.security.scram.ScramLoginModule required username=a password=canary;\n";
+    fs::write(secured.path("node-1.properties"), secured.read("node-1.properties") + secrets).unwrap();
+    secured.restart(&[]);
+    let lines = [
+        "cluster alter --log-level ottla=TRACE",
+        "serve node-1.properties --check",
+        "serve node-1.properties --check -o json",
+        "cluster config --all",
+        "user create a --password-file secrets",
+        "user list -o json",
+        "profile list",
+    ];
+    let mut output = lines.map(|line| secured.run(line)).concat();
+    output += &secured.refuses("cluster alter -c ssl.key.password=canary");
+    output += &secured.refuses("serve node-1.properties --set sasl.jaas.config=canary --add-scram canary");
+    secured.restart(&[]);
+    output += &secured.read("log");
+    assert!(
+        output.contains("ssl.key.password") && !output.contains("canary") && !output.contains("stored_key"),
+        "{output}"
+    );
+}
+
+#[test]
+fn cve_2024_31141_and_cve_2025_27817_a_client_cannot_make_a_node_read_files_or_urls() {
+    let secured = Secured::start(&[]);
+    for setting in [
+        "sasl.oauthbearer.jwks.endpoint.url=file:ca-key.pem",
+        "listener.name.clients.ssl.truststore.location=ca-key.pem",
+        "ottla.audit.file=ca.pem",
+        "config.providers=file",
+    ] {
+        assert!(secured.refuses(&format!("cluster alter -c {setting}")).contains("dynamically"), "{setting}");
+    }
+    assert!(
+        secured
+            .refuses("cluster alter -c compression.type=${file:admin.properties:sasl.mechanism}")
+            .contains("'${file:")
+    );
+}

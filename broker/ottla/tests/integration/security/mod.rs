@@ -1,0 +1,9 @@
+//! Secured nodes as real processes. A test that is named after a CVE shows that the mistake behind it is absent.
+
+mod authentication;
+mod authorization;
+mod configuration;
+mod http;
+mod migration;
+mod node;
+mod quotas;

@@ -1,0 +1,52 @@
+//! The end of a connection's SASL session, and its renewal (KIP-368).
+
+use bytes::BytesMut;
+use ottla_core::{
+    env::{Env, Stream},
+    types::Mono,
+};
+use ottla_net::{header::peek, messages::ApiKey};
+
+use super::Connection;
+use crate::{
+    common::metrics::Refusal,
+    handlers::request::Close,
+    server::sasl::{Dialog, Progress, Users},
+};
+
+impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
+    /// Whether a frame belongs to a re-authentication. Any other frame closes a connection whose session has expired.
+    pub(super) fn is_renewal(&mut self, frame: &[u8]) -> Result<bool, Close> {
+        let Some(session) = self.session else { return Ok(false) };
+        if self.renewal.is_none() && peek(frame).is_some_and(|(key, ..)| key == ApiKey::SaslHandshake as i16)
+        {
+            self.renewal = Some(Box::new(Dialog::renewing(session)));
+        }
+        if self.renewal.is_none() && session.expires.is_some_and(|at| at <= self.broker.env.now()) {
+            return Err(Close::Refused(Refusal::SessionExpired));
+        }
+        self.origin.session_end = session.expires.unwrap_or(Mono::NEVER);
+        Ok(self.renewal.is_some())
+    }
+
+    pub(super) async fn renew(&mut self, frame: BytesMut) -> Result<(), Close> {
+        let broker = self.broker.clone();
+        let listener =
+            broker.security.listener(&self.origin.listener).expect("the connection came through it");
+        if listener.request_max_bytes < frame.len() {
+            return Err(Close::Refused(Refusal::FrameLength));
+        }
+        let users = Users { broker: &broker, listener, listener_type: self.origin.listener_type };
+        let dialog = self.renewal.as_mut().expect("the frame belongs to a renewal");
+        match dialog.step(&users, &self.origin, &frame.freeze(), &mut self.reply)? {
+            Progress::Continues => {}
+            Progress::Done(_, session) => (self.session, self.renewal) = (Some(session), None),
+            Progress::Failed => {
+                broker.env.sleep(broker.settings.latest().connections.failure_delay).await;
+                return self.send().await.and(Err(Close::Done));
+            }
+        }
+        self.give_way().await;
+        self.send().await
+    }
+}

@@ -1,0 +1,245 @@
+//! The SASL requests of one authentication, whether it is a connection's first or a later one (KIP-368).
+
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes};
+use ottla_core::{
+    env::Env,
+    errors::ErrorCode,
+    secret::Secret,
+    types::{Mono, Timestamp},
+};
+use ottla_net::messages::{
+    ApiKey,
+    generated::{
+        sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
+        sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
+    },
+};
+use ottla_security::sasl::{
+    self, Credential, Mechanism, Scram,
+    server::{Authenticated, Context, INVALID_TOKEN, Pending, Step},
+};
+
+use crate::{
+    broker::Broker,
+    common::{metrics::Refusal, topology::ListenerType},
+    handlers::{
+        Decoded, decode, refuse,
+        request::{Close, Origin, Reply, Request},
+    },
+    security::listener::ListenerSecurity,
+};
+
+/// Longer sessions would overflow the clocks of clients.
+const SESSION_MAX: Duration = Duration::from_secs(365 * 86_400);
+
+/// The users of a listener.
+pub(super) struct Users<'a, E: Env> {
+    pub(super) broker: &'a Broker<E>,
+    pub(super) listener: &'a ListenerSecurity,
+    pub(super) listener_type: ListenerType,
+}
+
+impl<E: Env> Context for Users<'_, E> {
+    fn now(&self) -> Timestamp {
+        self.broker.env.wall()
+    }
+
+    fn nonce(&self) -> String {
+        sasl::random_text(|| self.broker.env.random_u64())
+    }
+
+    fn credential(&self, user: &str, scram: Scram) -> Option<Credential> {
+        match self.listener.own_user.get(&scram) {
+            Some((own, credential)) if own == user && self.listener_type == ListenerType::Controllers => {
+                Some(credential.clone())
+            }
+            // An old snapshot may have users that were deleted since.
+            _ if !self.broker.quorum.has_caught_up() => None,
+            _ => {
+                Credential::decode(self.broker.quorum.image().access().users().get(user)?.get(scram.name())?)
+            }
+        }
+    }
+
+    fn decoy_key(&self) -> Secret<Vec<u8>> {
+        let quorum = &self.broker.quorum;
+        Secret::new(quorum.image().founder().unwrap_or(quorum.replica().directory).0.into())
+    }
+}
+
+/// What a successful authentication establishes.
+#[derive(Clone, Copy)]
+pub(super) struct Session {
+    mechanism: Mechanism,
+    pub(super) expires: Option<Mono>,
+}
+
+/// An authentication in progress.
+#[derive(Default)]
+pub(super) struct Dialog {
+    /// The session that is being renewed.
+    renewed: Option<Session>,
+    /// Known after the handshake.
+    mechanism: Option<Mechanism>,
+    /// After version 0 of the handshake, messages come without a request around them.
+    is_bare: bool,
+    pending: Option<Pending>,
+    /// The client has been sent the challenge that reports an invalid token, and has to acknowledge it.
+    has_invalid_token: bool,
+}
+
+pub(super) enum Progress {
+    Continues,
+    /// The principal and its session.
+    Done(String, Session),
+    /// The failure is recorded. The reply is to be sent after a delay, and the connection closed.
+    Failed,
+}
+
+impl Dialog {
+    pub(super) fn renewing(session: Session) -> Dialog {
+        Dialog { renewed: Some(session), ..Dialog::default() }
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.mechanism.is_some()
+    }
+
+    /// Handles one frame, and writes its reply.
+    pub(super) fn step<E: Env>(
+        &mut self,
+        users: &Users<'_, E>,
+        origin: &Origin,
+        frame: &Bytes,
+        reply: &mut Reply<E>,
+    ) -> Result<Progress, Close> {
+        if let (Some(mechanism), true) = (self.mechanism, self.is_bare) {
+            let (progress, response) = self.authenticate(users, origin, mechanism, frame);
+            if response.error_code == 0 {
+                reply.out.put_u32(response.auth_bytes.len() as u32);
+                reply.out.put(response.auth_bytes);
+            }
+            return Ok(progress);
+        }
+        let Decoded::Known(_, request) = decode(frame, origin.listener_type)? else {
+            return Err(Close::Refused(Refusal::Unauthenticated));
+        };
+        match (self.mechanism, request.key) {
+            (None, ApiKey::SaslHandshake) => self.handshake(users, origin, &request, reply),
+            (Some(mechanism), ApiKey::SaslAuthenticate) => {
+                let (progress, response) = self.authenticate(
+                    users,
+                    origin,
+                    mechanism,
+                    &request.unguarded::<SaslAuthenticateRequest>()?.auth_bytes,
+                );
+                reply.answer(&request, response).map(|()| progress)
+            }
+            // Some clients ignore the challenge about their token, and learn of the failure only from this.
+            (Some(_), ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::SaslHandshake)
+                if frame.len() <= 4_096 =>
+            {
+                users.broker.refuse(&origin.host, Refusal::Unauthenticated);
+                refuse(&request, ErrorCode::IllegalSaslState, "", reply).map(|()| Progress::Failed)
+            }
+            _ => Err(Close::Refused(Refusal::Unauthenticated)),
+        }
+    }
+
+    fn handshake<E: Env>(
+        &mut self,
+        users: &Users<'_, E>,
+        origin: &Origin,
+        request: &Request,
+        reply: &mut Reply<E>,
+    ) -> Result<Progress, Close> {
+        let (enabled, wanted) =
+            (&users.listener.sasl.mechanisms, request.unguarded::<SaslHandshakeRequest>()?.mechanism);
+        self.mechanism = enabled.iter().copied().find(|mechanism| {
+            wanted == mechanism.name() && self.renewed.is_none_or(|session| session.mechanism == *mechanism)
+        });
+        self.is_bare = request.version == 0;
+        let (code, progress) = if self.mechanism.is_some() {
+            (ErrorCode::None, Progress::Continues)
+        } else {
+            users.broker.authentication_failed(
+                origin,
+                &wanted[..wanted.floor_char_boundary(40)],
+                "",
+                "the mechanism is not in sasl.enabled.mechanisms, or differs from the session's",
+            );
+            (ErrorCode::UnsupportedSaslMechanism, Progress::Failed)
+        };
+        let mechanisms = enabled.iter().map(|mechanism| mechanism.name().into()).collect();
+        reply
+            .answer(request, SaslHandshakeResponse { error_code: code.code(), mechanisms })
+            .map(|()| progress)
+    }
+
+    fn authenticate<E: Env>(
+        &mut self,
+        users: &Users<'_, E>,
+        origin: &Origin,
+        mechanism: Mechanism,
+        message: &[u8],
+    ) -> (Progress, SaslAuthenticateResponse) {
+        let with = |text: String| SaslAuthenticateResponse { auth_bytes: text.into(), ..Default::default() };
+        let step = match self.pending.take() {
+            _ if self.has_invalid_token => return failure(INVALID_TOKEN),
+            Some(pending) => pending.finish(message, users),
+            None => users.listener.sasl.begin(mechanism, message, users),
+        };
+        match step {
+            Ok(Step::Challenge(text, pending)) => {
+                self.pending = Some(pending);
+                (Progress::Continues, with(text))
+            }
+            Ok(Step::Done(text, Authenticated { user, valid_for, .. })) => {
+                let principal = format!("User:{user}");
+                if self.renewed.is_some() && principal != origin.requester.principal {
+                    users.broker.authentication_failed(
+                        origin,
+                        mechanism.name(),
+                        &user,
+                        "a connection cannot change its principal",
+                    );
+                    return failure("Authentication failed: a connection cannot change its principal");
+                }
+                users.broker.authenticated(origin, mechanism.name(), &principal);
+                let lifetime = valid_for
+                    .iter()
+                    .chain(users.listener.session_max.get(&mechanism))
+                    .min()
+                    .map(|time| SESSION_MAX.min(*time));
+                let expires = lifetime.map(|time| users.broker.env.now() + time);
+                ottla_core::planted!("sasl/session-never-expires": expires = None);
+                let session_lifetime_ms = lifetime.map_or(0, |time| time.as_millis() as i64);
+                (
+                    Progress::Done(principal, Session { mechanism, expires }),
+                    SaslAuthenticateResponse { session_lifetime_ms, ..with(text) },
+                )
+            }
+            Err(failed) => {
+                users.broker.authentication_failed(origin, mechanism.name(), &failed.user, failed.reason);
+                match mechanism {
+                    Mechanism::OAuthBearer if failed.user.is_empty() => {
+                        self.has_invalid_token = true;
+                        (Progress::Continues, with(INVALID_TOKEN.into()))
+                    }
+                    Mechanism::Plain => failure("Authentication failed: Invalid username or password"),
+                    _ => failure(&format!("Authentication failed: invalid credentials for {mechanism}")),
+                }
+            }
+        }
+    }
+}
+
+fn failure(message: &str) -> (Progress, SaslAuthenticateResponse) {
+    let error_code = ErrorCode::SaslAuthenticationFailed.code();
+    (
+        Progress::Failed,
+        SaslAuthenticateResponse { error_code, error_message: Some(message.into()), ..Default::default() },
+    )
+}

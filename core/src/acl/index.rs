@@ -1,0 +1,236 @@
+//! The set of all ACLs, indexed so that a decision visits only those that apply and allocates nothing.
+
+use std::{collections::BTreeMap, net::IpAddr, ops::Bound, sync::Arc};
+
+use ottla_base::acl::{Acl, EVERYONE, Operation, PatternType, Permission, ResourceType, WILDCARD};
+
+/// Who asks, and how the node's configuration treats them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Requester {
+    /// The principal, such as `User:alice`.
+    pub principal: String,
+    /// The client's address.
+    pub host: String,
+    /// ACLs do not apply: this is a super user, or the node has no authorizer.
+    pub is_unrestricted: bool,
+    /// `allow.everyone.if.no.acl.found`.
+    pub is_allowed_without_acl: bool,
+    ip: Option<IpAddr>,
+}
+
+impl Requester {
+    /// A requester that may do only what ACLs allow.
+    pub fn new(principal: &str, host: &str) -> Requester {
+        Requester {
+            principal: principal.into(),
+            host: host.into(),
+            is_unrestricted: false,
+            is_allowed_without_acl: false,
+            ip: host.parse().ok(),
+        }
+    }
+}
+
+/// The outcome of an authorization, with its reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision<'a> {
+    /// ACLs do not apply to the requester.
+    Unrestricted,
+    /// This ACL allows or denies the operation.
+    By(&'a Acl),
+    /// The resource has no ACLs, and the configuration opens such resources to everyone.
+    Unprotected,
+    /// No ACL allows the operation.
+    NotAllowed,
+}
+
+impl Decision<'_> {
+    /// Whether the operation may go ahead.
+    pub fn is_allowed(self) -> bool {
+        match self {
+            Decision::Unrestricted | Decision::Unprotected => true,
+            Decision::By(acl) => acl.permission == Permission::Allow,
+            Decision::NotAllowed => false,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct Entry {
+    acl: Acl,
+    /// An IPv6 address has several spellings, so addresses are compared by value.
+    ip: Option<IpAddr>,
+}
+
+impl Entry {
+    fn applies(&self, requester: &Requester, operation: Operation) -> bool {
+        use Operation::*;
+        let Acl { operation: own, permission, host, .. } = &self.acl;
+        let is_implied = *permission == Permission::Allow
+            && matches!(
+                (own, operation),
+                (Read | Write | Delete | Alter, Describe) | (AlterConfigs, DescribeConfigs)
+            );
+        (*own == operation || *own == All || is_implied)
+            && (host == WILDCARD || *host == requester.host || self.ip.is_some() && self.ip == requester.ip)
+    }
+}
+
+/// The ACLs of one resource pattern, by principal.
+type Pattern = BTreeMap<Box<str>, Vec<Entry>>;
+/// Patterns by name. Images share the patterns that have not changed.
+type Patterns = BTreeMap<Arc<[u8]>, Arc<Pattern>>;
+
+/// All ACLs of a cluster.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Acls {
+    patterns: BTreeMap<(ResourceType, PatternType), Patterns>,
+    count: usize,
+}
+
+impl Acls {
+    /// The number of ACLs.
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
+    /// All ACLs, grouped by resource pattern.
+    pub fn iter(&self) -> impl Iterator<Item = &Acl> {
+        let patterns = self.patterns.values().flat_map(BTreeMap::values);
+        patterns.flat_map(|pattern| pattern.values().flatten()).map(|entry| &entry.acl)
+    }
+
+    /// Whether the set has exactly this ACL.
+    pub fn contains(&self, acl: &Acl) -> bool {
+        let entries = || {
+            self.patterns
+                .get(&(acl.resource_type, acl.pattern_type))?
+                .get(acl.name.as_bytes())?
+                .get(&*acl.principal)
+        };
+        entries().is_some_and(|entries| entries.binary_search_by(|entry| entry.acl.cmp(acl)).is_ok())
+    }
+
+    /// Adds an ACL, or removes it.
+    pub fn set(&mut self, acl: &Acl, is_present: bool) {
+        let kind = (acl.resource_type, acl.pattern_type);
+        let patterns = self.patterns.entry(kind).or_default();
+        let pattern = Arc::make_mut(patterns.entry(acl.name.as_bytes().into()).or_default());
+        let entries = pattern.entry(acl.principal.as_str().into()).or_default();
+        self.count -= entries.len();
+        match entries.binary_search_by(|entry| entry.acl.cmp(acl)) {
+            Err(at) if is_present => {
+                entries.insert(at, Entry { acl: acl.clone(), ip: acl.host.parse().ok() })
+            }
+            Ok(at) if !is_present => drop(entries.remove(at)),
+            Ok(_) | Err(_) => {}
+        }
+        self.count += entries.len();
+        // An empty pattern would count as an ACL on its resources.
+        if entries.is_empty() {
+            pattern.remove(&*acl.principal);
+        }
+        if pattern.is_empty() {
+            patterns.remove(acl.name.as_bytes());
+        }
+        if patterns.is_empty() {
+            self.patterns.remove(&kind);
+        }
+    }
+
+    /// Decides whether `requester` may perform `operation` on a resource.
+    pub fn decide(
+        &self,
+        requester: &Requester,
+        operation: Operation,
+        resource_type: ResourceType,
+        name: &str,
+    ) -> Decision<'_> {
+        if requester.is_unrestricted {
+            return Decision::Unrestricted;
+        }
+        let (mut allowing, mut is_protected) = (None, false);
+        for pattern in self.literal(resource_type, name).into_iter().chain(self.general(resource_type, name))
+        {
+            is_protected = true;
+            for acl in applying(pattern, requester, operation) {
+                if acl.permission == Permission::Deny {
+                    crate::planted!("acl/ignores-deny", continue;);
+                    return Decision::By(acl);
+                }
+                allowing.get_or_insert(acl);
+            }
+        }
+        match allowing {
+            Some(acl) => Decision::By(acl),
+            None if requester.is_allowed_without_acl && !is_protected => Decision::Unprotected,
+            None => Decision::NotAllowed,
+        }
+    }
+
+    /// Whether `requester` may perform `operation` on at least one resource of a type (KIP-679).
+    pub fn allows_any(
+        &self,
+        requester: &Requester,
+        operation: Operation,
+        resource_type: ResourceType,
+    ) -> bool {
+        let is_allowed = |name: &str| self.decide(requester, operation, resource_type, name).is_allowed();
+        let is_effective = |acl: &Acl| match acl.pattern_type {
+            PatternType::Literal => is_allowed(&acl.name),
+            // A denial of one name does not cancel the permission for a prefix.
+            _ => self
+                .general(resource_type, &acl.name)
+                .flat_map(|pattern| applying(pattern, requester, operation))
+                .all(|acl| acl.permission == Permission::Allow),
+        };
+        let kinds = self.patterns.iter().filter(|((kind, _), _)| *kind == resource_type);
+        let patterns = kinds.flat_map(|(_, patterns)| patterns.values());
+        // No ACL has the empty name, so it stands for the resources that only wildcards cover.
+        is_allowed("")
+            || patterns.flat_map(|pattern| applying(pattern, requester, operation)).any(is_effective)
+    }
+
+    fn literal(&self, resource_type: ResourceType, name: &str) -> Option<&Pattern> {
+        Some(self.patterns.get(&(resource_type, PatternType::Literal))?.get(name.as_bytes())?)
+    }
+
+    /// The prefixed patterns that cover a name, longest first, and then the wildcard.
+    fn general<'a>(&'a self, resource_type: ResourceType, name: &str) -> impl Iterator<Item = &'a Pattern> {
+        let (patterns, mut rest) =
+            (self.patterns.get(&(resource_type, PatternType::Prefixed)), name.as_bytes());
+        let prefixed = std::iter::from_fn(move || {
+            // The greatest key up to `rest` is either its prefix, or shows how long any prefix can still be.
+            while !rest.is_empty() {
+                let (key, pattern) =
+                    patterns?.range::<[u8], _>((Bound::Unbounded, Bound::Included(rest))).next_back()?;
+                let common = key.iter().zip(rest).take_while(|(a, b)| a == b).count();
+                if common == key.len() {
+                    rest = &rest[..common.saturating_sub(1)];
+                    return Some(&**pattern);
+                }
+                rest = &rest[..common];
+            }
+            None
+        });
+        prefixed.chain(self.literal(resource_type, WILDCARD))
+    }
+}
+
+fn applying<'a>(
+    pattern: &'a Pattern,
+    requester: &Requester,
+    operation: Operation,
+) -> impl Iterator<Item = &'a Acl> {
+    let entries = [pattern.get(&*requester.principal), pattern.get(EVERYONE)].into_iter().flatten().flatten();
+    entries.filter(move |entry| entry.applies(requester, operation)).map(|entry| &entry.acl)
+}
+
+impl<'a> FromIterator<&'a Acl> for Acls {
+    fn from_iter<I: IntoIterator<Item = &'a Acl>>(all: I) -> Acls {
+        let mut acls = Acls::default();
+        all.into_iter().for_each(|acl| acls.set(acl, true));
+        acls
+    }
+}

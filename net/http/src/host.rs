@@ -1,0 +1,51 @@
+//! Defences against web pages that make a browser send requests to this server.
+
+use std::net::IpAddr;
+
+use hyper::{StatusCode, header, http::request::Parts};
+
+/// `loopback_host` is the configured host, if it is a loopback one. Any other listener has names that only its clients know.
+pub(crate) fn check(head: &Parts, loopback_host: Option<&str>) -> Result<(), (StatusCode, &'static str)> {
+    let named = head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    // DNS rebinding: a page whose name now resolves to this address must not read anything here.
+    if loopback_host.is_some_and(|configured| !is_ours(named, configured)) {
+        return Err((StatusCode::MISDIRECTED_REQUEST, "this host is not served here"));
+    }
+    // A browser adds stored credentials to a form that any page submits.
+    let is_foreign = |origin: &header::HeaderValue| {
+        origin.to_str().ok().and_then(|origin| origin.split_once("://")).is_none_or(|(_, host)| host != named)
+    };
+    let is_same_origin = || head.headers.get("sec-fetch-site").is_some_and(|site| site == "same-origin");
+    if !head.method.is_safe() && head.headers.get(header::ORIGIN).is_some_and(is_foreign) && !is_same_origin()
+    {
+        return Err((StatusCode::FORBIDDEN, "changes from pages of another origin are refused"));
+    }
+    Ok(())
+}
+
+fn is_ours(named: &str, configured: &str) -> bool {
+    let name = match named.rsplit_once(':') {
+        Some((name, port)) if port.parse::<u16>().is_ok() => name,
+        _ => named,
+    };
+    let name = name.trim_start_matches('[').trim_end_matches(']');
+    name == configured || name == "localhost" || name.parse::<IpAddr>().is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_ours;
+
+    #[test]
+    fn only_our_own_names_are_served() {
+        for ours in ["localhost", "localhost:9644", "127.0.0.1:9644", "[::1]:9644", "[::1]"] {
+            assert!(is_ours(ours, "127.0.0.1") && is_ours(ours, "localhost"), "{ours}");
+        }
+        for other in ["", "evil.example", "evil.example:9644", "localhost.evil.example"] {
+            assert!(!is_ours(other, "127.0.0.1") && !is_ours(other, "::1"), "{other}");
+        }
+        for everywhere in ["0.0.0.0", "::", "ops.example", ""] {
+            assert!(is_ours("broker1:9644", everywhere), "{everywhere}");
+        }
+    }
+}

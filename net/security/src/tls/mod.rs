@@ -1,0 +1,18 @@
+//! TLS 1.2 and 1.3 with rustls, over the environment's streams.
+
+mod context;
+mod encrypted_key;
+mod explain;
+mod principal;
+mod session;
+mod stores;
+mod transport;
+mod verify;
+
+pub use context::{Expiry, Role, Tls};
+pub use explain::explain;
+pub use principal::{MappingRules, subject};
+pub use transport::Transport;
+
+/// The first byte of every TLS connection. A Kafka request that began with it would have more than 350 MB.
+pub const FIRST_BYTE: u8 = 0x16;

@@ -1,0 +1,194 @@
+//! From a client's certificate to its user name.
+
+use std::str::FromStr;
+
+use regex::Regex;
+use x509_parser::{asn1_rs::ToDer, parse_x509_certificate, x509::AttributeTypeAndValue};
+
+/// The subject of a certificate in the form of RFC 2253, as Java writes it. Existing ACLs name it that way.
+pub fn subject(certificate: &[u8]) -> Option<String> {
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    let mut parts = Vec::new();
+    for part in parsed.subject().iter() {
+        parts.push(part.iter().map(attribute).collect::<Option<Vec<_>>>()?.join("+"));
+    }
+    parts.reverse();
+    Some(parts.join(","))
+}
+
+fn attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let id = attribute.attr_type().to_id_string();
+    let keyword = match &*id {
+        "2.5.4.3" => "CN",
+        "2.5.4.6" => "C",
+        "2.5.4.7" => "L",
+        "2.5.4.8" => "ST",
+        "2.5.4.9" => "STREET",
+        "2.5.4.10" => "O",
+        "2.5.4.11" => "OU",
+        "0.9.2342.19200300.100.1.1" => "UID",
+        "0.9.2342.19200300.100.1.25" => "DC",
+        other => other,
+    };
+    let value = match attribute.as_str() {
+        Ok(text) if keyword != id => escape(text),
+        _ => attribute
+            .attr_value()
+            .to_der_vec()
+            .ok()?
+            .iter()
+            .fold("#".to_owned(), |hex, byte| hex + &format!("{byte:02x}")),
+    };
+    Some(format!("{keyword}={value}"))
+}
+
+fn escape(text: &str) -> String {
+    let inner =
+        text.len() - text.trim_start_matches([' ', '\r']).len()..text.trim_end_matches([' ', '\r']).len();
+    text.char_indices()
+        .map(|(at, c)| match c {
+            '\0' => "\\00".to_owned(),
+            _ if ",=+<>#;\"\\".contains(c) || !inner.contains(&at) => format!("\\{c}"),
+            _ => c.to_string(),
+        })
+        .collect()
+}
+
+/// `ssl.principal.mapping.rules`: a list of `RULE:pattern/replacement/[L|U]` and `DEFAULT`.
+#[derive(Clone, Debug)]
+pub struct MappingRules(Vec<Rule>);
+
+#[derive(Clone, Debug)]
+enum Rule {
+    Default,
+    /// A subject must match `whole`. Then, as in Kafka, every match of `pattern` is replaced.
+    Replace {
+        whole: Regex,
+        pattern: Regex,
+        replacement: String,
+        case: fn(&str) -> String,
+    },
+}
+
+impl Default for MappingRules {
+    fn default() -> MappingRules {
+        MappingRules(vec![Rule::Default])
+    }
+}
+
+impl MappingRules {
+    /// The user name by the first rule that matches a subject.
+    pub fn user(&self, subject: &str) -> Option<String> {
+        self.0.iter().find_map(|rule| match rule {
+            Rule::Default => Some(subject.to_owned()),
+            Rule::Replace { whole, pattern, replacement, case } => {
+                whole.is_match(subject).then(|| case(&pattern.replace_all(subject, replacement)))
+            }
+        })
+    }
+}
+
+impl FromStr for MappingRules {
+    type Err = String;
+
+    fn from_str(mut text: &str) -> Result<MappingRules, String> {
+        let mut rules = Vec::new();
+        while !text.trim().is_empty() {
+            let malformed = || {
+                format!(
+                    "rule {} is neither DEFAULT nor of the form RULE:pattern/replacement/[L|U]",
+                    rules.len() + 1
+                )
+            };
+            let parts = text
+                .trim_start()
+                .strip_prefix("RULE:")
+                .and_then(split_at_slash)
+                .and_then(|(pattern, rest)| Some((pattern, split_at_slash(rest)?)));
+            let tail = parts.map_or(text, |(_, (_, tail))| tail);
+            let (last, rest) = tail.split_once(',').unwrap_or((tail, ""));
+            let rule = match (parts, last.trim()) {
+                (None, "DEFAULT") => Rule::Default,
+                (Some((pattern, (replacement, _))), "") => replace(pattern, replacement, str::to_owned)?,
+                (Some((pattern, (replacement, _))), "L") => replace(pattern, replacement, str::to_lowercase)?,
+                (Some((pattern, (replacement, _))), "U") => replace(pattern, replacement, str::to_uppercase)?,
+                _ => return Err(malformed()),
+            };
+            rules.push(rule);
+            text = rest;
+        }
+        Ok(MappingRules(rules))
+    }
+}
+
+fn split_at_slash(text: &str) -> Option<(&str, &str)> {
+    let mut is_escaped = false;
+    text.split_once(|c| {
+        let is_end = c == '/' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+        is_end
+    })
+}
+
+fn replace(pattern: &str, java_replacement: &str, case: fn(&str) -> String) -> Result<Rule, String> {
+    let compile = |text: &str| {
+        Regex::new(text).map_err(|e| {
+            format!("'{pattern}' is not supported: {}", e.to_string().lines().last().unwrap_or_default())
+        })
+    };
+    let (pattern, whole) = (compile(pattern)?, compile(&format!("^(?:{pattern})$"))?);
+    // Java reads the longest number that is a group, and Kafka keeps a reference to a missing group as text.
+    let (mut replacement, mut rest) = (String::new(), java_replacement.chars());
+    while let Some(c) = rest.next() {
+        let digits = rest.as_str().bytes().take_while(u8::is_ascii_digit).take(3).count();
+        let group = (1..=digits).rev().find_map(|length| {
+            Some((
+                length,
+                rest.as_str()[..length]
+                    .parse()
+                    .ok()
+                    .filter(|group: &usize| *group < pattern.captures_len())?,
+            ))
+        });
+        match (c, group) {
+            ('$', Some((length, group))) => {
+                replacement += &format!("${{{group}}}");
+                rest.nth(length - 1);
+            }
+            ('$', None) if !rest.as_str().starts_with('{') => replacement += "$$",
+            ('\\', _) => replacement.extend(rest.next().map(|c| c.to_string().replace('$', "$$"))),
+            _ => replacement.push(c),
+        }
+    }
+    Ok(Rule::Replace { whole, pattern, replacement, case })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_matching_rule_names_the_user() {
+        let rules: MappingRules =
+            r"RULE:^CN=(.*?),OU=Services.*$/$1_svc/L, RULE:^CN=(.*)\/(.*)$/$2\/$10$7/U,RULE:CN=x/y/,DEFAULT"
+                .parse()
+                .unwrap();
+        for (subject, user) in [
+            ("CN=Billing,OU=Services,O=A", "billing_svc"),
+            ("CN=a/b", "B/A0$7"),
+            ("CN=x", "y"),
+            ("CN=xx", "CN=xx"),
+        ] {
+            assert_eq!(rules.user(subject).as_deref(), Some(user));
+        }
+        assert_eq!("RULE:CN=x/y/".parse::<MappingRules>().unwrap().user("CN=z"), None);
+        for malformed in ["default", "RULE:a/b", "RULE:a/b/X", "RULE:(/b/", "DEFAULT,,"] {
+            assert!(malformed.parse::<MappingRules>().is_err(), "{malformed}");
+        }
+    }
+
+    #[test]
+    fn a_value_cannot_pose_as_several_attributes() {
+        assert_eq!(escape(" a,OU=b "), r"\ a\,OU\=b\ ");
+    }
+}

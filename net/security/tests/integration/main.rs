@@ -1,0 +1,6 @@
+//! SASL and TLS without a broker.
+
+mod fuzz;
+mod sasl;
+mod tls;
+mod tokens;
