@@ -45,6 +45,7 @@ fn every_file_says_what_it_is_first() {
 /// The folders of `broker/src`, from the ground up. A folder uses those of the floors below it.
 const FLOORS: &[&[&str]] = &[
     &["common"],
+    &["security"],
     &["storage"],
     &["quorum"],
     &["controller"],

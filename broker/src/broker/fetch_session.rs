@@ -49,6 +49,8 @@ struct FetchSession {
     /// A follower has it: consumers give way (KIP-227).
     is_of_follower: bool,
     last_used: Mono,
+    /// The approximate memory of the partitions.
+    bytes: usize,
     /// In the order in which they are served; one that had data goes to the end. Every key owns its name: a
     /// slice of a request would keep the request's whole buffer.
     partitions: LinkedHashMap<FetchKey, FetchPartition, RandomState>,
@@ -75,6 +77,13 @@ pub(crate) enum Context {
 /// Sessions that were idle for so long give way to new ones.
 const EVICTION: Duration = Duration::from_secs(120);
 
+/// The memory of all sessions, beyond which consumers get none. A request can name any number of partitions that do not exist.
+const BUDGET_BYTES: usize = 256 << 20;
+
+fn bytes_of(key: &FetchKey) -> usize {
+    size_of::<(FetchKey, FetchPartition)>() + key.topic.len()
+}
+
 fn owned(partition: &FetchPartition) -> FetchPartition {
     let mut owned = partition.clone();
     owned.key.topic = Str::from(partition.key.topic.to_string());
@@ -84,6 +93,18 @@ fn owned(partition: &FetchPartition) -> FetchPartition {
 impl FetchSessions {
     pub(crate) fn new(slots: usize) -> FetchSessions {
         FetchSessions { slots, sessions: BTreeMap::new() }
+    }
+
+    /// Whether the sessions can grow by `bytes`, if necessary at the cost of idle ones.
+    fn make_room(&mut self, bytes: usize, now: Mono) -> bool {
+        let fits = |all: &Self| {
+            bytes + all.sessions.values().map(|session| session.bytes).sum::<usize>() <= BUDGET_BYTES
+        };
+        if fits(self) {
+            return true;
+        }
+        self.sessions.retain(|_, session| now.since(session.last_used) < EVICTION);
+        fits(self)
     }
 
     /// Finds out what a request with this session id and epoch means. The partitions that it names are in
@@ -103,6 +124,17 @@ impl FetchSessions {
         if matches!(epoch, 0 | -1) {
             self.sessions.remove(&id);
             return Ok(if epoch == 0 { Context::Full } else { Context::Sessionless });
+        }
+        if let Some(session) = self.sessions.get(&id).filter(|session| !session.is_of_follower)
+            && let added @ 1.. = partitions
+                .iter()
+                .map(|new| &new.key)
+                .filter(|key| !session.partitions.contains_key(*key))
+                .map(bytes_of)
+                .sum::<usize>()
+            && !self.make_room(added, now)
+        {
+            self.sessions.remove(&id);
         }
         let session = self.sessions.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.epoch != epoch {
@@ -133,12 +165,13 @@ impl FetchSessions {
                 }
                 None => {
                     let new = owned(&new);
+                    session.bytes += bytes_of(&new.key);
                     session.partitions.insert(new.key.clone(), new);
                 }
             }
         }
         for key in forgotten {
-            session.partitions.remove(&key);
+            session.bytes -= session.partitions.remove(&key).map_or(0, |_| bytes_of(&key));
         }
         session.epoch = if epoch == i32::MAX { 1 } else { epoch + 1 };
         session.last_used = now;
@@ -155,12 +188,16 @@ impl FetchSessions {
     /// the place of a consumer: it has more partitions, and would name all of them in each fetch.
     pub(crate) fn open<'a>(
         &mut self,
-        partitions: impl IntoIterator<Item = &'a FetchPartition>,
+        partitions: impl IntoIterator<Item = &'a FetchPartition> + Clone,
         uses_ids: bool,
         is_of_follower: bool,
         now: Mono,
         mut draw: impl FnMut() -> u64,
     ) -> i32 {
+        let bytes = partitions.clone().into_iter().map(|partition| bytes_of(&partition.key)).sum();
+        if !is_of_follower && !self.make_room(bytes, now) {
+            return 0;
+        }
         if self.slots <= self.sessions.len() {
             let gives_way = |session: &FetchSession| {
                 EVICTION <= now.since(session.last_used) || is_of_follower && !session.is_of_follower
@@ -183,7 +220,8 @@ impl FetchSessions {
         for partition in partitions {
             by_key.insert(partition.key.clone(), partition);
         }
-        let session = FetchSession { epoch: 1, uses_ids, is_of_follower, last_used: now, partitions: by_key };
+        let session =
+            FetchSession { epoch: 1, uses_ids, is_of_follower, last_used: now, bytes, partitions: by_key };
         self.sessions.insert(id, session);
         id
     }
@@ -225,6 +263,19 @@ mod tests {
             told: None,
             given: (-1, 0),
         }
+    }
+
+    #[test]
+    fn sessions_keep_a_bounded_amount_of_memory() {
+        let (mut sessions, name) = (FetchSessions::new(10), Str::from("x".repeat(32_000)));
+        let mut many: Vec<_> = (0..10_000).map(|index| partition(PartitionIndex(index))).collect();
+        many.iter_mut().for_each(|partition| partition.key.topic = name.clone());
+        assert_eq!(sessions.open(&many, false, false, Mono(0), || 7), 0);
+        assert_eq!(sessions.open(&many[..1], false, false, Mono(0), || 7), 7);
+        assert_eq!(
+            sessions.begin(7, 1, false, &mut many, [].into_iter(), Mono(0)),
+            Err(ErrorCode::FetchSessionIdNotFound)
+        );
     }
 
     #[test]

@@ -53,14 +53,14 @@ impl Connections {
     }
 
     /// Lets a connection in, unless there are too many or descriptors are short: that keeps clients out, and no node.
-    /// At a limit, `evict` may make room by closing an unauthenticated connection, of the given host if there is one.
+    /// At a limit, `evict` may make room by closing an unauthenticated connection, of the host and the listener if it is given them.
     pub(crate) fn admit(
         &self,
         host: &str,
         listener: &str,
         is_for_nodes: bool,
         is_on_reserve: bool,
-        evict: impl Fn(Option<&str>) -> bool,
+        evict: impl Fn(Option<&str>, Option<&str>) -> bool,
     ) -> Admission {
         let mut counts = self.counts.lock().expect(NO_PANIC);
         let all: usize = counts.by_host.values().sum();
@@ -76,8 +76,8 @@ impl Connections {
             .get(listener)
             .is_some_and(|most| most <= counts.by_listener.get(listener).unwrap_or(&0));
         let is_node_full = !is_for_nodes && (is_on_reserve || limits.count_max <= all);
-        let is_full =
-            is_listener_full || (is_host_full || is_node_full) && !evict(is_host_full.then_some(host));
+        let is_full = (is_listener_full || is_host_full || is_node_full)
+            && !evict(is_host_full.then_some(host), is_listener_full.then_some(listener));
         let admission = match is_full {
             false => Admission::Free,
             true if counts.extra < EXTRA_MAX => Admission::Extra,

@@ -565,8 +565,8 @@ mod tests {
             assert!(why.starts_with(name), "{why}");
         };
         refused(&[("listeners", "PLAINTEXT:9092")], "listeners");
-        refused(&[("listeners", "SSL://a:9092")], "listeners");
-        refused(&[("listeners", "tls://a:9092")], "listeners");
+        refused(&[("listeners", "SSL://a:9092,OTHER://a:9094")], "listener.security.protocol.map");
+        refused(&[("listeners", "tls://a:9092")], "listener.security.protocol.map");
         refused(&[("inter.broker.listener.name", "INTERNAL")], "inter.broker.listener.name");
         refused(&[("broker.id", "-1")], "broker.id");
         refused(&[("node.id", "1"), ("broker.id", "2")], "node.id");
@@ -579,9 +579,12 @@ mod tests {
         refused(&[("process.roles", "broker")], "controller.quorum.bootstrap.servers");
         let broker = [VOTERS, ("node.id", "7"), ("process.roles", "broker")];
         let [voters, id, role] = broker;
-        let map = ("listener.security.protocol.map", "CONTROLLER:SASL_SSL,PLAINTEXT:PLAINTEXT");
-        refused(&[voters, id, role, map], "controller.listener.names");
-        refused(&[voters, id, role, ("controller.listener.names", "SSL")], "controller.listener.names");
+        let map = ("listener.security.protocol.map", "CONTROLLER:TLS,PLAINTEXT:PLAINTEXT");
+        refused(&[voters, id, role, map], "listener.security.protocol.map");
+        refused(
+            &[voters, id, role, ("controller.listener.names", "CONTROLLER_SSL")],
+            "listener.security.protocol.map",
+        );
         refused(&[("controller.quorum.bootstrap.servers", "a"), BOTH], "controller.quorum.bootstrap.servers");
         refused(&[VOTERS, BOTH, ("inter.broker.listener.name", "INTERNAL")], "inter.broker.listener.name");
         refused(

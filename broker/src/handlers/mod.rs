@@ -151,11 +151,8 @@ impl<E: Env> Broker<E> {
         let Decoded::Known(api, request) = decode(&frame, origin.listener_type)? else {
             return self.api_versions(&frame, origin, reply).map(drop);
         };
-        // Listeners for clients open only once the broker has caught up.
-        if origin.listener_type == ListenerType::Controllers
-            && !origin.requester.is_unrestricted
-            && !self.quorum.has_caught_up()
-        {
+        // A controller listens before it has caught up, when its ACLs may be stale.
+        if !origin.requester.is_unrestricted && !self.quorum.has_caught_up() {
             return Err(Close::Refused(Refusal::AclsNotLoaded));
         }
         let is_for_another =

@@ -130,15 +130,15 @@ pub(crate) struct Reply<E: Env> {
     pub(crate) out: BytesMut,
     /// Ranges of files that belong between them: where, and of which partition.
     pub(crate) regions: Vec<(usize, E::Region, Arc<Partition<E>>)>,
-    /// Buffers that fetches reuse.
-    pub(crate) fetch: FetchBuffers<E>,
+    /// Buffers that fetches reuse. Connections that never fetch have none.
+    pub(crate) fetch: Option<Box<FetchBuffers<E>>>,
     /// The throttle time of the current response, for which the connection is muted afterwards.
     pub(crate) throttle_ms: i32,
 }
 
 impl<E: Env> Default for Reply<E> {
     fn default() -> Self {
-        Reply { out: BytesMut::new(), regions: Vec::new(), fetch: FetchBuffers::default(), throttle_ms: 0 }
+        Reply { out: BytesMut::new(), regions: Vec::new(), fetch: None, throttle_ms: 0 }
     }
 }
 

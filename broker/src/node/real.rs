@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     broker::Broker,
-    common::{StartError, files::META_FILE},
+    common::{StartError, error::Mistakes, files::META_FILE, topology::Topology},
     node::{Running, checks, directory::find_directory},
     security::setup::NodeSecurity,
 };
@@ -43,8 +43,12 @@ pub fn start_unless(
 /// # Errors
 /// A setting does not fit the others.
 pub fn check(config: &BrokerConfig) -> Result<(), StartError> {
-    let (topology, _) = checks::check(config, &|dir| !Path::new(dir).join(META_FILE).is_file())?;
-    NodeSecurity::load(config, &topology, &read_config_file).map(drop)
+    let mut mistakes = Mistakes::default();
+    mistakes.take(checks::check(config, &|dir| !Path::new(dir).join(META_FILE).is_file()));
+    if let Some(topology) = Topology::read(config, &mut mistakes) {
+        mistakes.take(NodeSecurity::load(config, &topology, &read_config_file));
+    }
+    mistakes.end()
 }
 
 /// The ways in which a configuration leaves a node open, and its certificates that expire soon, each as `finding: remedy`.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ottla_client::Security;
 use ottla_core::{
-    acl::{ANONYMOUS, Policy},
+    acl::{ANONYMOUS, NODE_PRINCIPAL, Policy},
     config::{BrokerConfig, Override, default_of},
     controller::{access::credential_record, records::Record},
     env::{ReadFile, net::is_loopback},
@@ -26,6 +26,8 @@ use crate::common::{
 const MIGRATION: &str = "ottla.security.migration";
 const INITIAL_USERS: &str = "ottla.scram.initial.users";
 const HTTP: &str = "ottla.http.security.listener";
+const REAUTHENTICATION: &str = "connections.max.reauth.ms";
+const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
 pub(crate) const DAY_MS: i64 = 86_400_000;
 /// A certificate that expires within this many days gets a warning.
 const EXPIRY_WARNING_DAYS: i64 = 30;
@@ -88,8 +90,10 @@ impl NodeSecurity {
         }
         if !topology.is_standalone {
             let controller = config.list("controller.listener.names").into_iter().next().unwrap_or_default();
-            node.to_controllers =
-                refused(node.client(config, &controller, "sasl.mechanism.controller.protocol", files))?;
+            if is_secured {
+                refused(node.check_quorum(config, topology, &controller))?;
+            }
+            node.to_controllers = refused(node.client(config, &controller, CONTROLLER_MECHANISM, files))?;
             let to_brokers =
                 node.client(config, &topology.inter_broker, "sasl.mechanism.inter.broker.protocol", files);
             // A controller asks brokers only to choose the best replica in an unclean election, and can do without.
@@ -102,6 +106,33 @@ impl NodeSecurity {
 
     pub(crate) fn listener(&self, name: &str) -> Option<&Arc<ListenerSecurity>> {
         self.listeners.iter().find(|listener| listener.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Voters elect a leader before they know the cluster's users and ACLs, so they must accept each other without them.
+    fn check_quorum(&self, config: &BrokerConfig, topology: &Topology, listener: &str) -> Result<(), String> {
+        let protocol = protocol_of(config, listener)?;
+        if !topology.is_controller
+            || config.list("controller.quorum.voters").len().max(topology.bootstrap.len()) < 2
+        {
+            return Ok(());
+        }
+        if protocol == Protocol::Plaintext && !self.policy.requester(ANONYMOUS, "").is_unrestricted {
+            return Err(format!(
+                "super.users: the voters are {ANONYMOUS} on the listener {listener}, and could not elect a leader: \
+                 give it TLS or SASL, and make the nodes super users"
+            ));
+        }
+        let uses_scram =
+            matches!(config.get(CONTROLLER_MECHANISM).map(str::parse), Some(Ok(Mechanism::Scram(_))));
+        if protocol.has_sasl()
+            && uses_scram
+            && config.get(NODE_PRINCIPAL).is_some_and(|pattern| !pattern.is_empty())
+        {
+            return Err(format!(
+                "{NODE_PRINCIPAL}: with SCRAM all voters must share one user: use certificates or PLAIN on {listener}"
+            ));
+        }
+        Ok(())
     }
 
     fn client(
@@ -164,6 +195,13 @@ impl NodeSecurity {
                 found.push(format!("ssl.client.auth does not apply to the SASL listener {}: set listener.name.{}.ssl.client.auth", listener.name, listener.name.to_lowercase()));
             }
         }
+        let http = config.get("ottla.http.listener").and_then(|address| address.rsplit_once(':'));
+        if self.policy.is_enforced()
+            && self.http.is_none()
+            && http.is_some_and(|(host, _)| !is_loopback(host.trim_matches(['[', ']'])))
+        {
+            found.push(format!("the HTTP port is open, and its metrics name topics and groups: set {HTTP}"));
+        }
         found.extend(self.is_migrating.then(|| format!("plaintext connections may do everything while {MIGRATION} is set: remove it once all clients use TLS")));
         found
     }
@@ -224,6 +262,7 @@ fn unused(config: &BrokerConfig, topology: &Topology) -> Vec<String> {
         let scoped = Override::parse(name);
         let key = scoped.as_ref().map_or(name, |scoped| scoped.setting.name);
         let (what, has): (_, fn(Protocol) -> bool) = match key.split('.').next()? {
+            "ssl" if key == "ssl.client.auth" && value.is_empty() && config.get(key) != Some("none") => return Some("an empty value would turn client certificates off: set it to required, requested or none".into()),
             _ if value.is_empty()
                 || default_of(key).is_some_and(|default| default.eq_ignore_ascii_case(value)) =>
             {
@@ -234,6 +273,7 @@ fn unused(config: &BrokerConfig, topology: &Topology) -> Vec<String> {
             "sasl" if scoped.is_some() || !key.contains("mechanism") => {
                 ("SASL_SSL or SASL_PLAINTEXT", Protocol::has_sasl)
             }
+"connections" if key == REAUTHENTICATION && topology.listeners.iter().any(|spec| spec.protocol.has_sasl()) => ("", |_| true),
             "max" if key.starts_with("max.connection") => ("", |_| true),
             _ => return None,
         };
@@ -243,7 +283,7 @@ fn unused(config: &BrokerConfig, topology: &Topology) -> Vec<String> {
         };
         let is_meant = |listener: &str| {
             scoped.is_for(listener)
-                || key.starts_with("sasl.")
+                || (key.starts_with("sasl.") || key == REAUTHENTICATION)
                     && key != "sasl.enabled.mechanisms"
                     && Mechanism::VALUES
                         .iter()

@@ -23,12 +23,18 @@ pub(crate) struct Unauthenticated {
 
 #[derive(Default)]
 struct Ledger {
-    /// The bytes of each connection and what closes it, by address and age.
-    connections: BTreeMap<(Arc<str>, u64), (usize, CancellationToken)>,
+    /// By address and age.
+    connections: BTreeMap<(Arc<str>, u64), Entry>,
     by_address: BTreeMap<Arc<str>, usize>,
     by_usage: BTreeSet<(usize, Arc<str>)>,
     bytes: usize,
     last_id: u64,
+}
+
+struct Entry {
+    bytes: usize,
+    listener: String,
+    evicted: CancellationToken,
 }
 
 /// One connection's part of the budget, until it is dropped.
@@ -44,18 +50,20 @@ impl Unauthenticated {
         Arc::new(Unauthenticated { ledger: Mutex::default(), turns: tokio::sync::Semaphore::new(cores) })
     }
 
-    pub(crate) fn enter(self: &Arc<Self>, address: &str) -> Ticket {
+    pub(crate) fn enter(self: &Arc<Self>, address: &str, listener: &str) -> Ticket {
         let (mut ledger, evicted) = (self.ledger.lock(), CancellationToken::new());
         ledger.last_id += 1;
         let key = (address.into(), ledger.last_id);
-        ledger.connections.insert(key.clone(), (0, evicted.clone()));
+        ledger
+            .connections
+            .insert(key.clone(), Entry { bytes: 0, listener: listener.into(), evicted: evicted.clone() });
         ledger.charge(&key, CONNECTION_BYTES);
         Ticket { all: self.clone(), key, evicted }
     }
 
-    /// Closes one connection, of `address` if that is given. Returns whether there was one.
-    pub(crate) fn evict(&self, address: Option<&str>) -> bool {
-        self.ledger.lock().evict(address.map(Arc::from))
+    /// Closes one connection, of `address` and `listener` where they are given. Returns whether there was one.
+    pub(crate) fn evict(&self, address: Option<&str>, listener: Option<&str>) -> bool {
+        self.ledger.lock().evict(address.map(Arc::from), listener)
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -84,24 +92,27 @@ impl Drop for Ticket {
 
 impl Ledger {
     fn charge(&mut self, key: &(Arc<str>, u64), bytes: usize) {
-        let Some((own, _)) = self.connections.get_mut(key) else { return };
-        *own += bytes;
+        let Some(own) = self.connections.get_mut(key) else { return };
+        own.bytes += bytes;
         self.account(&key.0, |used| used + bytes);
-        while BUDGET_BYTES < self.bytes && self.evict(None) {}
+        while BUDGET_BYTES < self.bytes && self.evict(None, None) {}
     }
 
-    fn evict(&mut self, address: Option<Arc<str>>) -> bool {
-        let Some(address) = address.or_else(|| Some(self.by_usage.last()?.1.clone())) else { return false };
-        let oldest = self
-            .connections
-            .range((address.clone(), 0)..(address, u64::MAX))
-            .next()
-            .map(|(key, _)| key.clone());
+    fn evict(&mut self, address: Option<Arc<str>>, listener: Option<&str>) -> bool {
+        let oldest_of = |address: &Arc<str>| {
+            let mut own = self.connections.range((address.clone(), 0)..(address.clone(), u64::MAX));
+            own.find(|(_, entry)| listener.is_none_or(|name| name == entry.listener))
+                .map(|(key, _)| key.clone())
+        };
+        let oldest = match &address {
+            Some(address) => oldest_of(address),
+            None => self.by_usage.iter().rev().find_map(|(_, address)| oldest_of(address)),
+        };
         oldest.and_then(|key| self.remove(&key)).inspect(CancellationToken::cancel).is_some()
     }
 
     fn remove(&mut self, key: &(Arc<str>, u64)) -> Option<CancellationToken> {
-        let (bytes, evicted) = self.connections.remove(key)?;
+        let Entry { bytes, evicted, .. } = self.connections.remove(key)?;
         self.account(&key.0, |used| used - bytes);
         Some(evicted)
     }
@@ -124,14 +135,17 @@ mod tests {
     #[test]
     fn a_flood_displaces_its_own_oldest_connections() {
         let all = Unauthenticated::new(1);
-        let client = all.enter("10.0.0.1");
-        let flood: Vec<Ticket> =
-            (0..1_000).map(|_| all.enter("10.0.0.2")).inspect(|ticket| ticket.charge(512 << 10)).collect();
+        let client = all.enter("10.0.0.1", "A");
+        let flood: Vec<Ticket> = (0..1_000)
+            .map(|_| all.enter("10.0.0.2", "B"))
+            .inspect(|ticket| ticket.charge(512 << 10))
+            .collect();
         assert!(all.ledger.lock().bytes <= BUDGET_BYTES);
         assert_eq!(
             [&client, &flood[0], &flood[999]].map(|ticket| ticket.evicted.is_cancelled()),
             [false, true, false]
         );
+        assert!(!all.evict(None, Some("C")) && all.evict(None, Some("A")) && client.evicted.is_cancelled());
         drop((client, flood));
         let ledger = all.ledger.lock();
         assert_eq!((ledger.bytes, ledger.by_usage.len(), ledger.connections.len()), (0, 0, 0));

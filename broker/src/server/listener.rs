@@ -130,7 +130,7 @@ impl<E: Env> Broker<E> {
                     if self.metrics.may_log("", self.env.now()) {
                         tracing::warn!("accepting a connection failed: {e}");
                     }
-                    if self.unauthenticated.evict(None) {
+                    if self.unauthenticated.evict(None, None) {
                         self.env.yield_now().await;
                     } else {
                         self.env.sleep(ACCEPT_PAUSE).await;
@@ -150,7 +150,7 @@ impl<E: Env> Broker<E> {
                 &security.name,
                 is_for_nodes,
                 incoming.is_on_reserve(),
-                |host| self.unauthenticated.evict(host),
+                |host, listener| self.unauthenticated.evict(host, listener),
             );
             if admission == Admission::Refused {
                 self.refuse(&host, Refusal::TooManyConnections);
@@ -159,18 +159,29 @@ impl<E: Env> Broker<E> {
             core += 1;
             let (broker, own, token) = (self.clone(), security.clone(), tracker.subscribe());
             let origin = Origin::new(&host, security.name.clone(), listener_type, &self.security.policy);
-            let ticket =
-                (security.protocol != Protocol::Plaintext).then(|| self.unauthenticated.enter(&host));
+            let ticket = (security.protocol != Protocol::Plaintext)
+                .then(|| self.unauthenticated.enter(&host, &security.name));
+            let mut is_extra = admission == Admission::Extra;
+            // Boxed, so that an open connection does not keep the memory of its authentication.
+            let opening = Box::pin(self.clone().open_connection(
+                incoming,
+                delay,
+                own.clone(),
+                origin,
+                ticket,
+                is_extra,
+            ));
             self.env.spawn_on(core, "connection", async move {
-                let mut is_extra = admission == Admission::Extra;
-                if !delay.is_zero() {
-                    broker.env.sleep(delay).await;
-                }
-                if let Ok(stream) = incoming.open()
-                    && let Err(Close::Refused(refusal)) =
-                        broker.serve_connection(stream, &own, origin, ticket, &mut is_extra).await
-                {
-                    broker.refuse(&host, refusal);
+                let opened = opening.await;
+                match opened {
+                    Ok(mut connection) => {
+                        let unmigrated = i64::from(connection.origin.is_unmigrated);
+                        broker.metrics.security.unmigrated.inc_by(unmigrated);
+                        is_extra = connection.run().await;
+                        broker.metrics.security.unmigrated.dec_by(unmigrated);
+                    }
+                    Err(Close::Refused(refusal)) => broker.refuse(&host, refusal),
+                    Err(_) => {}
                 }
                 broker.connections.leave(&host, &own.name, is_extra);
                 drop(token);
@@ -183,27 +194,30 @@ impl<E: Env> Broker<E> {
         }
     }
 
-    /// Authenticates a connection if it has a `ticket`, and serves it. The two phases are boxed, so that neither holds the other's memory.
-    async fn serve_connection<S: Stream<Region = E::Region>>(
-        self: &Arc<Self>,
-        stream: S,
-        listener: &ListenerSecurity,
+    /// Opens a connection after `delay`, and authenticates it if it has a `ticket`.
+    async fn open_connection<I: Incoming<Stream: Stream<Region = E::Region>>>(
+        self: Arc<Self>,
+        incoming: I,
+        delay: Duration,
+        listener: Arc<ListenerSecurity>,
         mut origin: Origin,
         ticket: Option<Ticket>,
-        is_extra: &mut bool,
-    ) -> Result<(), Close> {
+        is_extra: bool,
+    ) -> Result<Box<Connection<E, I::Stream>>, Close> {
+        if !delay.is_zero() {
+            self.env.sleep(delay).await;
+        }
+        let stream = incoming.open().map_err(Close::Gone)?;
         let established = match ticket {
             Some(ticket) => {
-                Box::pin(Authentication { broker: self, listener, origin: &mut origin, ticket }.run(stream))
-                    .await?
+                Box::pin(
+                    Authentication { broker: &self, listener: &listener, origin: &mut origin, ticket }
+                        .run(stream),
+                )
+                .await?
             }
             None => Established::plaintext(stream, Default::default()),
         };
-        let unmigrated = i64::from(origin.is_unmigrated);
-        self.metrics.security.unmigrated.inc_by(unmigrated);
-        let mut connection = Box::new(Connection::new(self.clone(), established, origin, *is_extra));
-        *is_extra = Box::pin(connection.run()).await;
-        self.metrics.security.unmigrated.dec_by(unmigrated);
-        Ok(())
+        Ok(Box::new(Connection::new(self, established, origin, is_extra)))
     }
 }

@@ -265,6 +265,13 @@ impl BrokerConfig {
         if let Some(mistake) = unknown(name) {
             return Err(mistake);
         }
+        if let Some(new) = Override::parse(name) {
+            // A variable and a file may spell the listener differently.
+            self.0.retain(|old, _| {
+                Override::parse(old)
+                    .is_none_or(|old| old.setting.name != new.setting.name || !old.is_for(new.scope))
+            });
+        }
         let overridden = || Override::parse(name).filter(|found| found.has_effect() && !value.is_empty());
         let Some(setting) = broker_setting(name).or_else(|| Some(overridden()?.setting)) else {
             self.0.insert(name.into(), value.into());

@@ -134,7 +134,7 @@ impl BrokerConfig {
     pub fn connection_overrides(&self) -> Result<Vec<(String, usize)>, String> {
         let parse = |entry: &str| {
             let (host, count) = entry.rsplit_once(':')?;
-            let ip: std::net::IpAddr = host.trim_matches(['[', ']', ' ']).parse().ok()?;
+            let ip: core::net::IpAddr = host.trim_matches(['[', ']', ' ']).parse().ok()?;
             Some((ip.to_canonical().to_string(), count.trim().parse().ok()?))
         };
         let entries = self.list("max.connections.per.ip.overrides");

@@ -97,7 +97,7 @@ mod tests {
         for (name, value) in [
             ("max.connections", "0"),
             ("max.connections.per.ip", " 0 "),
-            ("max.connection.creation.rate", "5"),
+            ("max.connection.creation.rate", "0"),
             ("leader.replication.throttled.rate", "-5"),
             ("log.cleaner.min.cleanable.ratio", "1.5"),
             ("log.roll.ms", "-1"),

@@ -209,9 +209,20 @@ impl BrokerConfig {
             // Images of Kafka read them under these names.
             let of_kafka = variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"));
             let own = of_kafka.map(|rest| format!("{VARIABLE_PREFIX}{rest}"));
-            if let Some(own) = own.filter(|own| names.contains_key(own)) {
+            let overridden = |rest: &str| {
+                Some(super::Override::parse(&rest.to_lowercase().replace('_', "."))?.setting.name)
+            };
+            if let Some(own) = own
+                && let Some(name) = names.get(&own).copied().or_else(|| overridden(of_kafka?))
+            {
                 let said = format!("{variable} is ignored: rename it to {own}");
-                if protects_listeners(names[&own], value) {
+                // Nodes without TLS have always started with such a variable for a listener.
+                let applies = names.contains_key(&own)
+                    || self.0.keys().any(|key| key.contains("ssl.keystore."))
+                    || environment
+                        .keys()
+                        .any(|key| key.starts_with(VARIABLE_PREFIX) && key.contains("SSL_KEYSTORE_"));
+                if applies && protects_listeners(name, value) {
                     mistakes.push(format!(
                         "{said}. It is a security setting, and without it this broker would be open to \
                          everyone"

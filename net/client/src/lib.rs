@@ -162,6 +162,10 @@ impl fmt::Display for ClientError {
                 Some(words) => write!(f, "{words} [{code}]"),
                 None => write!(f, "{code}"),
             },
+            // The message is just the topic or the partition.
+            ClientError::Broker(code @ ErrorCode::TopicAuthorizationFailed, name) if !name.contains(' ') => {
+                write!(f, "no ACL allows this operation on {name} [{code}]")
+            }
             ClientError::Broker(code, message) => write!(f, "{message} [{code}]"),
             ClientError::Decode => write!(f, "the broker's response cannot be decoded"),
             ClientError::Unsupported(api) => write!(f, "the broker does not support {}", api.spec().name),

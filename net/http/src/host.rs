@@ -34,7 +34,7 @@ fn is_ours(named: &str, configured: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::is_ours;
+    use super::{check, is_ours};
 
     #[test]
     fn only_our_own_names_are_served() {
@@ -44,8 +44,8 @@ mod tests {
         for other in ["", "evil.example", "evil.example:9644", "localhost.evil.example"] {
             assert!(!is_ours(other, "127.0.0.1") && !is_ours(other, "::1"), "{other}");
         }
-        for everywhere in ["0.0.0.0", "::", "ops.example", ""] {
-            assert!(is_ours("broker1:9644", everywhere), "{everywhere}");
-        }
+        let (head, ()) =
+            hyper::Request::get("/").header("host", "broker1:9644").body(()).unwrap().into_parts();
+        assert!(check(&head, None).is_ok() && check(&head, Some("localhost")).is_err());
     }
 }

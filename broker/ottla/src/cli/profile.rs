@@ -28,7 +28,11 @@ pub(super) struct ProfileArguments {
 #[derive(Subcommand)]
 enum ProfileCommand {
     /// Creates a profile, or changes it. With --command-config, it takes the settings of that file.
-    #[command(visible_alias = "create")]
+    #[command(
+        visible_alias = "create",
+        override_usage = "ottla profile set [OPTIONS] --bootstrap <BOOTSTRAP> <NAME>\n       \
+                          ottla profile set [OPTIONS] --command-config <FILE> <NAME>"
+    )]
     Set {
         /// The profile's name.
         name: String,

@@ -66,7 +66,12 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
     let find = |name: &String| {
         users.get(name).ok_or_else(|| format!("there is no user {name}: see `ottla user list`"))
     };
+    let own = own_name(&arguments.connect);
     match &arguments.command {
+        UserCommand::Delete { name } if own.as_ref() == Some(name) => {
+            Err(format!("you are connected as {name}, and would be locked out: delete it as another user")
+                .into())
+        }
         UserCommand::Create(new) if users.contains_key(&new.name) => {
             Err(format!("the user {} exists: use `ottla user password` to change its password", new.name)
                 .into())
@@ -79,7 +84,13 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
         UserCommand::Create(new) => new.set(&client, &arguments.connect, "created", output).await,
         UserCommand::Password(new) => {
             find(&new.name)?;
-            new.set(&client, &arguments.connect, "altered", output).await
+            new.set(&client, &arguments.connect, "altered", output).await?;
+            if own.as_ref() == Some(&new.name) {
+                terminal::note(format_args!(
+                    "your client configuration still has the old password: see `ottla profile set --help`"
+                ));
+            }
+            Ok(())
         }
         UserCommand::Delete { name } => {
             for scram in find(name)?.keys() {
@@ -109,6 +120,15 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
             Ok(table::print(["USER", "MECHANISMS"], rows)?)
         }
     }
+}
+
+/// The SCRAM user as which this command connects.
+fn own_name(connect: &Connect) -> Option<String> {
+    let own = &connect.properties;
+    own.get("sasl.mechanism").or(own.get("sasl.mechanisms"))?.parse::<Scram>().ok()?;
+    own.get("sasl.username")
+        .cloned()
+        .or_else(|| Some(own.get("sasl.jaas.config")?.parse::<Jaas>().ok()?.get("username")?.into()))
 }
 
 impl NewPassword {

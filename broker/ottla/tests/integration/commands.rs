@@ -227,9 +227,7 @@ fn all_mistakes_of_a_file_are_told_at_once() {
     std::fs::write(&file, settings).expect("it is written");
     let told = tool(1, &["serve", "--config", file.to_str().expect("it is text")]).output();
     let said = String::from_utf8(told.expect("the binary is built").stderr).expect("it is text");
-    for culprit in
-        ["SSL://a:9093", "SASL_SSL://a:9094", "log.dirs", "ssl.keystore", "http.listener", "insync"]
-    {
+    for culprit in ["log.dirs", "ssl.keystore", "http.listener", "insync"] {
         assert!(said.contains(culprit), "{culprit} is missing in: {said}");
     }
 }

@@ -6,7 +6,9 @@ use std::{
     process::Command,
 };
 
+use ottla_core::types::Timestamp;
 use ottla_harness::{Node, broker, get, ottla, port};
+use ottla_security::authority::Certified;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 #[test]
@@ -28,7 +30,18 @@ fn endpoints_answer_by_a_host_name() {
 fn every_metric_of_the_dashboard_and_the_alerts_is_served() {
     let dir = tempfile::tempdir().expect("a directory");
     let operators = port();
-    let (node, at) = broker(&dir, &[format!("ottla.http.listener=127.0.0.1:{operators}")]);
+    // Only a node with TLS has certificates to report.
+    let own = Certified::authority("node", Timestamp(0)..Timestamp(1 << 42)).expect("a key can be generated");
+    let at = port();
+    let (node, _) = broker(
+        &dir,
+        &[
+            format!("ottla.http.listener=127.0.0.1:{operators}"),
+            format!("listeners=PLAINTEXT://127.0.0.1:{at},SSL://127.0.0.1:{}", port()),
+            format!("ssl.keystore.key={}", own.key.expose()),
+            format!("ssl.keystore.certificate.chain={}", own.certificate),
+        ],
+    );
     ottla(at, &["produce", "t"], "one\ntwo\n");
     ottla(at, &["consume", "t", "-n", "1", "-g", "a \"group\"\\"], "");
     let (_, served) = get(operators, "localhost", "/metrics");

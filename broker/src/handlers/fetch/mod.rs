@@ -93,10 +93,10 @@ impl<E: Env> FetchApi<'_, E> {
         signal: &Arc<Notify>,
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
-        let mut buffers = std::mem::take(&mut reply.fetch);
+        let mut buffers = reply.fetch.take().unwrap_or_default();
         let result = self.fetch_with(&mut buffers, r, origin, signal, reply).await;
         buffers.clear();
-        reply.fetch = buffers;
+        reply.fetch = Some(buffers);
         result
     }
 

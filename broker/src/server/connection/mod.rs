@@ -160,7 +160,10 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     fn check_extra(&mut self, frame: &BytesMut, key: i16, version: i16) -> Result<(), Close> {
         let refused = Close::Refused(Refusal::TooManyConnections);
         let Some(api) = Api::of(key) else { return Err(refused) };
-        if client_of(frame, api, version).is_some_and(|name| NODE_CLIENTS.contains(&&*name)) {
+        let is_node = |client_id: Str| {
+            Caller { client_id: &client_id, ..Caller::new(&self.broker, &self.origin, api.key) }.is_node()
+        };
+        if client_of(frame, api, version).is_some_and(is_node) {
             (self.is_extra, self.idle_max) = (false, self.broker.settings.latest().connections.idle_max);
             self.broker.connections.keep_extra();
         } else if !api.is_for_upkeep() {

@@ -26,7 +26,7 @@ async fn seconds(world: &World, work: impl Future) -> u64 {
 #[test]
 fn byte_rates_hold_across_connections_and_spare_replication() {
     run(1, 0, async |world| {
-        let (client, value) = (cluster(&world, 2).await, "x".repeat(10_000));
+        let (client, value) = (cluster(&world, 2).await, "x".repeat(9_900));
         let produce = async || {
             for _ in 0..30 {
                 write(
@@ -43,12 +43,9 @@ fn byte_rates_hold_across_connections_and_spare_replication() {
         limit(&client, "client-id", QuotaKind::Produce, Some(10_000.0)).await;
         limit(&client, "user", QuotaKind::Fetch, Some(2_000.0)).await;
         assert!((18..=21).contains(&seconds(&world, produce()).await));
-        // Each wait for the quota is ten seconds.
-        assert!(
-            (120..=145).contains(
-                &seconds(&world, async { assert_eq!(read(&client, "t", 0).await.len(), 30) }).await
-            )
-        );
+        // A response has ten seconds' worth of the quota, which is two whole batches.
+        let took = seconds(&world, async { assert_eq!(read(&client, "t", 0).await.len(), 30) }).await;
+        assert!((120..=145).contains(&took), "{took} s");
         limit(&client, "client-id", QuotaKind::Produce, None).await;
         assert!(seconds(&world, produce()).await < 5);
         all_are_in_sync(&client).await;

@@ -48,7 +48,7 @@ impl Verdict {
         let label = by_id.or_else(|| LABELS.iter().find_map(|field| value.get(field)?.text()));
         let path = label.map_or(path.into(), |label| format!("{path}/{label}"));
         // Topics that requests have created by the way appear in Kafka's listings at some later time.
-        let is_settled = label.is_none_or(|label| NAMES.contains(&label));
+        let is_settled = path.split('/').skip(1).all(|label| NAMES.contains(&label));
         if LISTINGS.contains(&api) && is_settled {
             self.0.insert(path.clone());
         }

@@ -109,6 +109,12 @@ impl NewAcls {
             if name.ends_with('*') && (self.prefixed || name != WILDCARD) {
                 return Err(format!("'{name}' would match only that very text: use '*' alone for all, or a name without * and --prefixed").into());
             }
+            if kind == ResourceType::Topic
+                && name != WILDCARD
+                && !name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+            {
+                return Err(format!("no topic can be named '{name}': repeat --topic for each topic").into());
+            }
             let pattern_type = if self.prefixed && kind != ResourceType::Cluster {
                 PatternType::Prefixed
             } else {
@@ -177,6 +183,13 @@ pub(super) async fn main(env: TokioEnv, arguments: AclArguments, output: Output)
                 Permission::Deny
             })?;
             client.create_acls(&acls).await?;
+            if new.consumer
+                && acls.iter().all(|acl| {
+                    acl.permission == Permission::Allow && acl.resource_type != ResourceType::Group
+                })
+            {
+                super::terminal::note(format_args!("a consumer in a group also needs --group NAME"));
+            }
             (Some("added"), acls)
         }
         AclCommand::List(selection) => (None, find(&client, &selection.filters(PatternFilter::Match)).await?),

@@ -54,6 +54,9 @@ pub(super) fn principal(text: &str) -> Result<String, &'static str> {
     match text.strip_prefix("User:").unwrap_or(text) {
         "" => Err("the name is empty"),
         name if name == text && name.to_lowercase().starts_with("user:") => Err("write the type as User:"),
+        name if name == text && name.starts_with("Group:") => {
+            Err("there are no groups of users: name each user")
+        }
         name => Ok(format!("User:{name}")),
     }
 }

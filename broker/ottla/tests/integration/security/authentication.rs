@@ -75,7 +75,11 @@ fn a_connection_renews_its_session_until_its_user_is_deleted() {
                 .map(drop)
         };
         assert_eq!(later().await, Ok(()));
-        secured.run("user delete admin");
+        secured
+            .client(&env, "admin", &[])
+            .delete_password("admin", ottla_client::security::Scram::Sha512)
+            .await
+            .unwrap();
         assert_eq!(later().await, Err(ClientError::Disconnected));
     });
     secured.restart(&[]);

@@ -16,6 +16,12 @@ fn what_would_silently_weaken_a_node_stops_its_start() {
             "listener.name.clients.ssl.client.auth=required --set ssl.truststore.location=",
             "no trusted certificates",
         ),
+        ("ssl.client.auth=required --set listener.name.clients.ssl.client.auth=", "an empty value"),
+        ("listener.name.typo.connections.max.reauth.ms=1000", "'typo' is not a listener"),
+        (
+            "process.roles=broker --set controller.quorum.voters=2@localhost:1 --set controller.listener.names=UNMAPPED --set inter.broker.listener.name=CLIENTS",
+            "UNMAPPED",
+        ),
         ("sasl.enabled.mechanisms=GSSAPI", "Kerberos"),
         ("sasl.enabled.mechanisms=OAUTHBEARER", "anyone could forge a token"),
         (
@@ -43,6 +49,9 @@ fn doctor_reports_an_open_listener_on_a_public_address() {
     };
     assert!(reports(
         "doctor --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://localhost:9092"
+    ));
+    assert!(reports(
+        "doctor node-1.properties --set ottla.http.listener=0.0.0.0:9644 --set ottla.http.security.listener="
     ));
     assert!(!reports("doctor") && !reports("doctor node-1.properties --set listeners=CLIENTS://:9092"));
 }
@@ -93,4 +102,32 @@ fn cve_2024_31141_and_cve_2025_27817_a_client_cannot_make_a_node_read_files_or_u
             .refuses("cluster alter -c compression.type=${file:admin.properties:sasl.mechanism}")
             .contains("'${file:")
     );
+}
+
+#[test]
+fn voters_that_could_not_elect_a_leader_do_not_start() {
+    let said = Secured::configured().refuses("serve --check --set listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093 \
+         --set controller.quorum.voters=1@localhost:9093,2@localhost:9193,3@localhost:9293 --set allow.everyone.if.no.acl.found=true \
+         --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    assert!(said.contains("could not elect a leader"), "{said}");
+}
+
+#[test]
+fn a_variable_that_requires_certificates_is_not_ignored() {
+    let secured = Secured::configured();
+    let mut check = command(secured.dir.path(), "serve node-1.properties --check");
+    let output = check.env("KAFKA_LISTENER_NAME_CLIENTS_SSL_CLIENT_AUTH", "required").output().unwrap();
+    assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains("rename it"));
+}
+
+#[test]
+fn commands_refuse_a_lockout_and_acls_that_match_nothing() {
+    let secured = Secured::start(&[]);
+    for (line, why) in [
+        ("user delete admin", "locked out"),
+        ("acl deny a --consumer --topic a,b", "repeat --topic"),
+        ("acl deny Group:a --consumer --topic a", "no groups"),
+    ] {
+        assert!(secured.refuses(line).contains(why), "{line}");
+    }
 }
