@@ -86,6 +86,8 @@ type Patterns = BTreeMap<Arc<[u8]>, Arc<Pattern>>;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Acls {
     patterns: BTreeMap<(ResourceType, PatternType), Patterns>,
+    /// How many prefixed ACLs have a name of each length. A search skips all other lengths.
+    prefix_lengths: BTreeMap<usize, usize>,
     count: usize,
 }
 
@@ -118,7 +120,7 @@ impl Acls {
         let patterns = self.patterns.entry(kind).or_default();
         let pattern = Arc::make_mut(patterns.entry(acl.name.as_bytes().into()).or_default());
         let entries = pattern.entry(acl.principal.as_str().into()).or_default();
-        self.count -= entries.len();
+        let before = entries.len();
         match entries.binary_search_by(|entry| entry.acl.cmp(acl)) {
             Err(at) if is_present => {
                 entries.insert(at, Entry { acl: acl.clone(), ip: acl.host.parse().ok() })
@@ -126,7 +128,11 @@ impl Acls {
             Ok(at) if !is_present => drop(entries.remove(at)),
             Ok(_) | Err(_) => {}
         }
-        self.count += entries.len();
+        self.count = self.count + entries.len() - before;
+        if acl.pattern_type == PatternType::Prefixed {
+            let count = self.prefix_lengths.remove(&acl.name.len()).unwrap_or(0) + entries.len() - before;
+            self.prefix_lengths.extend((0 < count).then_some((acl.name.len(), count)));
+        }
         // An empty pattern would count as an ACL on its resources.
         if entries.is_empty() {
             pattern.remove(&*acl.principal);
@@ -203,6 +209,7 @@ impl Acls {
         let prefixed = std::iter::from_fn(move || {
             // The greatest key up to `rest` is either its prefix, or shows how long any prefix can still be.
             while !rest.is_empty() {
+                rest = &rest[..*self.prefix_lengths.range(..=rest.len()).next_back()?.0];
                 let (key, pattern) =
                     patterns?.range::<[u8], _>((Bound::Unbounded, Bound::Included(rest))).next_back()?;
                 let common = key.iter().zip(rest).take_while(|(a, b)| a == b).count();
