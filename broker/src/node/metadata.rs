@@ -26,6 +26,8 @@ use crate::{
 
 /// The pause before a partition is opened again for which there was no room or no descriptor.
 const OPEN_PAUSE: Duration = Duration::from_secs(1);
+/// The longest that a partition stays offline after its disk has recovered.
+const OPEN_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 impl<E: Env> Broker<E> {
     /// Applies what is committed for as long as the node lives.
@@ -243,8 +245,10 @@ impl<E: Env> Broker<E> {
             let Some(image) = &*taken_in else { continue };
             let began = self.env.now();
             let opened = self.replicas.open_again(image).await;
-            // A disk may take long to fail: nothing else changes meanwhile.
-            pause = OPEN_PAUSE.max(10 * self.env.now().since(began));
+            // An attempt holds up metadata changes, so slow failures are retried less often. A slow success says nothing
+            // about the next attempt: the disk has recovered.
+            let wasted = if opened.is_empty() { self.env.now().since(began) } else { Duration::ZERO };
+            pause = (10 * wasted).clamp(OPEN_PAUSE, OPEN_PAUSE_MAX);
             self.settle(&opened, image);
             opened.iter().for_each(|partition| self.in_sync.enqueue(partition));
             // A partition that goes offline from here on gets a task of its own.
