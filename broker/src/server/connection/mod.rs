@@ -180,6 +180,12 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             }
             self.give_way().await;
         };
+        // The client takes the close as the end of its `acks=0` request, and expects to see the records that were accepted.
+        while matches!(close, Close::Refused(Refusal::Unacknowledged))
+            && let Some(deadline) = self.produce.wait_for_unpersisted(self.broker.env.now(), &self.signal)
+        {
+            until(self.broker.env.sleep_until(deadline), self.signal.notified()).await;
+        }
         let host = &self.origin.host;
         match close {
             Close::Gone(e) => tracing::debug!(host, "connection ended: {e}"),
