@@ -45,3 +45,5 @@ pub use coordinators::groups::GroupStats;
 pub use node::real;
 pub use node::{Running, inspect, restore};
 pub use security::audit::AUDIT_TARGET;
+pub use security::shared::SharedSecurity;
+pub use server::http_gate::{HttpGate, HttpUser};

@@ -9,7 +9,6 @@ pub mod gather;
 pub mod group;
 pub mod log;
 pub mod pattern;
-pub mod planted;
 pub mod quota;
 pub mod raft;
 pub mod replica;
@@ -18,4 +17,5 @@ pub mod situations;
 pub mod throttle;
 pub mod transaction;
 
+pub use ottla_base::planted;
 pub use ottla_base::{env, errors, limits, record, secret, types};

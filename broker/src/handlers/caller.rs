@@ -168,7 +168,7 @@ impl<'a> Caller<'a> {
             .sum()
     }
 
-    fn deny(&self, operation: &dyn Display, kind: ResourceType, name: &str) -> ErrorCode {
+    pub(crate) fn deny(&self, operation: &dyn Display, kind: ResourceType, name: &str) -> ErrorCode {
         self.authorizer.metrics.refused(Refusal::Denied, 1);
         let (resource, detail) = (&format!("{kind}:{name}"), &operation.to_string());
         self.authorizer.audit.record(&Event {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::{Bytes, BytesMut};
+use ottla_core::env::net::join_address;
 use ottla_core::{
     config::BrokerConfig,
     controller::Image,
@@ -120,6 +121,18 @@ impl<E: Env> Running<E> {
     /// Whether the cluster has no other node.
     pub fn is_alone(&self) -> bool {
         self.broker.quorum.image().brokers().count() <= 1 && self.broker.quorum.members().voters.len() <= 1
+    }
+
+    /// The advertised addresses of one listener on all brokers, this node's first.
+    pub fn bootstrap(&self, listener: &str) -> Vec<String> {
+        let image = self.broker.quorum.image();
+        let mut brokers: Vec<_> = image.brokers().collect();
+        brokers.sort_by_key(|broker| broker.node != self.broker.node);
+        brokers
+            .iter()
+            .filter_map(|broker| broker.endpoint(listener))
+            .map(|at| join_address(&at.host, at.port))
+            .collect()
     }
 
     /// The broker epoch that it is registered in.

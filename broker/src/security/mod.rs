@@ -8,4 +8,5 @@ pub(crate) mod listener;
 pub(crate) mod meters;
 pub(crate) mod refresh;
 pub(crate) mod setup;
+pub(crate) mod shared;
 pub(crate) mod unauthenticated;

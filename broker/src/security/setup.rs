@@ -135,7 +135,7 @@ impl NodeSecurity {
         Ok(())
     }
 
-    fn client(
+    pub(super) fn client(
         &self,
         config: &BrokerConfig,
         listener: &str,

@@ -36,11 +36,9 @@ impl<E: Env> Service for Endpoints<E> {
 
     async fn authenticate(&self, head: &Parts, peer: &Peer) -> Result<bool, Response> {
         let broker = &*self.broker;
-        if broker.security.http.is_none() {
-            return Ok(true);
-        }
+        let Some(listener) = &broker.security.http else { return Ok(true) };
         let is_probe = matches!(head.uri.path(), "/healthz" | "/readyz");
-        let origin = self.users.authenticate(broker, head, peer).await;
+        let origin = self.users.authenticate(broker, listener, head, peer).await;
         let is_allowed = origin.map(|origin| {
             let caller = Caller { action: "HTTP", ..Caller::new(broker, &origin, ApiKey::DescribeCluster) };
             (origin.requester.is_unrestricted || broker.quorum.has_caught_up())

@@ -8,6 +8,7 @@ use ottla_http::{Credentials, Parts, Peer};
 use parking_lot::Mutex;
 
 use super::sasl::Users;
+use crate::security::listener::ListenerSecurity;
 use crate::{broker::Broker, common::topology::ListenerType, handlers::request::Origin};
 
 /// How long a verified password is accepted without hashing and auditing it again.
@@ -33,12 +34,13 @@ impl HttpUsers {
     pub(super) async fn authenticate<E: Env>(
         &self,
         broker: &Broker<E>,
+        listener: &ListenerSecurity,
         head: &Parts,
         peer: &Peer,
     ) -> Option<Origin> {
         let mut origin =
             Origin::new(&peer.host, "HTTP".into(), ListenerType::Clients, &broker.security.policy);
-        let Some(listener) = &broker.security.http else { return Some(origin) };
+
         let users = Users { broker, listener, listener_type: ListenerType::Clients };
         let (mechanism, claimed, outcome) = match Credentials::of(&head.headers) {
             _ if !listener.protocol.has_sasl() => (

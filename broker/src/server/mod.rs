@@ -3,6 +3,7 @@
 mod authentication;
 pub(crate) mod connection;
 mod http;
+pub(crate) mod http_gate;
 mod http_users;
 pub(crate) mod listener;
 mod outcomes;

@@ -3,6 +3,7 @@
 //! They live apart from `ottla-chaos-run`, which would otherwise depend on every subsystem.
 
 mod cluster;
+mod registry;
 mod security;
 
 use std::{collections::BTreeMap, panic, pin::Pin};
@@ -25,7 +26,7 @@ pub struct Scenario {
 }
 
 /// All scenarios.
-pub const ALL: &[Scenario] = &[security::SCENARIO];
+pub const ALL: &[Scenario] = &[security::SCENARIO, registry::SCENARIO];
 
 /// The result of one seed.
 #[derive(Debug, PartialEq, Eq)]

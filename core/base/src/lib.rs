@@ -7,6 +7,7 @@ pub mod acl;
 pub mod env;
 pub mod errors;
 pub mod limits;
+pub mod planted;
 pub mod properties;
 pub mod quota;
 pub mod record;

@@ -164,6 +164,7 @@ const INDEX_BYTES_MIN: u64 = 1024;
 /// Whether a broker goes by its setting of this name.
 pub fn has_effect(name: &str) -> bool {
     name.starts_with("ottla.")
+        || name.starts_with("schema.registry.") && default_of(name).is_some()
         || matches!(name, "cluster.id" | ZOOKEEPER)
         || HONOURED.contains(&name)
         || Override::parse(name).is_some_and(|found| found.has_effect())

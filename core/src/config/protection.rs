@@ -28,6 +28,7 @@ pub(super) fn is_protective(name: &str) -> bool {
                 | "ottla.http.security.listener"
                 | "ottla.node.principal"
                 | "principal.builder.class"
+                | "schema.registry.security.listener"
                 | "security.inter.broker.protocol"
                 | "security.providers"
                 | "super.users"

@@ -353,7 +353,7 @@ impl<E: Env> Client<E> {
     }
 
     /// For a reader of what `is_committed`, a partition ends where its first open transaction begins.
-    async fn ask_for_offset(
+    pub(crate) async fn ask_for_offset(
         &self,
         topic: &str,
         partition: i32,

@@ -11,6 +11,7 @@
 //! | Consume manually assigned partitions | [`consumer::Consumer`] |
 //! | Consume as part of a group | [`group::GroupConsumer`] |
 //! | Write records atomically | [`transaction::TransactionalProducer`] |
+//! | Share state through a compacted topic | [`table::Table`] |
 //! | Manage topics, groups and the cluster | the methods of [`Client`] |
 //!
 //! `net/client/examples` has programs for common use cases, including a service with graceful shutdown. The client
@@ -36,6 +37,7 @@ mod reach;
 pub mod security;
 mod soon;
 mod sticky;
+pub mod table;
 pub mod transaction;
 pub mod transaction_admin;
 mod watch;

@@ -146,7 +146,7 @@ struct Inner<E: Env> {
     /// A batch was settled.
     settled: Notify,
     /// The transactional id that it writes for.
-    within: Option<Arc<Identified>>,
+    within: Option<Arc<Identified<E>>>,
 }
 
 impl<E: Env> fmt::Debug for Producer<E> {
@@ -181,11 +181,11 @@ impl<E: Env> Producer<E> {
     }
 
     /// A producer whose records belong to transactions.
-    pub(crate) fn within(client: Client<E>, config: ProducerConfig, id: Arc<Identified>) -> Producer<E> {
+    pub(crate) fn within(client: Client<E>, config: ProducerConfig, id: Arc<Identified<E>>) -> Producer<E> {
         Producer::build(client, config, Some(id))
     }
 
-    fn build(client: Client<E>, config: ProducerConfig, within: Option<Arc<Identified>>) -> Producer<E> {
+    fn build(client: Client<E>, config: ProducerConfig, within: Option<Arc<Identified<E>>>) -> Producer<E> {
         let room = Semaphore::new(room_of(&config));
         let (state, settled) = (Mutex::default(), Notify::new());
         Producer(Arc::new(Handle(Arc::new(Inner { client, config, state, room, settled, within }))))

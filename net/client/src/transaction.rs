@@ -42,6 +42,8 @@
 //! out](TransactionalProducer::create_with_timeout). While no broker responds, each call retries for
 //! [`ProducerConfig::delivery_timeout`].
 
+pub(crate) mod classic;
+
 use std::{
     fmt,
     sync::{
@@ -159,11 +161,13 @@ impl From<ClientError> for TransactionError {
 }
 
 /// What all batches of a transactional producer carry, and whether one of them has failed.
-pub(crate) struct Identified {
+pub(crate) struct Identified<E: Env> {
     pub(crate) id: String,
     state: Mutex<Identity>,
     /// Something was written in this transaction.
     is_used: AtomicBool,
+    /// Present if the cluster has only the older protocol.
+    pub(crate) classic: Option<tokio::sync::Mutex<classic::Enlisted<E>>>,
 }
 
 struct Identity {
@@ -171,7 +175,7 @@ struct Identity {
     failed: Option<ClientError>,
 }
 
-impl Identified {
+impl<E: Env> Identified<E> {
     pub(crate) fn producer(&self) -> (ProducerId, i16) {
         self.state.lock().expect(crate::NO_PANIC).producer
     }
@@ -214,7 +218,8 @@ impl Identified {
 pub struct TransactionalProducer<E: Env = TokioEnv> {
     client: Client<E>,
     producer: Producer<E>,
-    identified: Arc<Identified>,
+    identified: Arc<Identified<E>>,
+    timeout: Duration,
     coordinator: Coordinator<E>,
     /// How long a call is tried.
     within: Duration,
@@ -237,8 +242,8 @@ impl<E: Env> TransactionalProducer<E> {
     /// transaction is aborted.
     ///
     /// # Errors
-    /// The configuration is incompatible with transactions, the cluster supports no transactions or only the older
-    /// protocol, or no coordinator responds.
+    /// The configuration is incompatible with transactions, the cluster supports no transactions, or no
+    /// coordinator responds.
     ///
     /// ```no_run
     /// # use ottla_client::{Client, ClientError, producer::ProducerConfig, transaction::TransactionalProducer};
@@ -290,22 +295,19 @@ impl<E: Env> TransactionalProducer<E> {
         }
         let deadline = client.env().now() + config.delivery_timeout;
         let level = client.feature("transaction.version", deadline).await?;
-        if level < 2 {
-            return Err(ClientError::Misuse(format!(
-                "the cluster's transaction.version is {level}, and this client needs 2 (kafka-features upgrade)"
-            )));
-        }
+        let classic = (level < 2).then(|| classic::Enlisted::new(&client, id).into());
         let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
         let producer =
-            begin(&client, &mut coordinator, id, timeout, deadline.since(client.env().now())).await?;
+            begin(&client, &mut coordinator, id, timeout, None, deadline.since(client.env().now())).await?;
         let (state, is_used) = (Mutex::new(Identity { producer, failed: None }), AtomicBool::new(false));
-        let identified = Arc::new(Identified { id: id.to_owned(), state, is_used });
+        let identified = Arc::new(Identified { id: id.to_owned(), state, is_used, classic });
         let producer = Producer::within(client.clone(), config, identified.clone());
         let within = config.delivery_timeout;
         Ok(TransactionalProducer {
             client,
             producer,
             identified,
+            timeout,
             coordinator,
             within,
             is_open: false,
@@ -477,7 +479,15 @@ impl<E: Env> TransactionalProducer<E> {
         };
         let mut coordinator = Coordinator::new(self.client.clone(), &member.group);
         let lacked = std::mem::replace(&mut self.lacks_offsets, true);
-        let answered = retry(&self.client, &mut coordinator, OFFSETS, &request, self.within, first).await;
+        let answered = async {
+            let mut api = OFFSETS;
+            if let Some(enlisted) = &self.identified.classic {
+                enlisted.lock().await.add_group(&self.identified, &member.group, self.within).await?;
+                api = classic::OFFSETS;
+            }
+            retry(&self.client, &mut coordinator, api, &request, self.within, first).await
+        }
+        .await;
         self.lacks_offsets = lacked;
         if let Err(why) = answered {
             self.identified.fails(&why);
@@ -537,25 +547,44 @@ impl<E: Env> TransactionalProducer<E> {
         self.end(false).await
     }
 
+    /// Has the coordinator end the transaction, and returns the identity for the next one.
+    async fn request_end(&mut self, commits: bool) -> Result<(ProducerId, i16), ClientError> {
+        let (id, current) = (&*self.identified.id, self.identified.producer());
+        let request = EndTxnRequest {
+            transactional_id: Str::from(id),
+            producer_id: current.0.0,
+            producer_epoch: current.1,
+            committed: commits,
+        };
+        let code = |answer: &EndTxnResponse| answer.error_code;
+        let Some(enlisted) = &self.identified.classic else {
+            let ended = retry(&self.client, &mut self.coordinator, END, &request, self.within, code).await?;
+            return Ok((ProducerId(ended.producer_id), ended.producer_epoch));
+        };
+        enlisted.lock().await.partitions.clear();
+        let has_failed = self.lacks_offsets || self.identified.failure().is_some();
+        match retry(&self.client, &mut self.coordinator, classic::END, &request, self.within, code).await {
+            // After a failure the sequence numbers are in doubt, which takes a new epoch (KIP-360). The coordinator may not
+            // have heard of the transaction at all.
+            Ok(_) | Err(ClientError::Broker(ErrorCode::InvalidTxnState, _)) if has_failed => {
+                begin(&self.client, &mut self.coordinator, id, self.timeout, Some(current), self.within).await
+            }
+            ended => ended.map(|_| current),
+        }
+    }
+
     async fn end(&mut self, commits: bool) -> Result<(), TransactionError> {
         let (producer, epoch) = self.identified.producer();
         if self.identified.is_used.load(Ordering::Relaxed) {
-            let request = EndTxnRequest {
-                transactional_id: Str::from(self.identified.id.as_str()),
-                producer_id: producer.0,
-                producer_epoch: epoch,
-                committed: commits,
-            };
-            let code = |answer: &EndTxnResponse| answer.error_code;
             self.ending = Some(commits);
-            let ended = retry(&self.client, &mut self.coordinator, END, &request, self.within, code).await;
+            let ended = self.request_end(commits).await;
             self.ending = None;
             let ended = ended.map_err(|why| match judged(why) {
                 // An earlier try may have committed it; and nobody else can abort it.
                 TransactionError::Abort(why) if !commits || why.is_retriable() => TransactionError::End(why),
                 why => why,
             })?;
-            self.identified.goes_on_as((ProducerId(ended.producer_id), ended.producer_epoch));
+            self.identified.goes_on_as(ended);
         } else {
             // The coordinator does not know of the transaction: it had no record, or one that was refused.
             self.identified.goes_on_as((producer, epoch));
@@ -589,13 +618,15 @@ async fn begin<E: Env>(
     coordinator: &mut Coordinator<E>,
     id: &str,
     timeout: Duration,
+    current: Option<(ProducerId, i16)>,
     within: Duration,
 ) -> Result<(ProducerId, i16), ClientError> {
+    let (producer, producer_epoch) = current.unwrap_or((ProducerId(-1), -1));
     let request = InitProducerIdRequest {
         transactional_id: Some(Str::from(id)),
         transaction_timeout_ms: timeout.as_millis().try_into().unwrap_or(i32::MAX),
-        producer_id: -1,
-        producer_epoch: -1,
+        producer_id: producer.0,
+        producer_epoch,
         ..Default::default()
     };
     let code = |answer: &InitProducerIdResponse| answer.error_code;
@@ -606,7 +637,7 @@ async fn begin<E: Env>(
 /// Aborts what is open under a transactional id, and ends its producer.
 pub(crate) async fn terminate<E: Env>(client: &Client<E>, id: &str) -> Result<(), ClientError> {
     let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
-    begin(client, &mut coordinator, id, TIMEOUT, client.config().request_timeout).await.map(drop)
+    begin(client, &mut coordinator, id, TIMEOUT, None, client.config().request_timeout).await.map(drop)
 }
 
 /// Asks a coordinator until it answers with what another try does not mend.

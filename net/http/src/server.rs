@@ -30,6 +30,8 @@ const HEAD_MAX_BYTES: usize = 32 << 10;
 const FIRST_REQUEST_MAX: Duration = Duration::from_secs(10);
 /// How many bodies of the largest size a server holds at once.
 const BODIES_MAX: usize = 8;
+/// How much of a refused body is read and dropped before the connection is closed.
+const DISCARDED_MAX_BYTES: usize = 256 << 20;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// The routes of a server.
@@ -168,19 +170,26 @@ impl<E: Env, S: Service> Running<E, S> {
         peer: &Peer,
         place: &Place,
     ) -> Result<Response, Response> {
-        let (head, body) = request.into_parts();
+        let (head, mut body) = request.into_parts();
         host::check(&head, self.is_loopback.then_some(&self.config.host))
             .map_err(|(status, why)| self.service.refusal(status, why))?;
         let user = self.service.authenticate(&head, peer).await?;
         if let Some(time) = self.config.keep_alive {
             place.extend(self.env.now() + time);
         }
-        let (body, _memory) = self.read(body).await?;
+        let (body, _memory) = match self.read(&mut body).await {
+            // Many clients read the response only after they have sent everything, and would see just a reset.
+            Err(refusal) if !head.headers.contains_key(header::EXPECT) => {
+                self.env.spawn("http-discard", discard(body));
+                return Err(refusal);
+            }
+            read => read?,
+        };
         Ok(self.service.respond(Request::from_parts(head, body), user).await)
     }
 
     /// Memory follows the bytes that have arrived, not the announced length.
-    async fn read(&self, mut body: Incoming) -> Result<(Bytes, Option<SemaphorePermit<'_>>), Response> {
+    async fn read(&self, body: &mut Incoming) -> Result<(Bytes, Option<SemaphorePermit<'_>>), Response> {
         let (mut bytes, mut held, most) =
             (BytesMut::new(), None::<SemaphorePermit<'_>>, self.config.body_max_bytes);
         loop {
@@ -208,4 +217,9 @@ impl<E: Env, S: Service> Running<E, S> {
             bytes.extend_from_slice(&data);
         }
     }
+}
+
+async fn discard(body: Incoming) {
+    let mut body = http_body_util::Limited::new(body, DISCARDED_MAX_BYTES);
+    while let Some(Ok(_)) = body.frame().await {}
 }

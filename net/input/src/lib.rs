@@ -65,6 +65,8 @@ pub struct Options {
     pub no_header: bool,
     /// Converts the rows of a table to JSON objects.
     pub to_json: bool,
+    /// Every value is to be JSON: input of unknown format is JSON Lines or a table, and tables are converted.
+    pub wants_json: bool,
     /// The columns that become JSON numbers instead of strings.
     pub number_fields: Vec<String>,
     /// A blank line of [`Format::Lines`] is an empty record.
@@ -146,6 +148,9 @@ pub trait Sink {
 
     /// Takes a sentence about something that was assumed or left out.
     fn note(&mut self, note: String);
+
+    /// Learns the format of an input, before its first record.
+    fn format(&mut self, _format: Format) {}
 }
 
 /// Why an input cannot be read, and what to do.
@@ -186,6 +191,8 @@ pub fn read(source: &mut dyn Read, name: &str, options: &Options, sink: &mut dyn
     while lines.number() < options.skip_lines.unwrap_or(0) && lines.next()?.is_some() {}
     let format = options.format.map_or_else(|| detect(name, options, &mut lines), Ok)?;
     options.check(format)?;
+    sink.format(format);
+    let options = &Options { to_json: options.to_json || options.wants_json, ..options.clone() };
     if let Some(delimiter) =
         options.delimiter.as_ref().filter(|_| !matches!(format, Format::Csv | Format::Tsv))
     {
@@ -212,7 +219,7 @@ fn detect(name: &str, options: &Options, lines: &mut Lines<'_>) -> Result<Format
         "csv" => Format::Csv,
         "tsv" | "tab" => Format::Tsv,
         _ if options.delimiter.is_some() => {
-            if has_fields {
+            if has_fields || options.wants_json {
                 Format::Csv
             } else {
                 Format::Lines
@@ -222,6 +229,12 @@ fn detect(name: &str, options: &Options, lines: &mut Lines<'_>) -> Result<Format
         "jsonl" | "ndjson" | "json" => Format::JsonLines,
         _ if has_fields && matches!(lines.peek()?.first(), Some(b'{' | b'[')) => Format::JsonLines,
         _ if has_fields => Format::Csv,
+        _ if options.wants_json => {
+            let first = lines.peek()?.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
+            let is_json = matches!(first.first(), None | Some(b'{' | b'['))
+                || serde_json::from_slice::<serde_json::Value>(first).is_ok();
+            if is_json { Format::JsonLines } else { Format::Csv }
+        }
         _ => Format::Lines,
     })
 }

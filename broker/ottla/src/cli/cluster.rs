@@ -28,7 +28,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    Connect, Failure, Output, private_file, profile, secure,
+    Connect, Failure, Output, private_file, profile, registry, secure,
     status::{self, Status, StatusArguments},
     topic::{changes, note_settings, settings},
 };
@@ -367,6 +367,8 @@ impl Local {
         own.iter().filter(|setting| !is_in_file(setting)).chain(&self.settings).for_each(|setting| {
             command.arg("--set").arg(setting);
         });
+        // This process serves the registry.
+        command.arg("--set").arg(format!("{}=", registry::LISTENERS));
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         Ok(command.spawn()?)
     }
@@ -417,19 +419,26 @@ impl Local {
             }
             Some(_) | None => {}
         }
+        let addresses: Vec<String> =
+            (1..=self.nodes).map(|node| format!("127.0.0.1:{}", self.client_port(node))).collect();
+        let connect = Connect { bootstrap: addresses.join(","), properties, ..Connect::default() };
+        let client = connect.unchecked_client(env)?;
+        let registry = registry::local::start(&client, &self.settings, self.secure.as_deref()).await?;
         let mut nodes = Nodes(BTreeMap::new());
         for node in 1..=self.nodes {
             nodes.0.insert(node, self.start(node)?);
         }
-        let addresses: Vec<String> =
-            (1..=self.nodes).map(|node| format!("127.0.0.1:{}", self.client_port(node))).collect();
-        let connect = Connect { bootstrap: addresses.join(","), properties };
-        let client = connect.unchecked_client(env)?;
         let watched = async {
             let stop = until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv());
             until(
                 async { stop.await.unwrap_or(Some(())).unwrap_or(()) },
-                self.watch(env, &client, &connect.bootstrap, &mut nodes),
+                self.watch(
+                    env,
+                    &client,
+                    &connect.bootstrap,
+                    registry.as_ref().map(|registry| &*registry.urls),
+                    &mut nodes,
+                ),
             )
             .await
         };
@@ -514,6 +523,7 @@ impl Local {
         env: &TokioEnv,
         client: &Client<TokioEnv>,
         bootstrap: &str,
+        registry: Option<&str>,
         nodes: &mut Nodes,
     ) -> Result<(), Failure> {
         let (mut lines, mut shown) = (0, false);
@@ -560,6 +570,9 @@ impl Local {
                     .map(|(node, child)| format!("node {node} is process {}", child.id()))
                     .collect();
                 writeln!(stdout(), "{}", processes.join(", "))?;
+                registry
+                    .iter()
+                    .try_for_each(|urls| writeln!(stdout(), "the schema registry is at {urls}"))?;
                 shown = true;
             }
             let text = status.text();

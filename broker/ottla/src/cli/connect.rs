@@ -26,7 +26,7 @@ const STARTED_WITHIN: Duration = Duration::from_secs(3);
 const ANSWERED_WITHIN: Duration = Duration::from_secs(8);
 
 /// Where the brokers are.
-#[derive(Args, Clone)]
+#[derive(Args, Clone, Default)]
 pub(super) struct Connect {
     /// Bootstrap broker addresses, comma-separated. The default port is 9092.
     #[arg(long, short = 'b', global = true, env = VARIABLE, default_value = LOCAL)]
@@ -34,6 +34,12 @@ pub(super) struct Connect {
     /// The contents of the profile or the client properties file.
     #[arg(skip)]
     pub(super) properties: BTreeMap<String, String>,
+    /// The command line has `-b`.
+    #[arg(skip)]
+    pub(super) has_given_address: bool,
+    /// The command line names a profile or a file.
+    #[arg(skip)]
+    pub(super) has_given_properties: bool,
 }
 
 impl Connect {
@@ -45,6 +51,8 @@ impl Connect {
         named: Option<String>,
         file: Option<PathBuf>,
     ) -> Result<(), Failure> {
+        (self.has_given_address, self.has_given_properties) =
+            (source == Some(ValueSource::CommandLine), named.is_some() || file.is_some());
         let is_given = matches!(source, Some(ValueSource::CommandLine | ValueSource::EnvVariable));
         let file = file.or_else(|| {
             env::var_os("OTTLA_COMMAND_CONFIG")
@@ -80,7 +88,7 @@ impl Connect {
             (None, Ok(given)) => (ValueSource::EnvVariable, given),
             (None, Err(_)) => (ValueSource::DefaultValue, LOCAL.into()),
         };
-        let mut connect = Connect { bootstrap, properties: BTreeMap::new() };
+        let mut connect = Connect { bootstrap, ..Connect::default() };
         connect
             .resolve(Some(source), after(&["--profile"]), after(&["--command-config"]).map(PathBuf::from))
             .map(|()| connect)

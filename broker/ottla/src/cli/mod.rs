@@ -22,7 +22,9 @@ mod profile;
 mod quorum;
 mod quota;
 mod reassign;
+mod registry;
 mod restore;
+mod schema;
 mod secure;
 mod serve;
 mod sizes;
@@ -57,7 +59,7 @@ use self::connect::{Connect, client_at, name_unreachable};
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM_COMMIT"), ")");
 
 /// A distributed commit log that speaks the Kafka protocol. Without a command it runs one node on 127.0.0.1:9092, with its
-/// data in ./ottla-data.
+/// data in ./ottla-data and a schema registry on 127.0.0.1:8081.
 #[derive(Parser)]
 #[command(name = "ottla", version = VERSION)]
 struct Arguments {
@@ -94,6 +96,10 @@ enum Command {
     Produce(Box<produce::ProduceArguments>),
     /// Prints, searches or exports records.
     Consume(consume::ConsumeArguments),
+    /// Lists, registers, checks, compares, deletes, exports and imports schemas.
+    Schema(schema::SchemaArguments),
+    /// Runs the schema registry alone, against any Kafka cluster.
+    Registry(registry::standalone::RegistryArguments),
     /// Runs a local cluster, or inspects and manages any cluster.
     Cluster(cluster::ClusterArguments),
     /// Shows the metadata quorum's leader, voters and replication progress.
@@ -133,6 +139,8 @@ impl Command {
             Command::Txn(arguments) => Some(&mut arguments.connect),
             Command::Produce(arguments) => Some(&mut arguments.connect),
             Command::Consume(arguments) => Some(&mut arguments.connect),
+            Command::Schema(arguments) => Some(&mut arguments.connect),
+            Command::Registry(arguments) => Some(&mut arguments.connect),
             Command::Cluster(arguments) => arguments.connect(),
             Command::Quorum(arguments) => Some(&mut arguments.connect),
             Command::Reassign(arguments) => Some(&mut arguments.connect),
@@ -232,7 +240,7 @@ pub(crate) fn main() -> ExitCode {
         Ok(read) => read,
         Err(error) => return misused(error),
     };
-    let mut command = command.unwrap_or_else(|| Command::Serve(serve::ServeArguments::default()));
+    let mut command = command.unwrap_or_else(|| Command::Serve(serve::ServeArguments::plain()));
     let ignores_file = command_config.is_some() && !matches!(command, Command::Profile(_));
     let resolved = match (command.connect(), bootstrap) {
         (Some(connect), bootstrap) => {
@@ -283,6 +291,12 @@ pub(crate) fn main() -> ExitCode {
         Command::Acl(arguments) => TokioEnv::run(1, async |env| acl::main(env, arguments, output).await),
         Command::Quota(arguments) => TokioEnv::run(1, async |env| quota::main(env, arguments, output).await),
         Command::Secure(arguments) => TokioEnv::run(1, async |env| secure::main(&env, &arguments, output)),
+        Command::Schema(arguments) => {
+            TokioEnv::run(1, async |env| schema::main(env, arguments, output).await)
+        }
+        Command::Registry(arguments) => {
+            TokioEnv::run(1, async |env| registry::standalone::main(env, arguments, log_format).await)
+        }
         Command::Profile(arguments) => profile::main(arguments, command_config, output),
         Command::Generate(arguments) => {
             generate::text(&arguments).and_then(|text| Ok(io::stdout().write_all(&text)?))
@@ -293,7 +307,7 @@ pub(crate) fn main() -> ExitCode {
         }
         Command::Doctor(arguments) => TokioEnv::run(1, async |env| doctor::main(&env, &arguments, output)),
     };
-    match result {
+    match result.map_err(schema::locate::with_advice) {
         Ok(()) => ExitCode::SUCCESS,
         // The reader of a pipe has seen enough.
         Err(e) if e.downcast_ref().is_some_and(|e: &io::Error| e.kind() == io::ErrorKind::BrokenPipe) => {

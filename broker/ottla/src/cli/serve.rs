@@ -29,6 +29,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
+use super::registry::embedded::Embedded;
 use super::{
     EXIT_USAGE, Output, VERSION,
     log::{Levels, Log, To},
@@ -68,6 +69,15 @@ pub(super) struct ServeArguments {
     /// Prints this line when the node is ready, for a program that waits for it.
     #[arg(long, hide = true, value_name = "LINE")]
     announce: Option<String>,
+    #[arg(skip)]
+    has_registry_by_default: bool,
+}
+
+impl ServeArguments {
+    /// `ottla` without a command.
+    pub(super) fn plain() -> ServeArguments {
+        ServeArguments { has_registry_by_default: true, ..ServeArguments::default() }
+    }
 }
 
 impl SettingsArguments {
@@ -202,7 +212,9 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         last.finish();
         std::process::abort();
     }));
-    let checked = real::check(&config);
+    let checked = real::check(&config).and_then(|_| {
+        Embedded::read(&config, arguments.has_registry_by_default).map_err(StartError::Refused)
+    });
     // The warnings follow the long list, so that a terminal still shows them.
     if arguments.check && checked.is_ok() {
         let given: BTreeMap<&str, &str> =
@@ -216,11 +228,10 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
     if !ignored.is_empty() {
         tracing::warn!("these Kafka settings have no effect in this release: {}", ignored.join(", "));
     }
-    if let Err(e) = checked {
-        e.to_string().lines().for_each(fail);
+    let Ok(registry) = checked.inspect_err(|e| e.to_string().lines().for_each(fail)) else {
         log.finish();
         return ExitCode::from(EXIT_USAGE);
-    }
+    };
     if arguments.check {
         log.finish();
         return ExitCode::SUCCESS;
@@ -241,7 +252,7 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
     };
     let dirs = config.log_dirs();
     let result = TokioEnv::run(within_open_files(cores), async |env| {
-        serve(env, config, &log, levels, arguments).await
+        serve(env, config, registry, &log, levels, arguments).await
     });
     let code = match result {
         Ok(code) => code,
@@ -357,6 +368,7 @@ fn check_open_files() -> Result<(), StartError> {
 async fn serve(
     env: TokioEnv,
     config: BrokerConfig,
+    registry: Option<Embedded>,
     log: &Log,
     levels: Levels,
     arguments: &ServeArguments,
@@ -365,6 +377,10 @@ async fn serve(
     if let Some(path) = config.given("ottla.audit.file").filter(|path| !path.is_empty()) {
         log.audit.start(path).map_err(|e| StartError::Refused(format!("ottla.audit.file: {path}: {e}")))?;
     }
+    let start_registry = match registry {
+        Some(registry) => registry.bind().await.map_err(StartError::Refused)?,
+        None => None,
+    };
     let dir = config.log_dirs().join(",");
     let node = config.number("node.id");
     let has_replicas = 1 < config.number("default.replication.factor");
@@ -431,7 +447,7 @@ async fn serve(
     let near = nearest(&advertised, &running.addresses);
     let formatted = running.formatted.map_or(String::new(), |what| format!(" (formatted now, for {what})"));
     let is_lone = has_replicas && !expects_others && running.is_alone();
-    let serves = if running.is_broker
+    let mut serves = if running.is_broker
         && let protocol @ (Protocol::Ssl | Protocol::SaslPlaintext | Protocol::SaslSsl) = running.protocol()
     {
         format!("ottla serves Kafka clients on {address} with {protocol}, data in {dir}{formatted}\n")
@@ -449,6 +465,8 @@ async fn serve(
     } else {
         format!("ottla serves the brokers as a controller on {address}, data in {dir}{formatted}\n")
     };
+    let registry = start_registry.map(|start| start(&running));
+    serves.extend(registry.iter().map(|registry| format!("the schema registry is at {}\n", registry.urls)));
     log.say(To::Output, serves);
     arguments.announce.iter().for_each(|line| log.say(To::Output, format!("{line}\n")));
     supervisor.tell(&format!("READY=1\nSTATUS=serves on {}", running.addresses.join(", ")));

@@ -35,7 +35,9 @@ fn commands_print_what_the_guides_show() {
     for path in pages.filter(|path| path.extension().is_some_and(|extension| extension == "md")) {
         let (page, data, home) =
             (fs::read_to_string(&path).unwrap(), tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let ((_node, at), commands) = (broker(&data, &[]), commands(&page));
+        let registry = format!("http://127.0.0.1:{}", ottla_harness::port());
+        let ((_node, at), commands) =
+            (broker(&data, &[format!("schema.registry.listeners={registry}")]), commands(&page));
         // `cargo chaos` is the program that was built with this test.
         let mut script = String::from("exec 2>&1; cargo() { \"$@\"; }\n");
         script.extend(commands.iter().map(|(command, _)| format!("{command}\necho '{END}'\n")));
@@ -45,6 +47,7 @@ fn commands_print_what_the_guides_show() {
         shell.args(["-e", "-c", &script]).current_dir(&home).env("XDG_CONFIG_HOME", home.path());
         shell
             .env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap()))
+            .env("OTTLA_REGISTRY", registry)
             .env("OTTLA_BOOTSTRAP", format!("127.0.0.1:{at}"));
         for ((command, shown), output) in commands.iter().zip(run(&mut shell, "").split(END)) {
             let mut printed = output.lines();

@@ -22,6 +22,7 @@ mod promises;
 mod readme;
 mod records;
 mod reference;
+mod registry;
 mod security;
 mod settings;
 mod start;

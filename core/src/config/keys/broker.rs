@@ -39,6 +39,23 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.validate.compressed", Boolean, Some("false"), Any, false)
         .effect(Records, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. With \
             `false`, most are checked only by header, checksum and counts, which saves CPU."),
+    row("schema.registry.allow.anonymous", Boolean, Some("false"), Any, false)
+        .effect(Schemas, "Lets the schema registry start without authentication on an address that other hosts can reach."),
+    row("schema.registry.client.config", String, Some(""), Any, false)
+        .effect(Schemas, "A client properties file with which the schema registry connects to the cluster. Without it, the \
+            registry connects as this node does to other brokers."),
+    row("schema.registry.compatibility.level", String, Some("BACKWARD"), Any, false)
+        .effect(Schemas, "The compatibility level of subjects for which none has been set through the REST API."),
+    row("schema.registry.group.id", String, Some("schema-registry"), Any, false)
+        .effect(Schemas, "The group of a Confluent Schema Registry on the same topic. While it has members, this registry only reads."),
+    row("schema.registry.listeners", String, Some(""), Any, false)
+        .effect(Schemas, "The URLs at which this node serves the schema registry, such as `http://127.0.0.1:8081`. An empty \
+            value turns the registry off."),
+    row("schema.registry.security.listener", String, Some(""), Any, false)
+        .effect(Schemas, "The listener whose certificate and users the schema registry shares. The default is the first one \
+            with SASL, or else the first one with TLS."),
+    row("schema.registry.topic", String, Some("_schemas"), Any, false)
+        .effect(Schemas, "The compacted topic in which the schema registry stores its state. The first change creates it."),
 ];
 
 /// The rates of a reassignment.

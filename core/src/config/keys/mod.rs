@@ -38,6 +38,7 @@ pub enum Subject {
     Authentication,
     Authorization,
     Quotas,
+    Schemas,
 }
 
 /// A configuration key.

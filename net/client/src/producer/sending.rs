@@ -139,6 +139,13 @@ impl<E: Env> Inner<E> {
             let end = end_of_try(env, deadline);
             if let Some(within) = &self.within {
                 within.is_used();
+                if let Some(enlisted) = &within.classic {
+                    enlisted
+                        .lock()
+                        .await
+                        .add_partition(within, topic, partition, deadline.since(env.now()))
+                        .await?;
+                }
                 let current = Some(within.producer());
                 if identity.id != current {
                     *identity = Identity { id: current, next_sequence: 0 };
@@ -261,7 +268,10 @@ impl<E: Env> Inner<E> {
             timeout_ms: self.client.config().request_timeout.as_millis() as i32,
             topic_data: vec![topic_data],
         };
-        let version = connection.version(ApiKey::Produce)?;
+        let mut version = connection.version(ApiKey::Produce)?;
+        if self.within.as_ref().is_some_and(|within| within.classic.is_some()) {
+            version = version.min(crate::transaction::classic::PRODUCE_VERSION);
+        }
         if self.config.acks == 0 {
             connection.post(ApiKey::Produce, version, &request, false)?;
             // Until then the records count as buffered: a broker that reads nothing holds up the producer, not its memory.

@@ -110,6 +110,21 @@ impl Security {
         Security { login: Some(Arc::new(Login::Bearer(tokens, BTreeMap::new()))), ..self }
     }
 
+    /// Authenticates as another user: with the same variant of SCRAM if that is configured, otherwise with PLAIN.
+    #[must_use]
+    pub fn with_password(self, user: &str, password: Secret) -> Security {
+        let login = match self.login.as_deref() {
+            Some(Login::Scram(client)) => Login::Scram(ScramClient::new(client.scram, user, password)),
+            _ => Login::Plain(sasl::client::plain(user, &password)),
+        };
+        Security { login: Some(Arc::new(login)), ..self }
+    }
+
+    /// Whether the client authenticates with SASL.
+    pub fn has_sasl(&self) -> bool {
+        self.login.is_some()
+    }
+
     /// The TLS configuration, with which a long-running program can reload its certificates.
     pub fn tls(&self) -> Option<&Arc<Tls>> {
         self.tls.as_ref()

@@ -46,6 +46,8 @@ pub(in crate::cli) struct ConsumeArguments {
     /// Who assigns the group's partitions: a member, or the coordinator (KIP-848).
     #[arg(long, value_enum, default_value_t = GroupProtocol::Classic, requires = "group")]
     pub(super) group_protocol: GroupProtocol,
+    #[command(flatten)]
+    pub(super) decoder: super::decoder::DecoderArguments,
     /// The parts of a record to print.
     #[arg(long, value_enum, default_value_t = Format::Value)]
     pub(super) format: Format,

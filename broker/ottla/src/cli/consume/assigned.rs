@@ -163,7 +163,7 @@ pub(super) async fn consume(
             let end =
                 assignment.ends.get(&(run[0].topic.to_string(), run[0].partition)).copied().unwrap_or(0);
             for record in run.iter().filter(|record| arguments.follow || record.offset < end) {
-                left -= u64::from(0 < left && renderer.print(&mut out, record)?);
+                left -= u64::from(0 < left && renderer.render(&mut out, record).await?);
             }
         }
         out.flush()?;

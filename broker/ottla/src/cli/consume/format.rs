@@ -7,6 +7,7 @@ use ottla_input::{Header, Record, export, time};
 use regex::bytes::Regex;
 
 use super::arguments::{ConsumeArguments, Format};
+use super::decoder::Decoder;
 use crate::cli::{Output, printable, terminal::unescaped};
 
 enum Piece {
@@ -56,6 +57,7 @@ pub(super) struct Renderer {
     /// `None` for JSON.
     pieces: Option<Vec<Piece>>,
     null: String,
+    decoder: Option<Decoder>,
     key: Option<String>,
     pattern: Option<Regex>,
     has_several_topics: bool,
@@ -66,6 +68,7 @@ pub(super) struct Renderer {
 impl Renderer {
     pub(super) fn of(
         arguments: &ConsumeArguments,
+        decoder: Option<Decoder>,
         output: Output,
         is_terminal: bool,
     ) -> Result<Renderer, String> {
@@ -83,6 +86,7 @@ impl Renderer {
         };
         let null = if arguments.format == Format::Verbose { "(null)" } else { "" };
         Ok(Renderer {
+            decoder,
             pieces: template.as_deref().map(parse).transpose()?,
             null: arguments.null.as_deref().unwrap_or(null).into(),
             key: arguments.key.clone(),
@@ -97,8 +101,20 @@ impl Renderer {
         })
     }
 
+    /// Decodes a record if that is asked for, and [prints](Self::print) it. Filters see the decoded text.
+    pub(super) async fn render(
+        &self,
+        out: &mut impl Write,
+        record: &ConsumerRecord,
+    ) -> Result<bool, crate::cli::Failure> {
+        Ok(match &self.decoder {
+            Some(decoder) => self.print(out, &decoder.decode(record).await?)?,
+            None => self.print(out, record)?,
+        })
+    }
+
     /// Prints a record unless a filter excludes it, and returns whether it did.
-    pub(super) fn print(&self, out: &mut impl Write, record: &ConsumerRecord) -> io::Result<bool> {
+    fn print(&self, out: &mut impl Write, record: &ConsumerRecord) -> io::Result<bool> {
         let headers = record.headers.iter().flat_map(|(name, value)| value.iter().chain([name]));
         let mut parts = record.value.iter().chain(&record.key).chain(headers);
         let is_wanted = self.key.as_ref().is_none_or(|key| record.key.as_deref() == Some(key.as_bytes()))
@@ -178,6 +194,7 @@ mod tests {
         let raw = b"a\x1b[2J\n\xff";
         for (is_terminal, wanted) in [(true, &br"a\u{1b}[2J\n\xff"[..]), (false, raw)] {
             let renderer = Renderer {
+                decoder: None,
                 pieces: None,
                 null: String::new(),
                 key: None,

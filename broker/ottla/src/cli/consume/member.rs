@@ -92,7 +92,7 @@ async fn read_in_group(
             consumer.poll_up_to(usize::try_from(left).unwrap_or(usize::MAX).min(PRINTED_AT_ONCE)).await?
         {
             is_idle = false;
-            left -= u64::from(renderer.print(&mut lines, &record)?);
+            left -= u64::from(renderer.render(&mut lines, &record).await?);
         }
         // A follower waits for ever: say why.
         if consumer.last_retriable_error().is_none() {

@@ -66,6 +66,8 @@ pub(in crate::cli) struct ProduceArguments {
     /// The columns that --to-json writes as numbers, comma-separated.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "to_json")]
     number_fields: Vec<String>,
+    #[command(flatten)]
+    pub(super) encoder: super::encoder::EncoderArguments,
     /// The partition (default: chosen by the key).
     #[arg(long, short)]
     pub(super) partition: Option<i32>,
@@ -142,9 +144,10 @@ impl ProduceArguments {
         options.skip_lines = self.skip_lines;
         options.no_header = self.no_header;
         options.to_json = self.to_json;
+        options.wants_json = self.encoder.schema;
         options.number_fields = self.number_fields.clone();
         // `echo | ottla produce` writes an empty record, as Kafka's console producer does.
-        options.keeps_blank_lines = self.format.is_none() && self.files.is_empty();
+        options.keeps_blank_lines = self.format.is_none() && self.files.is_empty() && !self.encoder.schema;
         Ok(options)
     }
 }

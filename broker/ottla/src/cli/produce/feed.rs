@@ -14,6 +14,7 @@ use indicatif::ProgressBar;
 use ottla_input::{Error, Options, Record, Sink};
 use tokio::sync::mpsc;
 
+use super::encoder::Encoder;
 use crate::cli::{
     Failure,
     terminal::{note, progress},
@@ -48,7 +49,12 @@ pub(super) struct Feed {
 
 impl Feed {
     /// Starts to read the files, or standard input, and leaves out the first `skip` records.
-    pub(super) fn start(files: &[PathBuf], options: Options, skip: u64) -> Result<Feed, Failure> {
+    pub(super) fn start(
+        files: &[PathBuf],
+        options: Options,
+        skip: u64,
+        encoder: Option<Encoder>,
+    ) -> Result<Feed, Failure> {
         let files = if files.is_empty() { vec!["-".into()] } else { files.to_vec() };
         let mut total_bytes = Some(0);
         for file in &files {
@@ -62,8 +68,15 @@ impl Feed {
         let is_typed = total_bytes.is_none() && io::stdin().is_terminal();
         let bar = if is_typed { ProgressBar::hidden() } else { progress(total_bytes) };
         let (sender, chunks) = mpsc::channel(1);
-        let outbox =
-            Outbox { sender, entries: Vec::new(), arena: BytesMut::new(), skip, file: 0, bar: bar.clone() };
+        let outbox = Outbox {
+            sender,
+            entries: Vec::new(),
+            arena: BytesMut::new(),
+            skip,
+            file: 0,
+            bar: bar.clone(),
+            encoder,
+        };
         thread::Builder::new().name("ottla-input".into()).spawn(move || {
             let outbox = RefCell::new(outbox);
             let result = read_all(&files, &options, &outbox);
@@ -104,6 +117,7 @@ struct Outbox {
     skip: u64,
     file: usize,
     bar: ProgressBar,
+    encoder: Option<Encoder>,
 }
 
 impl Outbox {
@@ -139,10 +153,23 @@ impl Sink for Collector<'_> {
     fn record(&mut self, record: Record<'_>) -> Result<(), Error> {
         let mut outbox = self.0.borrow_mut();
         match outbox.skip {
+            0 if let Some(encoder) = &outbox.encoder => {
+                let [key, value] =
+                    encoder.encode(&record).map_err(|why| Error(format!("line {}: {why}", record.line)))?;
+                outbox.push(Record {
+                    key: key.as_deref().or(record.key),
+                    value: value.as_deref().or(record.value),
+                    ..record
+                })?;
+            }
             0 => outbox.push(record)?,
             _ => outbox.skip -= 1,
         }
         Ok(())
+    }
+
+    fn format(&mut self, format: ottla_input::Format) {
+        self.0.borrow_mut().encoder.iter_mut().for_each(|encoder| encoder.format = format);
     }
 
     fn note(&mut self, text: String) {

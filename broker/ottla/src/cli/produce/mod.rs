@@ -1,6 +1,7 @@
 //! `ottla produce`: loads files or standard input into a topic.
 
 mod arguments;
+mod encoder;
 mod feed;
 mod load;
 
@@ -33,7 +34,8 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
     if arguments.transaction && acks != -1 {
         return Err("--transaction needs --acks all".into());
     }
-    let feed = Feed::start(&arguments.files, arguments.input_options()?, arguments.skip)?;
+    let encoder = encoder::Encoder::fetch(&env, &arguments.connect, topic, &arguments.encoder).await?;
+    let feed = Feed::start(&arguments.files, arguments.input_options()?, arguments.skip, encoder)?;
     let client = arguments.connect.client(&env).await?;
     name_unreachable(&client);
     if let Some(partition) = arguments.partition {

@@ -204,6 +204,19 @@ impl Issuer {
         .map(|(key, value)| (key.into(), value.into()))
         .into();
         self.files.insert("admin.properties".into(), private_file::properties_text(&client).into());
+        // A single node has no listener at which it could authenticate with its certificate.
+        if let [node] = &nodes[..]
+            && init.files.is_empty()
+            && let Some(text) = self.files.get_mut(&format!("node-{}.properties", node.id))
+        {
+            let file = init.layout.install_dir.as_ref().unwrap_or(&self.dir).join("admin.properties");
+            *text = (text.expose().clone()
+                + &ottla_core::config::print_property(
+                    super::registry::embedded::CLIENT_CONFIG,
+                    &file.to_string_lossy(),
+                ))
+                .into();
+        }
         self.files.insert("ca.pem".into(), self.authority.certificate.clone().into());
         self.files.insert("ca-key.pem".into(), self.authority.key.clone());
         self.check_new()?;

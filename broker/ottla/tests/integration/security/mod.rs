@@ -7,3 +7,4 @@ mod http;
 mod migration;
 mod node;
 mod quotas;
+mod registry;

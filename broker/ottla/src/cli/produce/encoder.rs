@@ -1,0 +1,123 @@
+//! `ottla produce --schema`: encodes JSON values and table rows by a registered schema.
+
+use bytes::Bytes;
+use clap::Args;
+use ottla_client::TokioEnv;
+use ottla_input::{Format, Record};
+use ottla_serde::{Part, Serializer};
+use serde_json::Value;
+
+use crate::cli::{Connect, Failure, schema::locate::Locate};
+
+#[derive(Args)]
+pub(super) struct EncoderArguments {
+    /// Encodes each JSON value or table row by the latest schema of the subject TOPIC-value.
+    #[arg(long)]
+    pub(super) schema: bool,
+    /// Encodes each key by the latest schema of the subject TOPIC-key.
+    #[arg(long, conflicts_with = "key")]
+    key_schema: bool,
+    /// Another subject for the values.
+    #[arg(long, requires = "schema")]
+    subject: Option<String>,
+    /// Another version for the values.
+    #[arg(long, value_name = "N", requires = "schema")]
+    schema_version: Option<i32>,
+    /// The Protobuf message of the values (default: the first in the schema).
+    #[arg(long, value_name = "NAME", requires = "schema")]
+    message: Option<String>,
+    /// Leaves out the columns and top-level fields that the schema does not have.
+    #[arg(long, requires = "schema")]
+    drop_unknown: bool,
+    #[command(flatten)]
+    locate: Locate,
+}
+
+pub(super) struct Encoder {
+    key: Option<Serializer>,
+    value: Option<Serializer>,
+    drops_unknown: bool,
+    /// Of the current input.
+    pub(super) format: Format,
+}
+
+impl Encoder {
+    /// Returns `None` if no schema is asked for.
+    pub(super) async fn fetch(
+        env: &TokioEnv,
+        connect: &Connect,
+        topic: &str,
+        arguments: &EncoderArguments,
+    ) -> Result<Option<Encoder>, Failure> {
+        if !arguments.schema && !arguments.key_schema {
+            return Ok(None);
+        }
+        let (registry, mut key, mut value) = (arguments.locate.client(env, connect)?, None, None);
+        if arguments.key_schema {
+            key = Some(Serializer::latest(&registry, &Part::Key.subject(topic)).await?);
+        }
+        if arguments.schema {
+            let subject = arguments.subject.clone().unwrap_or_else(|| Part::Value.subject(topic));
+            let serializer = match arguments.schema_version {
+                Some(number) => Serializer::of(&registry, &registry.version(&subject, number).await?).await?,
+                None => Serializer::latest(&registry, &subject).await?,
+            };
+            value = Some(
+                arguments.message.iter().try_fold(serializer, |serializer, name| serializer.message(name))?,
+            );
+        }
+        Ok(Some(Encoder { key, value, drops_unknown: arguments.drop_unknown, format: Format::Lines }))
+    }
+
+    /// The encoded key and value. `None` stands for one that stays as it is, as null does.
+    pub(super) fn encode(&self, record: &Record<'_>) -> Result<[Option<Bytes>; 2], String> {
+        let key = self
+            .key
+            .as_ref()
+            .zip(record.key)
+            .map(|(serializer, text)| encode_key(serializer, text))
+            .transpose();
+        let value = self
+            .value
+            .as_ref()
+            .zip(record.value)
+            .map(|(serializer, text)| self.encode_value(serializer, text))
+            .transpose();
+        Ok([key.map_err(|why| format!("the key: {why}"))?, value?])
+    }
+
+    fn encode_value(&self, serializer: &Serializer, text: &[u8]) -> Result<Bytes, String> {
+        let mut value: Value = serde_json::from_slice(text)
+            .map_err(|e| format!("the value is not JSON ({e}): for a table, use --format csv"))?;
+        if let (true, Value::Object(members)) = (self.drops_unknown, &mut value) {
+            members.retain(|name, _| serializer.has_field(name));
+        }
+        let is_table = matches!(self.format, Format::Csv | Format::Tsv);
+        let encoded = match value {
+            Value::Object(row) if is_table => serializer.serialize_row(row),
+            value => serializer.serialize_json(&value),
+        };
+        encoded.map_err(|e| {
+            let why = e.to_string();
+            match ["NA", "N/A", "NULL", "None", "nan", "-"]
+                .iter()
+                .find(|word| is_table && why.contains(&format!("\"{word}\"")))
+            {
+                Some(word) => format!("{why}: if that stands for a missing value, use --null {word}"),
+                None if why.starts_with("the schema has no field") => {
+                    format!("{why}: register a version with it, or use --drop-unknown")
+                }
+                None => why,
+            }
+        })
+    }
+}
+
+/// A key is JSON, or else plain text.
+fn encode_key(serializer: &Serializer, text: &[u8]) -> Result<Bytes, Failure> {
+    let text = str::from_utf8(text)?;
+    Ok(match text.parse::<Value>() {
+        Ok(json) => serializer.serialize_json(&json).or_else(|e| serializer.serialize(text).or(Err(e)))?,
+        Err(_) => serializer.serialize(text)?,
+    })
+}

@@ -1,0 +1,64 @@
+//! The registry of `ottla cluster`. It runs in the supervising process, so it outlives any one node.
+
+use std::path::Path;
+
+use ottla_client::Client;
+use ottla_net::env::read_config_file;
+use ottla_security::{
+    Properties,
+    tls::{Role, Tls},
+};
+
+use super::{
+    ALLOW_ANONYMOUS, Address, DEFAULT_URL, LISTENERS, NODE_KEYS, read_config,
+    runner::{Access, Plan, Runner},
+};
+use crate::cli::{private_file, terminal::note};
+
+/// `settings` are those of `--set`. `secure` is the directory of a secured cluster, whose first node lends its certificate.
+pub(in crate::cli) async fn start(
+    client: &Client,
+    settings: &[String],
+    secure: Option<&Path>,
+) -> Result<Option<Runner>, String> {
+    let settings: Properties = settings.iter().filter_map(|setting| setting.split_once('=')).collect();
+    let default = if secure.is_some() { DEFAULT_URL.replace("http:", "https:") } else { DEFAULT_URL.into() };
+    let addresses = Address::list(LISTENERS, settings.given(LISTENERS).unwrap_or(&default))?;
+    for address in &addresses {
+        if address.has_tls != secure.is_some() {
+            return Err(format!("{LISTENERS}: use https with --secure, and http without it"));
+        }
+        if address.is_public()
+            && !client.security().has_sasl()
+            && settings.parse(ALLOW_ANONYMOUS)? != Some(true)
+        {
+            return Err(address.why_open(LISTENERS, "use --secure"));
+        }
+    }
+    if addresses.is_empty() {
+        return Ok(None);
+    }
+    let load = |dir: &Path| {
+        Tls::load(
+            Role::Server,
+            &private_file::read_properties(&dir.join("node-1.properties"))?.into_iter().collect(),
+            &read_config_file,
+        )
+    };
+    let plan = Plan {
+        config: read_config(NODE_KEYS, |key| settings.get(key))?,
+        client: client.config().clone(),
+        security: client.security().clone(),
+        tls: secure.map(load).transpose()?.map(Into::into),
+        access: if client.security().has_sasl() { Access::Cluster } else { Access::Open },
+        preloads: false,
+    };
+    let warn = |why: &String| {
+        note(format_args!(
+            "warning: the cluster runs without its schema registry: {why}: choose another address with --set {LISTENERS}=URL"
+        ))
+    };
+    let Ok(mut runner) = Runner::bind(addresses).await.inspect_err(warn) else { return Ok(None) };
+    runner.start(plan);
+    Ok(Some(runner))
+}

@@ -1,0 +1,191 @@
+//! `ottla registry`: the registry alone, against any Kafka cluster. It reads the properties file of Confluent's registry.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use clap::Args;
+use ottla_client::{Security, TokioEnv};
+use ottla_net::env::read_config_file;
+use ottla_security::{
+    Properties,
+    tls::{Role, Tls},
+};
+
+use super::{
+    ALLOW_ANONYMOUS, Address, DEFAULT_URL, LISTENERS, NODE_KEYS, read_config,
+    runner::{Access, Plan, Runner},
+};
+use crate::cli::{
+    Connect, Failure, Output,
+    log::{Log, To},
+    private_file,
+    serve::raise_descriptor_limit,
+    terminal::interruption,
+};
+
+const TOPIC: &str = "kafkastore.topic";
+const LEVEL: &str = "schema.compatibility.level";
+const METHOD: &str = "authentication.method";
+const CLIENT_AUTH: &str = "ssl.client.auth";
+/// Other names of the settings, in a node's configuration and in Confluent's.
+const SYNONYMS: [(&str, &str); 6] = [
+    (LISTENERS, "listeners"),
+    (NODE_KEYS[0], TOPIC),
+    (NODE_KEYS[1], LEVEL),
+    ("avro.compatibility.level", LEVEL),
+    ("ssl.client.authentication", CLIENT_AUTH),
+    ("bootstrap.servers", "kafkastore.bootstrap.servers"),
+];
+
+#[derive(Args)]
+pub(in crate::cli) struct RegistryArguments {
+    #[command(flatten)]
+    pub(in crate::cli) connect: Connect,
+    /// A properties file, such as the schema-registry.properties of Confluent's registry.
+    #[arg(value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// The URLs to serve, comma-separated (default: http://127.0.0.1:8081).
+    #[arg(long, alias = "listeners", value_name = "URL")]
+    listen: Option<String>,
+    /// A setting, as name=value. Overrides the file.
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    settings: Vec<String>,
+}
+
+impl RegistryArguments {
+    fn settings(&self) -> Result<BTreeMap<String, String>, Failure> {
+        let file = self.file.as_deref().map(private_file::read_properties).transpose()?.unwrap_or_default();
+        let flags = self
+            .settings
+            .iter()
+            .map(|setting| setting.split_once('=').ok_or("--set: write NAME=VALUE"))
+            .collect::<Result<Vec<_>, _>>()?;
+        let given = file
+            .iter()
+            .map(|(key, value)| (&**key, &**value))
+            .chain(flags)
+            .chain(self.listen.as_deref().map(|urls| ("listeners", urls)));
+        let mut settings = BTreeMap::new();
+        for (key, value) in given {
+            let key = SYNONYMS.iter().find(|(other, _)| *other == key).map_or(key, |(_, name)| name);
+            let is_known = ["listeners", TOPIC, LEVEL, METHOD, ALLOW_ANONYMOUS, "schema.registry.group.id"]
+                .contains(&key)
+                || [
+                    "ssl.",
+                    "kafkastore.ssl.",
+                    "kafkastore.sasl.",
+                    "kafkastore.security.",
+                    "kafkastore.bootstrap.",
+                ]
+                .iter()
+                .any(|prefix| key.starts_with(prefix));
+            let protects =
+                ["extension.class", "initializor.classes", "authorizer", "authentication.roles", ".ssl."]
+                    .iter()
+                    .any(|part| key.contains(part));
+            match (is_known, protects && !value.trim().is_empty()) {
+                (true, _) => {}
+                (false, true) => return Err(format!("{key}: this registry would ignore it and be more open: use ssl.* and the cluster's ACLs instead").into()),
+                (false, false) => tracing::warn!("the setting {key} has no effect"),
+            }
+            let value = if key == CLIENT_AUTH {
+                value.to_lowercase().replace("true", "required").replace("false", "none")
+            } else {
+                value.into()
+            };
+            settings.insert(key.to_owned(), value);
+        }
+        Ok(settings)
+    }
+
+    /// A file that names its cluster gets no credentials from the default profile. `-b` overrides its addresses.
+    fn cluster(&self, settings: &BTreeMap<String, String>) -> Connect {
+        let mut own: BTreeMap<String, String> = settings
+            .iter()
+            .filter_map(|(key, value)| Some((key.strip_prefix("kafkastore.")?.into(), value.clone())))
+            .collect();
+        let mut connect = self.connect.clone();
+        if let Some(servers) = own.remove("bootstrap.servers") {
+            if let Some((protocol, _)) = servers.split_once("://") {
+                own.entry("security.protocol".into()).or_insert(protocol.trim().into());
+            }
+            if !connect.has_given_address {
+                connect.bootstrap = servers
+                    .split(',')
+                    .filter_map(|server| server.rsplit("://").next())
+                    .collect::<Vec<_>>()
+                    .join(",");
+                connect.properties.retain(|_, _| connect.has_given_properties);
+            }
+        }
+        connect.properties.extend(own);
+        connect
+    }
+}
+
+fn access(settings: &Properties, addresses: &[Address], security: &Security) -> Result<Access, String> {
+    let allows_anonymous = settings.parse(ALLOW_ANONYMOUS)? == Some(true);
+    let logs_in = match settings.get(METHOD).map(str::to_uppercase).as_deref() {
+        None => security.has_sasl() && !allows_anonymous,
+        Some("NONE") => false,
+        Some("BASIC" | "BEARER") if security.has_sasl() => true,
+        Some(_) => {
+            return Err(format!(
+                "{METHOD}: use NONE, or BASIC with a cluster that has SASL: the registry has no users of its own"
+            ));
+        }
+    };
+    for address in addresses.iter().filter(|address| address.is_public()) {
+        let has_certificates = address.has_tls && settings.get(CLIENT_AUTH) == Some("required");
+        if !(logs_in || has_certificates || allows_anonymous) {
+            return Err(address
+                .why_open("listeners", "connect to the cluster with SASL, require client certificates"));
+        }
+        if logs_in && !address.has_tls {
+            tracing::warn!("passwords reach {address} unencrypted: use https");
+        }
+    }
+    Ok(if logs_in { Access::Cluster } else { Access::Open })
+}
+
+async fn run(env: &TokioEnv, arguments: &RegistryArguments, log: &Log) -> Result<(), Failure> {
+    let settings = arguments.settings()?;
+    let (cluster, settings): (_, Properties) = (arguments.cluster(&settings), settings.iter().collect());
+    let (addresses, config) = (
+        Address::list("listeners", settings.get("listeners").unwrap_or(DEFAULT_URL))?,
+        read_config([TOPIC, LEVEL], |key| settings.get(key))?,
+    );
+    let tls = addresses
+        .iter()
+        .any(|address| address.has_tls)
+        .then(|| Tls::load(Role::Server, &settings, &read_config_file))
+        .transpose()?;
+    let access = access(&settings, &addresses, cluster.unchecked_client(env)?.security())?;
+    let mut runner = Runner::bind(addresses)
+        .await
+        .map_err(|why| format!("{why}: choose another address with --listen"))?;
+    let (client, security) =
+        cluster.client(env).await.map(|client| (client.config().clone(), client.security().clone()))?;
+    let stopped = interruption()?;
+    log.say(
+        To::Output,
+        format!(
+            "ottla serves the schema registry on {}, schemas in {} of {}\n",
+            runner.urls, config.topic, cluster.bootstrap
+        ),
+    );
+    runner.start(Plan { config, client, security, tls: tls.map(Into::into), access, preloads: true });
+    stopped.await;
+    Ok(())
+}
+
+pub(in crate::cli) async fn main(
+    env: TokioEnv,
+    arguments: RegistryArguments,
+    log_format: Output,
+) -> Result<(), Failure> {
+    let (log, _levels) = Log::start(log_format);
+    raise_descriptor_limit();
+    let result = run(&env, &arguments, &log).await;
+    log.finish();
+    result
+}

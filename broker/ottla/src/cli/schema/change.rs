@@ -1,0 +1,180 @@
+//! `ottla schema register`, `check`, `delete` and `config`.
+
+use std::io::{IsTerminal, stdin};
+
+use clap::{Args, builder::NonEmptyStringValueParser};
+use ottla_serde::{Error, Method, Registered, escaped};
+use serde_json::{Value, json};
+
+use super::{Session, show, source::Source};
+use crate::cli::{Failure, confirm};
+
+/// Rewrites a registry's messages, which look like `{key: 'value', ...}`, as lines for people.
+fn refusal(subject: &str, messages: &[String]) -> Failure {
+    let trimmed = |text: &str| text.trim_matches(['\'', '"', '}', ' ']).to_owned();
+    let value = |start: &str| {
+        messages
+            .iter()
+            .find(|message| message.starts_with(start))
+            .and_then(|message| message.rsplit(':').next())
+            .map(trimmed)
+    };
+    let mut text = match (value("{oldSchemaVersion:"), value("{validateFields:")) {
+        (Some(version), Some(level)) => {
+            format!("the schema is not {level} compatible with version {version} of {subject}:")
+        }
+        _ => format!("{subject} refuses the schema:"),
+    };
+    for message in messages
+        .iter()
+        .filter(|message| !message.starts_with("{oldSchema") && !message.starts_with("{validateFields"))
+    {
+        text += &match message.strip_prefix("{errorType:").and_then(|rest| rest.split_once(", description:"))
+        {
+            Some((code, rest)) => format!(
+                "\n  {} [{}]",
+                rest.get(1..rest.len().saturating_sub(2)).unwrap_or(rest),
+                trimmed(code)
+            ),
+            None => format!("\n  {message}"),
+        };
+    }
+    text.into()
+}
+
+pub(super) async fn register(session: &Session, source: &Source, normalizes: bool) -> Result<(), Failure> {
+    let (registry, subject, definition) = (&session.registry, &source.subject, source.read()?);
+    let post = async |rest: &str| {
+        registry
+            .call::<Registered>(
+                Method::POST,
+                &format!("/subjects/{}{rest}?normalize={normalizes}", escaped(subject)),
+                Some(json!(definition)),
+            )
+            .await
+    };
+    let Registered { id, version, .. } = match post("/versions").await {
+        Err(Error::Registry(409 | 40901, why)) => {
+            let messages =
+                registry.check(subject, &definition).await.ok().filter(|messages| !messages.is_empty());
+            return Err(refusal(subject, &messages.unwrap_or(vec![why])));
+        }
+        // Older registries respond with the id alone.
+        Ok(Registered { version: 0, .. }) => post("").await?,
+        stored => stored?,
+    };
+    let kind = definition.schema_type;
+    session.print(
+        &format!("{subject} has this {kind} schema as version {version}, id {id}"),
+        json!({ "subject": subject, "version": version, "id": id, "schemaType": kind }),
+    )
+}
+
+pub(super) async fn check(session: &Session, source: &Source) -> Result<(), Failure> {
+    let (registry, subject, definition) = (&session.registry, &source.subject, source.read()?);
+    let messages = registry.check(subject, &definition).await?;
+    let text = match registry.look_up(subject, &definition).await {
+        Ok(found) => format!("compatible: {subject} has this schema as version {}", found.version),
+        _ if !messages.is_empty() => return Err(refusal(subject, &messages)),
+        Err(Error::Registry(40401, _)) => format!("compatible: {subject} has no versions yet"),
+        Err(_) => format!("compatible with {subject}"),
+    };
+    session.print(&text, json!({ "subject": subject, "compatible": true }))
+}
+
+pub(super) async fn delete(
+    session: &Session,
+    subject: &str,
+    version: Option<String>,
+    is_permanent: bool,
+    is_confirmed: bool,
+) -> Result<(), Failure> {
+    let (registry, mut path, mut what) =
+        (&session.registry, format!("/subjects/{}", escaped(subject)), subject.to_owned());
+    if let Some(word) = version {
+        // After the soft deletion, `latest` would name another version.
+        let number = show::version(registry, subject, &word).await?.version;
+        (path, what) = (format!("{path}/versions/{number}"), format!("version {number} of {subject}"));
+    }
+    if is_permanent && !is_confirmed {
+        let harm = format!("records that were written with {what} may become unreadable");
+        if !stdin().is_terminal() {
+            return Err(format!("{harm}. Use --yes to delete it permanently").into());
+        }
+        confirm(&harm, "Delete it permanently?", "nothing was deleted")?;
+    }
+    let versions: Value = match registry.call(Method::DELETE, &path, None).await {
+        Ok(_) | Err(Error::Registry(40404 | 40406, _)) if is_permanent => {
+            registry.call(Method::DELETE, &format!("{path}?permanent=true"), None).await?
+        }
+        deleted => deleted?,
+    };
+    let versions = if versions.is_array() { versions } else { json!([versions]) };
+    let how = if is_permanent { "permanently deleted" } else { "soft-deleted" };
+    session.print(
+        &format!("{how} {what}"),
+        json!({ "subject": subject, "versions": versions, "permanent": is_permanent }),
+    )
+}
+
+#[derive(Args)]
+pub(super) struct Settings {
+    /// The subject (default: all subjects without settings of their own).
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    subject: Option<String>,
+    /// none, backward, forward or full. With _transitive, a schema is compared with all versions.
+    #[arg(long, value_name = "LEVEL")]
+    compatibility: Option<String>,
+    /// For JSON Schema: strict, or lenient to allow adding and removing optional properties.
+    #[arg(long)]
+    policy: Option<String>,
+    /// readwrite, readonly or readonly_override.
+    #[arg(long, ignore_case = true, hide_possible_values = true, value_parser = ["readwrite", "readonly", "readonly_override"])]
+    mode: Option<String>,
+    /// Removes these settings, so that the defaults apply again.
+    #[arg(long, conflicts_with_all = ["compatibility", "policy", "mode"])]
+    reset: bool,
+}
+
+pub(super) async fn configure(session: &Session, settings: Settings) -> Result<(), Failure> {
+    let scope = settings.subject.map(|subject| format!("/{}", escaped(&subject))).unwrap_or_default();
+    let call = async |method, what: &str, body| {
+        session.registry.call::<Value>(method, &format!("/{what}{scope}?defaultToGlobal=true"), body).await
+    };
+    let mut changes = Vec::new();
+    if settings.compatibility.is_some() || settings.policy.is_some() {
+        // A configuration without a level would fall back to the default instead of keeping the inherited one.
+        let inherited = call(Method::GET, "config", None).await?["compatibilityLevel"].take();
+        let mut config = json!({ "compatibility": settings.compatibility.map_or(inherited, |level| level.replace('-', "_").into()) });
+        settings
+            .policy
+            .iter()
+            .for_each(|policy| config["compatibilityPolicy"] = policy.to_uppercase().into());
+        changes.push((Method::PUT, "config", Some(config)));
+    }
+    // The configuration of a read-only subject cannot change.
+    if let Some(mode) = settings.mode.map(|mode| mode.to_uppercase()) {
+        changes.insert(
+            if mode == "READWRITE" { 0 } else { changes.len() },
+            (Method::PUT, "mode", Some(json!({ "mode": mode }))),
+        );
+    }
+    changes.extend(
+        ["mode", "config"].into_iter().filter(|_| settings.reset).map(|what| (Method::DELETE, what, None)),
+    );
+    for (method, what, body) in changes {
+        match call(method, what, body).await {
+            Ok(_) | Err(Error::Registry(40401, _)) => {}
+            Err(e) => return Err(e.into()),
+        }
+    }
+    let mut all: serde_json::Map<_, _> = serde_json::from_value(call(Method::GET, "config", None).await?)?;
+    all.insert("mode".into(), call(Method::GET, "mode", None).await?["mode"].clone());
+    let text: String = all
+        .iter()
+        .map(|(name, value)| {
+            format!("{name:<20} {}\n", value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        })
+        .collect();
+    session.print(&text, all.into())
+}

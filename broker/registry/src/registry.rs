@@ -1,0 +1,239 @@
+//! The HTTP service: authenticates a request, evaluates it on a state that is current enough, and stores its changes.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use ottla_base::env::{Listener, until};
+use ottla_client::{Client, ClientError, Env};
+use ottla_http::{
+    Method, Parts, Peer, Request, Response, StatusCode,
+    header::{HeaderName, HeaderValue},
+    server::{Server, Service},
+};
+use ottla_schema::{abridged, limits::TEXT_MAX_BYTES};
+use ottla_security::tls::Tls;
+use serde_json::json;
+use tokio::sync::{Semaphore, oneshot};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    RegistryConfig,
+    access::{User, Users},
+    error::{Code, Result, refuse},
+    model::to_json,
+    operations::{Call, Outcome},
+    rest::{
+        media,
+        query::Query,
+        route::{Action, Route},
+    },
+    storage::Storage,
+    store::State,
+};
+
+const KEEP_ALIVE: Duration = Duration::from_secs(120);
+/// The changes that are being stored, and how long a further one waits to be among them.
+const WRITES_MAX: usize = 8;
+const WRITE_QUEUE_WAIT: Duration = Duration::from_secs(30);
+static REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+
+/// One instance of the registry. It does nothing between requests.
+pub struct Registry<E: Env> {
+    storage: Arc<Storage<E>>,
+    users: Option<Box<dyn Users>>,
+    writes: Arc<Semaphore>,
+    /// A random number and a counter, which make the ids of requests.
+    request_ids: (u64, AtomicU64),
+}
+
+fn evaluate(
+    state: &State,
+    config: &RegistryConfig,
+    request: &Request,
+    route: &Route,
+    user: Option<&dyn User>,
+) -> Result<Outcome> {
+    Call {
+        state,
+        default_level: config.level,
+        user,
+        route,
+        query: Query::parse(request.uri().query().unwrap_or_default()),
+        body: request.body(),
+    }
+    .evaluate()
+}
+
+impl<E: Env> Registry<E> {
+    /// Without `users`, anyone may do everything.
+    pub fn new(
+        client: &Client<E>,
+        config: RegistryConfig,
+        users: Option<Box<dyn Users>>,
+    ) -> Arc<Registry<E>> {
+        let request_ids = (client.env().random_u64(), client.env().random_u64().into());
+        Arc::new(Registry {
+            storage: Storage::new(client, config).into(),
+            users,
+            writes: Semaphore::new(WRITES_MAX).into(),
+            request_ids,
+        })
+    }
+
+    /// Reads the topic now, so that the first request need not wait for it.
+    ///
+    /// # Errors
+    /// The topic cannot be read. The next request tries again.
+    pub async fn load(&self) -> Result<(), ClientError> {
+        self.storage.refresh().await
+    }
+
+    /// Serves the REST API on a listener that is bound to `host`, until `stopping` is cancelled.
+    pub async fn serve(
+        self: Arc<Self>,
+        listener: impl Listener,
+        host: String,
+        tls: Option<Arc<Tls>>,
+        stopping: CancellationToken,
+    ) {
+        let mut server = Server::new(&host);
+        (server.tls, server.body_max_bytes, server.keep_alive) = (tls, TEXT_MAX_BYTES, Some(KEEP_ALIVE));
+        server.run(self.storage.client.env().clone(), listener, self, stopping).await;
+    }
+
+    async fn handle(&self, request: &Request, route: Route, user: Option<&Arc<dyn User>>) -> Result<Bytes> {
+        let read = || {
+            self.storage.read(|state| {
+                evaluate(state, &self.storage.config, request, &route, user.map(|user| &**user))
+            })
+        };
+        match route.action {
+            Action::Constant(body) => return Ok(body.into()),
+            Action::ClusterId => return Box::pin(self.cluster_id()).await,
+            Action::ById(..) | Action::ByGuid(_) if self.storage.is_recent() => {
+                if let Ok(outcome @ Outcome { is_lasting: true, .. }) = read() {
+                    return Ok(outcome.body);
+                }
+            }
+            _ => {}
+        }
+        let refreshed = Box::pin(self.storage.refresh()).await;
+        let mut outcome = read();
+        while let Some(user) = user
+            && user.learn().await?
+        {
+            outcome = read();
+        }
+        // An old state can show a schema. It cannot show that there is none, or that a change is needless.
+        let survives_outage = matches!(*request.method(), Method::GET | Method::HEAD)
+            || matches!(route.action, Action::LookUp | Action::Register);
+        match (outcome, refreshed) {
+            (_, Err(e)) if !self.storage.is_loaded() => Err(e.into()),
+            (Ok(outcome), _) if !outcome.changes.is_empty() => {
+                Box::pin(self.write(request.clone(), route, user.cloned())).await
+            }
+            (outcome, Ok(())) => Ok(outcome?.body),
+            (Ok(outcome), _) if survives_outage => Ok(outcome.body),
+            (Err(e), _) if matches!(e.code, Code::Denied | Code::BadRequest) => Err(e),
+            (_, Err(e)) => Err(e.into()),
+        }
+    }
+
+    /// Runs in a task of its own, so that the change is completed and audited even if the client disconnects.
+    async fn write(&self, request: Request, route: Route, user: Option<Arc<dyn User>>) -> Result<Bytes> {
+        let (env, storage, (done, result)) =
+            (self.storage.client.env(), self.storage.clone(), oneshot::channel());
+        let Some(turn) = until(env.sleep(WRITE_QUEUE_WAIT), self.writes.clone().acquire_owned()).await else {
+            refuse!(Store, "nothing was changed, because too many changes are waiting: repeat the request");
+        };
+        env.spawn("registry-write", async move {
+            let result = storage
+                .write(|state| evaluate(state, &storage.config, &request, &route, user.as_deref()))
+                .await;
+            if let Some(user) = user {
+                let setting = if request.method() == Method::PUT {
+                    String::from_utf8_lossy(request.body())
+                } else {
+                    "".into()
+                };
+                // Metadata and rules may hold secrets.
+                let setting = if setting.matches('{').count() == 1 { &setting } else { "" };
+                let detail =
+                    abridged(format!("{} {} {setting}", request.method(), request.uri()).trim_end(), 2_000);
+                let error = result.as_ref().err().map(|e| (e.code as u16).to_string());
+                user.changed(&format!("Subject:{}", route.subject), &detail, &error.unwrap_or_default());
+            }
+            drop((turn, done.send(result)));
+        });
+        result.await.unwrap_or_else(|_| Err(ClientError::Disconnected.into()))
+    }
+
+    async fn cluster_id(&self) -> Result<Bytes> {
+        let id = self.storage.client.describe_topics(Some(&[])).await?.cluster_id;
+        let clusters =
+            json!({ "kafka-cluster": id.as_deref(), "schema-registry-cluster": self.storage.config.group });
+        Ok(to_json(&json!({ "scope": { "path": [], "clusters": clusters } })))
+    }
+
+    fn new_request_id(&self) -> HeaderValue {
+        let id =
+            uuid::Uuid::from_u64_pair(self.request_ids.0, self.request_ids.1.fetch_add(1, Ordering::Relaxed));
+        let id = uuid::Builder::from_random_bytes(id.into_bytes()).into_uuid();
+        HeaderValue::from_str(id.hyphenated().encode_lower(&mut [0; 36]))
+            .expect("a UUID is valid in a header")
+    }
+}
+
+impl<E: Env> Service for Registry<E> {
+    type User = Option<Arc<dyn User>>;
+
+    async fn authenticate(&self, head: &Parts, peer: &Peer) -> Result<Self::User, Response> {
+        // Health checks ask for the root, which reveals nothing.
+        let is_probe = || {
+            head.method.is_safe()
+                && head.uri.path() == "/"
+                && !["content-length", "transfer-encoding"]
+                    .iter()
+                    .any(|name| head.headers.contains_key(*name))
+        };
+        let Some(users) = self.users.as_ref().filter(|_| !is_probe()) else { return Ok(None) };
+        let error = match users.authenticate(head, peer).await {
+            Ok(Some(user)) => return Ok(Some(user)),
+            Ok(None) => Code::Unauthenticated
+                .because("authentication failed: send the password or the token of a user of the cluster"),
+            Err(e) => e.into(),
+        };
+        Err(media::failure(&error, media::TYPES[0]))
+    }
+
+    async fn respond(&self, request: Request, user: Self::User) -> Response {
+        let parsed = Route::parse(request.method(), request.uri().path())
+            .and_then(|route| Ok((route, media::negotiate(request.headers(), !request.body().is_empty())?)));
+        let (result, media_type) = match parsed {
+            Ok((route, media_type)) => (self.handle(&request, route, user.as_ref()).await, media_type),
+            Err(e) => (Err(e), media::TYPES[0]),
+        };
+        let mut response = match result {
+            Ok(body) => media::success(request.headers(), media_type, body),
+            Err(e) => {
+                user.iter().zip(&e.denied).for_each(|(user, permission)| user.denied(permission));
+                media::failure(&e, media_type)
+            }
+        };
+        response.headers_mut().insert(
+            &REQUEST_ID,
+            request.headers().get(&REQUEST_ID).cloned().unwrap_or_else(|| self.new_request_id()),
+        );
+        response
+    }
+
+    fn refusal(&self, status: StatusCode, why: &str) -> Response {
+        media::refusal(status, status.as_u16(), media::TYPES[0], why)
+    }
+}

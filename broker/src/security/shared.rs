@@ -1,0 +1,77 @@
+//! The part of a node's security configuration that a service in the same process builds on.
+
+use ottla_client::Security;
+use ottla_core::{config::BrokerConfig, env::ReadFile};
+use ottla_security::Protocol;
+
+use super::setup::NodeSecurity;
+use crate::common::error::Mistakes;
+use crate::common::{
+    StartError,
+    topology::{ListenerType, Topology},
+};
+
+/// How a service beside a broker authenticates its users and reaches the cluster. It is known before the node starts.
+#[non_exhaustive]
+pub struct SharedSecurity {
+    /// The listener whose certificate and users the service shares.
+    pub listener: String,
+    /// That listener's protocol.
+    pub protocol: Protocol,
+    /// That listener accepts anonymous clients.
+    pub is_open: bool,
+    /// The node has an authorizer, a secured listener or an audit file.
+    pub is_secured: bool,
+    /// The listener through which the service reaches the brokers.
+    pub inter_broker: String,
+    /// The node's credentials for that listener, or why it has none.
+    pub client: Result<Security, String>,
+}
+
+impl SharedSecurity {
+    /// Uses the listener that `setting` names. By default that is the first with SASL, or else the first with TLS.
+    ///
+    /// # Errors
+    /// The configuration is invalid, or the node has no such listener for clients.
+    pub fn load(
+        config: &BrokerConfig,
+        setting: &str,
+        files: ReadFile<'_>,
+    ) -> Result<SharedSecurity, StartError> {
+        let mut mistakes = Mistakes::default();
+        let topology = Topology::read(config, &mut mistakes);
+        mistakes.end()?;
+        let topology = topology.expect("a configuration without mistakes has a topology");
+        let node = NodeSecurity::load(config, &topology, files)?;
+        let named = config.get(setting).unwrap_or_default();
+        let served = || {
+            topology
+                .listeners
+                .iter()
+                .zip(&node.listeners)
+                .filter(|(spec, _)| spec.listener_type != ListenerType::Controllers)
+        };
+        let (_, chosen) = served()
+            .filter(|(spec, _)| named.is_empty() || spec.name.eq_ignore_ascii_case(named))
+            .min_by_key(|(spec, _)| {
+                (
+                    !spec.protocol.has_sasl(),
+                    !spec.protocol.has_tls(),
+                    spec.listener_type == ListenerType::Brokers,
+                )
+            })
+            .ok_or_else(|| {
+                StartError::Refused(format!("{setting}: this node has no such listener for clients"))
+            })?;
+        // A single node need not have the inter-broker listener.
+        let inter_broker = node.listener(&topology.inter_broker).unwrap_or(chosen).name.to_string();
+        Ok(SharedSecurity {
+            listener: chosen.name.to_string(),
+            protocol: chosen.protocol,
+            is_open: chosen.is_open,
+            is_secured: node.is_audited,
+            client: node.client(config, &inter_broker, "sasl.mechanism.inter.broker.protocol", files),
+            inter_broker,
+        })
+    }
+}

@@ -1,0 +1,132 @@
+//! Decodes records by the schemas that they name.
+
+use std::sync::Arc;
+
+use hashlink::LruCache;
+use ottla_client::{Env, Str, TokioEnv, consumer::ConsumerRecord};
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+
+use crate::{
+    Error, RegistryClient, Result,
+    codec::Codec,
+    wire::{self, SchemaId},
+};
+
+const CACHED_MAX: usize = 1_000;
+
+/// The key or the value of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[allow(missing_docs)]
+pub enum Part {
+    Key,
+    Value,
+}
+
+impl Part {
+    /// The conventional subject of this part of a topic.
+    pub fn subject(self, topic: &str) -> String {
+        format!("{topic}-{}", if self == Part::Key { "key" } else { "value" })
+    }
+
+    /// The header in which newer serializers may name the schema.
+    pub fn header(self) -> &'static str {
+        if self == Part::Key { "__key_schema_id" } else { "__value_schema_id" }
+    }
+}
+
+/// The topic is part of the key, since it selects the context of an id.
+type Codecs = LruCache<(Str, Part, SchemaId), Arc<Codec>>;
+
+/// Decodes records of any topic and format. It fetches each schema once. A null key or value gives `None`.
+pub struct Deserializer<E: Env = TokioEnv> {
+    registry: RegistryClient<E>,
+    codecs: Mutex<Codecs>,
+}
+
+struct Opened<'a> {
+    codec: Arc<Codec>,
+    message: Vec<usize>,
+    payload: &'a [u8],
+}
+
+impl<E: Env> Deserializer<E> {
+    /// Creates a deserializer that knows no schema yet.
+    pub fn new(registry: RegistryClient<E>) -> Deserializer<E> {
+        Deserializer { registry, codecs: LruCache::new(CACHED_MAX).into() }
+    }
+
+    /// Decodes a record's value.
+    pub async fn value<T: DeserializeOwned>(&self, record: &ConsumerRecord) -> Result<Option<T>> {
+        self.typed(record, Part::Value).await
+    }
+
+    /// Decodes a record's key.
+    pub async fn key<T: DeserializeOwned>(&self, record: &ConsumerRecord) -> Result<Option<T>> {
+        self.typed(record, Part::Key).await
+    }
+
+    async fn typed<T: DeserializeOwned>(&self, record: &ConsumerRecord, part: Part) -> Result<Option<T>> {
+        let Some(Opened { codec, message, payload }) = self.open(record, part).await? else {
+            return Ok(None);
+        };
+        serde_json::from_value(codec.to_value(&message, payload)?).map(Some).map_err(Error::data)
+    }
+
+    /// Decodes to one line of JSON, with the fields in the schema's order.
+    pub async fn json(&self, record: &ConsumerRecord, part: Part) -> Result<Option<Vec<u8>>> {
+        self.open(record, part)
+            .await?
+            .map(|opened| opened.codec.to_text(&opened.message, opened.payload))
+            .transpose()
+    }
+
+    /// Decodes Protobuf to a type that `prost` has generated.
+    pub async fn prost<M: prost::Message + Default>(
+        &self,
+        record: &ConsumerRecord,
+        part: Part,
+    ) -> Result<Option<M>> {
+        self.open(record, part)
+            .await?
+            .map(|opened| {
+                opened.codec.protobuf().and_then(|_| M::decode(opened.payload).map_err(Error::data))
+            })
+            .transpose()
+    }
+
+    async fn open<'a>(&self, record: &'a ConsumerRecord, part: Part) -> Result<Option<Opened<'a>>> {
+        let Some(bytes) = (if part == Part::Key { &record.key } else { &record.value }) else {
+            return Ok(None);
+        };
+        let header = record
+            .headers
+            .iter()
+            .rfind(|(name, _)| name == part.header())
+            .and_then(|(_, value)| value.as_ref());
+        let (id, mut rest) = SchemaId::split(header.unwrap_or(bytes))?;
+        let codec = self.codec(&record.topic, part, id).await?;
+        let message = match *codec {
+            Codec::Protobuf(_) => wire::read_indexes(&mut rest)
+                .ok_or_else(|| Error::data("the indexes of its Protobuf message are malformed"))?,
+            _ => Vec::new(),
+        };
+        Ok(Some(Opened { codec, message, payload: if header.is_some() { bytes } else { rest } }))
+    }
+
+    async fn codec(&self, topic: &Str, part: Part, id: SchemaId) -> Result<Arc<Codec>> {
+        let key = (topic.clone(), part, id);
+        if let Some(known) = self.codecs.lock().get(&key) {
+            return Ok(known.clone());
+        }
+        let found = self.registry.by_id(id, &part.subject(topic)).await.map_err(|e| match (e, id) {
+            (Error::Registry(code, why), SchemaId::Id(id)) => {
+                Error::Registry(code, format!("id {id}: {why}"))
+            }
+            (e, _) => e,
+        })?;
+        let codec = Arc::new(Codec::new(&self.registry.resolve(&found).await?)?);
+        self.codecs.lock().insert(key, codec.clone());
+        Ok(codec)
+    }
+}

@@ -1,0 +1,121 @@
+//! Encodes values by one registered schema.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use bytes::Bytes;
+use ottla_client::Env;
+use ottla_schema::Schema;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use crate::{
+    Definition, Error, Registered, RegistryClient, Result,
+    codec::{Codec, Column},
+    wire,
+};
+
+/// Encodes values by one schema. Once it is created, it no longer needs the registry.
+#[derive(Clone)]
+pub struct Serializer {
+    id: i32,
+    codec: Arc<Codec>,
+    /// The indexes of the Protobuf message.
+    message: Vec<usize>,
+    columns: Arc<BTreeMap<String, Column>>,
+}
+
+impl Serializer {
+    /// Registers a schema unless the subject has it. By convention, the subject is `TOPIC-value` or `TOPIC-key`.
+    pub async fn register<E: Env>(
+        registry: &RegistryClient<E>,
+        subject: &str,
+        definition: &Definition,
+    ) -> Result<Serializer> {
+        Serializer::of(registry, &registry.register(subject, definition).await?).await
+    }
+
+    /// Uses the version of a subject that is the latest now.
+    pub async fn latest<E: Env>(registry: &RegistryClient<E>, subject: &str) -> Result<Serializer> {
+        Serializer::of(registry, &registry.latest(subject).await?).await
+    }
+
+    /// Uses a given version.
+    ///
+    /// # Errors
+    /// Among others: the schema has rules for writers. Ignoring one could store a field that is meant to be encrypted.
+    pub async fn of<E: Env>(registry: &RegistryClient<E>, version: &Registered) -> Result<Serializer> {
+        let groups = ["domainRules", "encodingRules"]
+            .map(|group| version.definition.rule_set.as_ref()?[group].as_array());
+        if let Some(rule) = groups
+            .iter()
+            .flatten()
+            .copied()
+            .flatten()
+            .find(|rule| rule["disabled"] != true && rule["mode"] != "READ")
+        {
+            return Err(Error::schema(format_args!(
+                "it has the rule {}, which only Confluent's clients run",
+                rule["name"]
+            )));
+        }
+        Serializer::new(version.id, &registry.resolve(version).await?)
+    }
+
+    /// Uses a schema whose id is known.
+    pub fn new(id: i32, schema: &Schema) -> Result<Serializer> {
+        let codec = Codec::new(schema)?;
+        Ok(Serializer { id, columns: codec.columns(&[0])?.into(), codec: codec.into(), message: vec![0] })
+    }
+
+    /// Selects a message of a Protobuf file by its name. The default is the first.
+    pub fn message(self, name: &str) -> Result<Serializer> {
+        let message = self.codec.protobuf()?.indexes(name)?;
+        Ok(Serializer { columns: self.codec.columns(&message)?.into(), message, ..self })
+    }
+
+    /// The id that the records carry.
+    pub fn id(&self) -> i32 {
+        self.id
+    }
+
+    /// Whether the outermost record, message or object has this field.
+    pub fn has_field(&self, name: &str) -> bool {
+        self.columns.contains_key(name)
+    }
+
+    fn prefix(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(128);
+        out.push(0);
+        out.extend(self.id.to_be_bytes());
+        if let Codec::Protobuf(_) = *self.codec {
+            wire::write_indexes(&self.message, &mut out);
+        }
+        out
+    }
+
+    /// Encodes a value. As in JSON, a float that is not finite counts as null.
+    ///
+    /// # Errors
+    /// The value does not fit the schema, or has a field that the schema would lose.
+    pub fn serialize<T: Serialize + ?Sized>(&self, value: &T) -> Result<Bytes> {
+        self.serialize_json(&serde_json::to_value(value).map_err(Error::data)?)
+    }
+
+    /// The same for a value that is JSON already.
+    pub fn serialize_json(&self, value: &Value) -> Result<Bytes> {
+        let mut out = self.prefix();
+        self.codec.encode(&self.message, value, &mut out).map(|()| out.into())
+    }
+
+    /// Encodes a row of a table, whose cells are text. Each is read as the type of its field, and an empty one is null.
+    pub fn serialize_row(&self, mut row: Map<String, Value>) -> Result<Bytes> {
+        row.retain(|name, cell| self.columns.get(name).is_none_or(|column| column.convert(cell)));
+        self.serialize_json(&row.into())
+    }
+
+    /// Encodes a message that `prost` has generated from this schema. It is not checked against the schema.
+    pub fn serialize_prost(&self, message: &impl prost::Message) -> Result<Bytes> {
+        let mut out = self.codec.protobuf().map(|_| self.prefix())?;
+        message.encode(&mut out).map(|()| out.into()).map_err(Error::data)
+    }
+}
