@@ -5,3 +5,6 @@ mod readme {}
 
 #[doc = include_str!("../guides/client.md")]
 mod client {}
+
+#[doc = include_str!("../guides/schemas.md")]
+mod schemas {}
