@@ -1,0 +1,1 @@
+"""The clients of the schema registry check, and its parts."""
