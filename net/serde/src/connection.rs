@@ -85,7 +85,7 @@ impl Connection {
                 .send(env, request)
                 .await
                 .map_err(|why| Error::Unreachable(format!("{url}: {why}")))
-                .and_then(body_of);
+                .and_then(|response| body_of(url, response));
             if !result.as_ref().is_err_and(Error::is_retriable) {
                 self.preferred.store(at, Ordering::Relaxed);
                 break;
@@ -95,7 +95,7 @@ impl Connection {
     }
 }
 
-fn body_of(response: Response) -> Result<Bytes> {
+fn body_of(url: &ottla_http::Uri, response: Response) -> Result<Bytes> {
     #[derive(Deserialize)]
     struct Refusal {
         error_code: u32,
@@ -109,7 +109,7 @@ fn body_of(response: Response) -> Result<Bytes> {
         Ok(Refusal { error_code, message }) => Error::Registry(error_code, message),
         Err(_) => Error::Registry(
             status.as_u16().into(),
-            format!("the server responds with {status}: check that its URL is that of a schema registry"),
+            format!("{url} responds with {status}: check that it is a schema registry"),
         ),
     })
 }

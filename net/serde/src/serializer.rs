@@ -107,6 +107,19 @@ impl Serializer {
         self.codec.encode(&self.message, value, &mut out).map(|()| out.into())
     }
 
+    /// The same for JSON text. With a JSON Schema it is stored as it is, with all its digits.
+    pub fn serialize_text(&self, text: &[u8]) -> Result<Bytes> {
+        let encoded = self.serialize_json(
+            &serde_json::from_slice(text)
+                .map_err(|e| Error::data(format_args!("the value is not JSON: {e}")))?,
+        )?;
+        Ok(if let Codec::Json(_) = *self.codec {
+            [&self.prefix(), text.trim_ascii()].concat().into()
+        } else {
+            encoded
+        })
+    }
+
     /// Encodes a row of a table, whose cells are text. Each is read as the type of its field, and an empty one is null.
     pub fn serialize_row(&self, mut row: Map<String, Value>) -> Result<Bytes> {
         row.retain(|name, cell| self.columns.get(name).is_none_or(|column| column.convert(cell)));

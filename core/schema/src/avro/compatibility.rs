@@ -12,7 +12,7 @@ use crate::{
 struct Checker<'a> {
     reader: &'a Avro,
     writer: &'a Avro,
-    /// An ambiguous alias ends the comparison, even in a union branch that would not be chosen. Without aliases, such branches
+    /// An ambiguous alias ends the comparison, even in a union branch before the one that fits. Without aliases, such branches
     /// can be skipped.
     has_field_aliases: bool,
     walk: Walk,
@@ -89,21 +89,21 @@ impl Checker<'_> {
     fn any_branch(&mut self, branches: &[TypeId], writer: TypeId) -> Result<Findings> {
         /// Comparing all pairs of larger unions would exhaust the budget.
         const SMALL_UNION: usize = 32;
-        let (written, mut is_read, mut cause) = (&self.writer[writer], false, None);
+        let (written, mut cause) = (&self.writer[writer], None);
         for branch in branches {
             let own = &self.reader[*branch];
             self.walk.budget.spend(1 + own.aliases.len())?;
             let is_other = names_differ(own, written);
             if !is_other || self.has_field_aliases && branches.len() <= SMALL_UNION {
                 let findings = self.compare(*branch, writer)?;
-                is_read |= findings.is_empty();
+                if findings.is_empty() {
+                    return Ok(findings);
+                }
                 cause =
                     cause.or((!is_other && own.kind.keyword() == written.kind.keyword()).then_some(findings));
             }
         }
-        if is_read {
-            return Ok(Findings::default());
-        }
+
         // Unlike Confluent, also report why the branch of the same name does not fit. That is what has to change.
         let mut findings = Findings::one("MISSING_UNION_BRANCH", "", written.label());
         findings.add(cause.unwrap_or_default());

@@ -60,6 +60,37 @@ fn record<const N: usize>(name: String, fields: [(&str, Json); N]) -> Json {
     object([("type", "record".into()), ("name", Json::String(name)), ("fields", Json::Array(fields.into()))])
 }
 
+/// The properties of a valid logical type, which normalization puts first.
+fn logical_keys(of: &super::Type) -> &'static [&'static str] {
+    let number = |key: &str| of.properties.get(key).map_or(Some(0), Json::number::<u32>);
+    let digits_max = if let Kind::Fixed(size) = of.kind {
+        ((8.0 * size as f64 - 1.0) * 2f64.log10()) as u32
+    } else {
+        u32::MAX
+    };
+    let count = match (of.properties.get("logicalType").and_then(Json::as_str).unwrap_or_default(), &of.kind)
+    {
+        ("decimal", Kind::Bytes | Kind::Fixed(_)) => match number("precision").zip(number("scale")) {
+            Some((precision, scale)) if (scale.max(1)..=digits_max).contains(&precision) => {
+                2 + usize::from(0 < scale)
+            }
+            _ => 0,
+        },
+        ("date" | "time-millis", Kind::Int)
+        | ("uuid", Kind::String | Kind::Fixed(16))
+        | ("big-decimal", Kind::Bytes)
+        | ("duration", Kind::Fixed(12))
+        | ("time-micros", Kind::Long) => 1,
+        (name, Kind::Long) => matches!(
+            name.trim_start_matches("local-"),
+            "timestamp-millis" | "timestamp-micros" | "timestamp-nanos"
+        )
+        .into(),
+        _ => 0,
+    };
+    &["logicalType", "precision", "scale"][..count]
+}
+
 fn put(object: &mut Object, key: &str, value: Option<impl Into<Json>>) {
     object.extend(value.map(|value| (key.to_owned(), value.into())));
 }
@@ -135,7 +166,7 @@ impl Printer<'_> {
             _ => {}
         }
         if is_full {
-            self.properties(&mut object, &own.properties);
+            self.properties(&mut object, &own.properties, logical_keys(own));
             self.aliases(&mut object, &own.aliases, |alias| relative(alias, space));
         }
         Ok(if object.len() == 1 { own.kind.keyword().into() } else { object.into() })
@@ -147,23 +178,25 @@ impl Printer<'_> {
         put(&mut object, "type", Some(self.any(field.of, space, depth + 1)?));
         let default = match (&field.default, self.style) {
             (_, Style::Encoding) => return Ok(object.into()),
-            (Some(default), Style::Normalized) => {
-                self.schema.normalized_default(default, field.of, &mut self.budget)?
-            }
+            (Some(default), Style::Normalized) => self
+                .schema
+                .normalized_default(default, field.of, &mut self.budget)?
+                .map(|value| value.sorted()),
             (default, _) => default.clone(),
         };
         put(&mut object, "doc", field.doc.as_deref());
         put(&mut object, "default", default);
         put(&mut object, "order", field.order.as_deref());
         self.aliases(&mut object, &field.aliases, String::clone);
-        self.properties(&mut object, &field.properties);
+        self.properties(&mut object, &field.properties, &[]);
         Ok(object.into())
     }
 
-    fn properties(&self, object: &mut Object, properties: &Object) {
+    fn properties(&self, object: &mut Object, properties: &Object, first: &[&str]) {
         let mut properties = properties.clone();
         if self.style == Style::Normalized {
-            properties.sort_keys();
+            properties.sort_by_cached_key(|key, _| (!first.contains(&key.as_str()), key.clone()));
+            properties.values_mut().for_each(|value| *value = value.sorted());
         }
         object.extend(properties);
     }

@@ -43,7 +43,7 @@ impl<'a> At<'a> {
 pub(super) struct Checker<'a> {
     pub(super) is_lenient: bool,
     pub(super) walk: Walk,
-    pub(super) patterns: BTreeMap<&'a str, fancy_regex::Regex>,
+    pub(super) patterns: BTreeMap<&'a str, regex::Regex>,
 }
 
 impl JsonSchema {

@@ -2,7 +2,7 @@
 
 use std::collections::btree_map::Entry;
 
-use fancy_regex::RegexBuilder;
+use regex::RegexBuilder;
 
 use super::{
     Additional, Array, Kind, Object,
@@ -80,7 +80,8 @@ impl<'a> Checker<'a> {
         Ok(findings)
     }
 
-    /// What an object allows under a name that it does not list.
+    /// What an object allows under a name that it does not list. Patterns that need backtracking are refused, since nothing
+    /// bounds their time and stack.
     fn allowed(&mut self, object: &'a Object, name: &str) -> Result<Additional> {
         for (pattern, id) in &object.patterns {
             let failed = |e| invalid!("the pattern '{}' cannot be applied: {e}", abridged(pattern, 60));
@@ -91,14 +92,14 @@ impl<'a> Checker<'a> {
                     self.walk.budget.spend(COMPILE_STEPS * (1 + pattern.len() / 32))?;
                     place.insert(
                         RegexBuilder::new(pattern)
-                            .backtrack_limit(10 * MATCH_STEPS)
-                            .delegate_size_limit(PATTERN_MAX_BYTES)
+                            .size_limit(PATTERN_MAX_BYTES)
+                            .dfa_size_limit(PATTERN_MAX_BYTES)
                             .build()
                             .map_err(failed)?,
                     )
                 }
             };
-            if compiled.is_match(name).map_err(failed)? {
+            if compiled.is_match(name) {
                 return Ok(Additional::Matching(*id));
             }
         }

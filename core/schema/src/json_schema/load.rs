@@ -115,6 +115,10 @@ fn bounds(json: &Json, keys: &[&'static str]) -> Result<Bounds> {
 
 fn checked_pattern(pattern: &str) -> Result<String> {
     use fancy_regex::{Error, Expr, ParseError};
+    const PATTERN_MAX_BYTES: usize = 32 << 10;
+    if PATTERN_MAX_BYTES < pattern.len() {
+        return Err(invalid!("a pattern is longer than the limit of {PATTERN_MAX_BYTES} bytes"));
+    }
     match Expr::parse_tree(pattern) {
         // Dialects differ in their escapes, and it is the clients that apply the pattern.
         Ok(_)

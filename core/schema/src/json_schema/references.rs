@@ -6,6 +6,8 @@ use percent_encoding::percent_decode_str;
 
 use crate::{Result, invalid, json::Json, limits};
 
+const NAMED_MAX: usize = 20_000;
+
 /// A document, or a part of one with its own `$id`. A `$ref` inside it is relative to it.
 #[derive(Clone)]
 pub(super) struct Resource<'a> {
@@ -71,6 +73,10 @@ impl<'a> Documents<'a> {
     }
 
     fn index(&mut self, json: &'a Json, enclosing: &Resource<'a>) -> Result<()> {
+        json.get("$id").and_then(Json::as_str).map_or(Ok(()), limits::check_name)?;
+        if NAMED_MAX < self.0.len() {
+            return Err(invalid!("the schema has more than {NAMED_MAX} ids and anchors"));
+        }
         let resource = enclosing.enter(json);
         limits::check_name(&resource.url)?;
         if std::ptr::eq(json, resource.root) {

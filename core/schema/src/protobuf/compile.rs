@@ -8,7 +8,7 @@ use prost_reflect::{DescriptorPool, FileDescriptor};
 use super::{
     Protobuf, known, normalize,
     print::{self, Style},
-    syntax::File,
+    syntax::{File, Message, Reserved},
 };
 use crate::{
     Result, invalid,
@@ -19,6 +19,8 @@ use crate::{
 const OWN_NAME: &str = "default";
 /// The options that change how data is read or written.
 const ESSENTIAL_OPTIONS: [&str; 5] = ["allow_alias", "default", "json_name", "map_entry", "packed"];
+
+const RANGES_MAX: usize = 4_096;
 
 struct Compiler<'a> {
     schema: &'a Protobuf,
@@ -34,13 +36,36 @@ impl Protobuf {
     }
 
     pub(crate) fn descriptor(&self) -> Result<FileDescriptor> {
-        self.compile(false)
+        let file = self.compile(false)?;
+        // The library does not check this, and panics when it meets a value of the other extension.
+        let mut seen = BTreeSet::new();
+        if let Some(twice) = file.parent_pool().all_extensions().find(|one| {
+            !seen.insert((one.containing_message().full_name().to_owned(), one.number()))
+                || one.containing_message().get_field(one.number()).is_some()
+        }) {
+            return Err(invalid!(
+                "the number {} of the extension {} is used twice",
+                twice.number(),
+                twice.full_name()
+            ));
+        }
+        Ok(file)
     }
 
     /// A registry accepts options that no file declares. They cannot be encoded, and must not keep clients from the data.
     pub(crate) fn serialized(&self) -> Result<String> {
-        Ok(BASE64_STANDARD.encode(self.compile(true).or_else(|_| self.compile(false))?.encode_to_vec()))
+        let plain = self.descriptor()?;
+        Ok(BASE64_STANDARD.encode(self.compile(true).unwrap_or(plain).encode_to_vec()))
     }
+}
+
+/// The library compares every field with every range, and keeps an error for each match.
+fn has_overlaps(message: &Message) -> bool {
+    let extensions = message.extensions.iter().flat_map(|(ranges, _)| ranges.clone()).collect();
+    message.enums.iter().map(|inner| inner.reserved.concat()).chain([message.reserved.concat(), extensions]).any(|mut all| {
+        all.sort();
+        RANGES_MAX < all.len() || all.windows(2).any(|pair| matches!(pair, [Reserved::Range(_, last), Reserved::Range(first, _)] if first <= last))
+    })
 }
 
 impl Compiler<'_> {
@@ -94,7 +119,11 @@ impl Compiler<'_> {
                     .filter(|field| field.label.is_empty() && field.key.is_none())
                     .for_each(|field| field.label = "optional");
             }
-            if message.is_map_entry() && message.map_entry().is_none() {
+            if has_overlaps(message) {
+                mistake = Some(invalid!(
+                    "{name} has reserved or extension ranges that overlap, or more than {RANGES_MAX}"
+                ));
+            } else if message.is_map_entry() && message.map_entry().is_none() {
                 mistake = Some(invalid!("{name} is not the entry of a map: remove its option map_entry"));
             } else if name == ".google.protobuf" || name.starts_with(".google.protobuf.") {
                 mistake = Some(invalid!("the package google.protobuf is reserved: import its files instead"));

@@ -40,6 +40,9 @@ pub(super) fn file(encoded: &[u8], pool: &DescriptorPool) -> Result<File> {
         .map_err(|_| {
             invalid!("the schema is neither a .proto file nor the Base64 of a FileDescriptorProto")
         })?;
+    if 4 * limits::TEXT_MAX_BYTES < expanded_bytes(&decoded) {
+        return Err(invalid!("the descriptor would be too large as text"));
+    }
     let proto = Proto(&decoded);
     let mut imports: Vec<_> =
         proto.list("dependency").iter().filter_map(|path| Some((false, path.as_str()?.to_owned()))).collect();
@@ -69,6 +72,26 @@ pub(super) fn file(encoded: &[u8], pool: &DescriptorPool) -> Result<File> {
         top,
         services: proto.each("service").map(service).collect(),
     })
+}
+
+/// Roughly the size as text, where a value of one byte may repeat a long name.
+fn expanded_bytes(message: &DynamicMessage) -> usize {
+    fn of(name: &str, kind: &Kind, given: &Dynamic) -> usize {
+        32 + name.len()
+            + match (given, kind) {
+                (Dynamic::Message(inner), _) => expanded_bytes(inner),
+                (Dynamic::List(items), _) => items.iter().map(|item| of(name, kind, item)).sum(),
+                (Dynamic::Map(entries), Kind::Message(entry)) => {
+                    entries.values().map(|item| of(name, &entry.map_entry_value_field().kind(), item)).sum()
+                }
+                (Dynamic::EnumNumber(number), Kind::Enum(all)) => {
+                    all.get_value(*number).map_or(0, |known| known.name().len())
+                }
+                _ => 0,
+            }
+    }
+    let fields = message.fields().map(|(field, given)| of(field.name(), &field.kind(), given));
+    fields.chain(message.extensions().map(|(field, given)| of(field.full_name(), &field.kind(), given))).sum()
 }
 
 fn members(message: &DynamicMessage, [open, close]: [char; 2]) -> Options {

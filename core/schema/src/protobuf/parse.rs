@@ -238,6 +238,10 @@ impl Tokens<'_> {
 
     fn value(&mut self, depth: usize) -> Result<Value> {
         check_depth(depth, MESSAGE_DEPTH_MAX)?;
+        self.values += depth;
+        if limits::ELEMENTS_MAX < self.values {
+            return Err(self.error("the options have too many values"));
+        }
         if self.eat("[") {
             let items =
                 if self.peek() == "]" { Vec::new() } else { self.list(|tokens| tokens.value(depth + 1))? };

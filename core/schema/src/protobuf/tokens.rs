@@ -12,6 +12,8 @@ pub(super) struct Tokens<'a> {
     text: &'a str,
     /// Begins with the next token.
     rest: &'a str,
+    /// How many values of options have been read, weighted by their depth, which decides their printed size.
+    pub(super) values: usize,
 }
 
 fn is_word(c: char) -> bool {
@@ -20,7 +22,7 @@ fn is_word(c: char) -> bool {
 
 impl<'a> Tokens<'a> {
     pub(super) fn new(text: &'a str) -> Tokens<'a> {
-        let mut tokens = Tokens { text, rest: text };
+        let mut tokens = Tokens { text, rest: text, values: 0 };
         tokens.advance(0);
         tokens
     }

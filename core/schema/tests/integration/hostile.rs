@@ -98,3 +98,20 @@ fn a_default_with_exponentially_many_readings_is_refused() {
     );
     assert!(parse(Avro, &text, &[]).is_err_and(|why| why.to_string().contains("too complex")));
 }
+
+#[test]
+fn schemas_that_would_overwhelm_a_library_do_not_reach_it() {
+    let twice = "import 'google/protobuf/descriptor.proto'; message M { optional int32 x = 1; } option (b).x = 1; option (a) = 1; \
+        extend google.protobuf.FileOptions { optional int32 a = 5000; optional M b = 5000; }";
+    let fields: String =
+        (1..4_000).map(|n| format!("reserved 1 to 9999; optional bool f{n} = {n};")).collect();
+    for text in [twice, &format!("message M {{ {fields} }}")] {
+        assert!(parse(Protobuf, text, &[]).unwrap().formatted("serialized").unwrap().is_err());
+    }
+    let old = parse(Json, r#"{"properties":{"a":{}}}"#, &[]).unwrap();
+    for pattern in [r"(a\g<1>?\g<1>?\g<1>?)", "(((?=a)){999999}){999999}"] {
+        let new = parse(Json, &serde_json::json!({ "patternProperties": { pattern: {} } }).to_string(), &[])
+            .unwrap();
+        assert_eq!(new.check(&old, Backward, Strict)[0].code, "NOT_COMPARABLE");
+    }
+}

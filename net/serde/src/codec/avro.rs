@@ -62,7 +62,9 @@ impl AvroCodec {
                 is_nullable: has(|kind| matches!(kind, Kind::Null)),
             }
         };
-        let fields = self.types[self.types.root()].fields().iter();
+        let root = &self.types[self.types.root()];
+        let branches = if let Kind::Union(branches) = &root.kind { &branches[..] } else { &[] };
+        let fields = root.fields().iter().chain(branches.iter().flat_map(|id| self.types[*id].fields()));
         fields
             .flat_map(|field| {
                 field.aliases.iter().chain([&field.name]).map(|name| (name.clone(), column(&field.of)))

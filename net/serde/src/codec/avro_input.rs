@@ -126,7 +126,11 @@ impl Input<'_> {
 
     fn scalar(&self, of: TypeId, value: &Value) -> Option<Datum> {
         let own = &self.types[of];
-        let number = || integer(value).or_else(|| logical::time(own, value.as_str()?));
+        let number = || {
+            integer(value)
+                .filter(|number| self.is_default || !logical::is_misread(own, *number))
+                .or_else(|| logical::time(own, value.as_str()?))
+        };
         let bytes = || match value {
             Value::Array(items) => items.iter().map(|item| item.as_u64()?.try_into().ok()).collect(),
             _ if !self.is_default && logical::has_text(own) => logical::text_to_bytes(own, value),
@@ -152,9 +156,10 @@ impl Input<'_> {
     }
 
     fn union(&mut self, branches: &[TypeId], value: &Value) -> Fitted {
-        let types = self.types;
+        let (types, is_default) = (self.types, self.is_default);
         // A branch that holds the value exactly is better than one that would round or reinterpret it.
         let rank = |of: TypeId| match (&types[of].kind, value) {
+            _ if is_default => 0,
             (Kind::Float | Kind::Bytes | Kind::Fixed(_), _) => 2,
             (Kind::Int | Kind::Long, _) => u8::from(!value.is_i64()),
             (Kind::Double, _) => u8::from(!value.is_f64()),

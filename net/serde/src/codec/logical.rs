@@ -79,14 +79,29 @@ pub(super) fn text_to_bytes(of: &Type, value: &Value) -> Option<Vec<u8>> {
     Some([vec![fill; padding], bytes].concat())
 }
 
-/// The number for a date or a time in ISO 8601. A timestamp without an offset is in UTC.
+/// Whether a number is a date after the year 9999, as `20130101` is.
+pub(super) fn is_misread(of: &Type, number: i64) -> bool {
+    2_932_896 < number && name(of) == Some("date")
+}
+
+/// The number for a date or a time in ISO 8601. A timestamp without an offset is in UTC, and must not name a zone.
 pub(super) fn time(of: &Type, text: &str) -> Option<i64> {
     let in_utc = || TimeZone::UTC.to_timestamp(text.parse().ok()?).ok();
     let (kind, unit) = name(of)?.rsplit_once('-').unwrap_or((name(of)?, "days"));
     let nanoseconds = match kind {
         "date" => text.parse::<civil::Date>().ok()?.duration_since(civil::date(1970, 1, 1)).as_nanos(),
         "time" => text.parse::<civil::Time>().ok()?.duration_since(civil::Time::MIN).as_nanos(),
-        "timestamp" => text.parse::<Timestamp>().ok().or_else(in_utc)?.as_nanosecond(),
+        "timestamp" => text
+            .parse::<Timestamp>()
+            .ok()
+            .or_else(|| {
+                if text.contains('[') {
+                    Some(text.parse::<jiff::ZonedDateTime>().ok()?.timestamp())
+                } else {
+                    in_utc()
+                }
+            })?
+            .as_nanosecond(),
         "local-timestamp" => in_utc()?.as_nanosecond(),
         _ => return None,
     };

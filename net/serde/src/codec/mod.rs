@@ -47,6 +47,14 @@ fn literal(text: &str) -> Value {
         return Value::Null;
     }
     let float = || text.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::from);
+    // A float would round such a number, so it stays text.
+    if text.parse::<i64>().is_err()
+        && text.parse::<u64>().is_err()
+        && !text.contains(['e', 'E'])
+        && text.parse::<f64>().is_ok_and(|number| 2f64.powi(53) <= number.abs())
+    {
+        return text.into();
+    }
     let boolean = || text.to_ascii_lowercase().parse::<bool>().ok().map(Value::from);
     text.parse::<i64>()
         .ok()

@@ -33,10 +33,44 @@ fn missing_in(message: &DynamicMessage) -> Option<String> {
         .or_else(|| message.fields().find_map(|(_, value)| missing(value)))
 }
 
+const ANY: &str = "google.protobuf.Any";
+
+/// The library limits the depth of one message, but begins again inside each `Any`.
+fn is_too_deep(value: &Dynamic, depth: usize) -> bool {
+    let unpacked = |any: &DynamicMessage| {
+        let of = any
+            .descriptor()
+            .parent_pool()
+            .get_message_by_name(any.get_field_by_number(1)?.as_str()?.rsplit('/').next()?)?;
+        DynamicMessage::decode(of, any.get_field_by_number(2)?.as_bytes()?.clone()).ok().map(Dynamic::Message)
+    };
+    100 < depth
+        || match value {
+            Dynamic::List(items) => items.iter().any(|item| is_too_deep(item, depth)),
+            Dynamic::Map(entries) => entries.values().any(|item| is_too_deep(item, depth)),
+            Dynamic::Message(any) if any.descriptor().full_name() == ANY => {
+                unpacked(any).is_some_and(|inner| is_too_deep(&inner, depth + 4))
+            }
+            Dynamic::Message(message) => message
+                .fields()
+                .map(|(_, inner)| inner)
+                .chain(message.extensions().map(|(_, inner)| inner))
+                .any(|inner| is_too_deep(inner, depth + 1)),
+            _ => false,
+        }
+}
+
 impl ProtobufCodec {
     fn message(&self, indexes: &[usize]) -> Result<MessageDescriptor> {
         let found = self.0.messages().nth(indexes[0]).and_then(|outermost| {
-            indexes[1..].iter().try_fold(outermost, |outer, at| outer.child_messages().nth(*at))
+            indexes[1..].iter().try_fold(outermost, |outer, at| {
+                // Some clients count the entries of maps and others do not. No record is such an entry.
+                outer
+                    .child_messages()
+                    .nth(*at)
+                    .filter(|inner| !inner.is_map_entry())
+                    .or_else(|| outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(*at))
+            })
         });
         found.ok_or_else(|| Error::data(format_args!("the Protobuf schema has no message at {indexes:?}")))
     }
@@ -115,9 +149,12 @@ impl ProtobufCodec {
             .use_proto_field_name(true)
             .stringify_64_bit_integers(false)
             .skip_default_fields(false);
-        DynamicMessage::decode(self.message(indexes)?, payload)
-            .map_err(Error::data)?
-            .serialize_with_options(out, &OPTIONS)
-            .map_err(Error::data)
+        let message = DynamicMessage::decode(self.message(indexes)?, payload).map_err(Error::data)?;
+        if self.0.parent_pool().get_message_by_name(ANY).is_some()
+            && is_too_deep(&Dynamic::Message(message.clone()), 0)
+        {
+            return Err(Error::data("its Any values are nested too deeply"));
+        }
+        message.serialize_with_options(out, &OPTIONS).map_err(Error::data)
     }
 }
