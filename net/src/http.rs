@@ -48,10 +48,10 @@ impl<S: Stream> Read for HttpStream<S> {
         mut buf: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
         if self.arrived.is_empty() {
-            let stream = self.stream.clone();
+            let (stream, mut bytes) = (self.stream.clone(), std::mem::take(&mut self.arrived));
             let receiving = self.receiving.get_or_insert_with(|| {
                 Box::pin(async move {
-                    let mut bytes = BytesMut::with_capacity(READ_BYTES);
+                    bytes.reserve(READ_BYTES);
                     stream.recv(&mut bytes, READ_BYTES).await.map(|_| bytes)
                 })
             });
@@ -67,20 +67,35 @@ impl<S: Stream> Read for HttpStream<S> {
 }
 
 impl<S: Stream> Write for HttpStream<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(cx, &[io::IoSlice::new(buf)])
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    /// The head and the body of a response leave in one packet.
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
         if self.sending.is_some() {
             ready!(self.poll_sent(cx))?;
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
-        let buf = &buf[..buf.len().min(WRITE_BYTES)];
-        let (stream, bytes) = (self.stream.clone(), Bytes::copy_from_slice(buf));
+        let count = parts.iter().map(|part| part.len()).sum::<usize>().min(WRITE_BYTES);
+        let mut joined = Vec::with_capacity(count);
+        parts.iter().for_each(|part| joined.extend_from_slice(&part[..part.len().min(count - joined.len())]));
+        let (stream, bytes) = (self.stream.clone(), Bytes::from(joined));
         self.sending = Some(Box::pin(async move {
             let mut queue = OutQueue::default();
             queue.push(Chunk::Bytes(bytes));
             stream.send(&mut queue).await
         }));
-        Poll::Ready(Ok(buf.len()))
+        Poll::Ready(Ok(count))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

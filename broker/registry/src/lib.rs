@@ -16,6 +16,7 @@ mod error;
 mod model;
 mod operations;
 mod registry;
+mod responses;
 mod rest;
 mod storage;
 mod store;

@@ -117,7 +117,16 @@ impl<E: Env> Registry<E> {
             Action::Constant(body) => return Ok(body.into()),
             Action::ClusterId => return Box::pin(self.cluster_id()).await,
             Action::ById(..) | Action::ByGuid(_) if self.storage.is_recent() => {
+                // With users, a response depends on who asks.
+                let target =
+                    request.uri().path_and_query().filter(|_| user.is_none()).map(|target| target.as_str());
+                if let Some(body) = target.and_then(|target| self.storage.responses.lock().get(target)) {
+                    return Ok(body);
+                }
                 if let Ok(outcome @ Outcome { is_lasting: true, .. }) = read() {
+                    target
+                        .iter()
+                        .for_each(|target| self.storage.responses.lock().insert(target, &outcome.body));
                     return Ok(outcome.body);
                 }
             }

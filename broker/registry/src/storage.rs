@@ -10,6 +10,7 @@ use ottla_client::{
 };
 use parking_lot::Mutex;
 
+use crate::responses::Responses;
 use crate::{
     Level,
     error::{Code, Result, refuse},
@@ -56,6 +57,7 @@ pub(crate) struct Storage<E: Env> {
     pub(crate) config: RegistryConfig,
     table: Table<State, E>,
     freshness: Mutex<Freshness>,
+    pub(crate) responses: Mutex<Responses>,
 }
 
 impl<E: Env> Storage<E> {
@@ -68,7 +70,13 @@ impl<E: Env> Storage<E> {
         });
         let mut table = TableConfig::new(&config.topic);
         table.barrier_key = records::barrier();
-        Storage { table: Table::new(client.clone(), table), client, config, freshness: Mutex::default() }
+        Storage {
+            table: Table::new(client.clone(), table),
+            client,
+            config,
+            freshness: Mutex::default(),
+            responses: Mutex::default(),
+        }
     }
 
     pub(crate) fn read<T>(&self, look: impl FnOnce(&State) -> T) -> T {
@@ -100,6 +108,7 @@ impl<E: Env> Storage<E> {
             }
         };
         let result = until(env.sleep(wait), retried).await.unwrap_or(Err(last));
+        *self.responses.lock() = Responses::default();
         let mut freshness = self.freshness.lock();
         match (&result, freshness.is_failing) {
             (Err(e), false) => tracing::warn!(
@@ -127,7 +136,9 @@ impl<E: Env> Storage<E> {
             evaluate(state)
                 .map_or_else(|e| (Vec::new(), Err(e)), |outcome| (outcome.changes, Ok(outcome.body)))
         };
-        match self.table.update(decide).await {
+        let result = self.table.update(decide).await;
+        *self.responses.lock() = Responses::default();
+        match result {
             Err(e) if e.is_retriable() => refuse!(
                 Store,
                 "the Kafka cluster has not confirmed the change, which may still take effect: repeat the request. Cause: {e}"

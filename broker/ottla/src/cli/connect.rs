@@ -94,6 +94,11 @@ impl Connect {
             .map(|()| connect)
     }
 
+    /// Whether no other cluster than the local one is named.
+    pub(super) fn is_default(&self) -> bool {
+        self.bootstrap == LOCAL
+    }
+
     /// A client that has not tried to reach a broker yet.
     pub(super) fn unchecked_client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
         // A system takes a number for an address: 9092 is 0.0.35.132.

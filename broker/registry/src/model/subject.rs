@@ -25,7 +25,8 @@ pub(crate) fn context(subject: &str) -> &str {
 /// The full name of a subject, which is in `context` unless it names its own.
 pub(crate) fn qualified(context: &str, subject: &str) -> String {
     match if subject.starts_with(":.") { split(subject) } else { (context, subject) } {
-        (DEFAULT_CONTEXT, name) => name.into(),
+        // A second prefix stays part of the name. Otherwise the result would name another subject than the one that was authorized.
+        (DEFAULT_CONTEXT, name) if !name.starts_with(":.") => name.into(),
         (context, name) => format!(":{context}:{name}"),
     }
 }
@@ -50,6 +51,7 @@ pub(crate) fn check_scope(scope: &str) -> Result<()> {
     }
     let is_reserved = matches!(name, "__GLOBAL" | "__EMPTY")
         || name.starts_with(ANY_CONTEXT)
+        || name.starts_with(":.")
         || context == ".__GLOBAL" && !name.is_empty();
     if is_reserved || scope.contains(char::is_control) {
         refuse!(

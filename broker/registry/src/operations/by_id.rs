@@ -57,7 +57,12 @@ fn find<'a>(call: &Call<'a>, id: i32) -> Result<&'a Version> {
             .filter(|version| version.id == id)
             .min_by_key(|version| version.is_deleted)
     };
-    match call.sees(&hint).then(|| call.namesakes(&hint).find_map(own)).flatten() {
+    let is_settled = !catalog.versions(&hint).is_empty() && catalog.with_id(context, id).next().is_some();
+    match call
+        .sees(&hint)
+        .then(|| call.namesakes(&hint).take(if is_settled { 1 } else { usize::MAX }).find_map(own))
+        .flatten()
+    {
         Some(found) => Ok(found),
         None => representative(
             call,

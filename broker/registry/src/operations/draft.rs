@@ -26,6 +26,8 @@ use crate::{
 pub(super) struct Draft {
     pub(super) schema: Schema,
     pub(super) content: Content,
+    /// What was wrong before normalization, which drops a wrong default.
+    mistake: Option<ottla_schema::Invalid>,
 }
 
 /// Collects the direct and indirect references of a schema, each after those that it needs.
@@ -137,7 +139,7 @@ impl Draft {
             rule_set: submission.rule_set.clone(),
             schema: schema.text().into(),
         };
-        Ok(Draft { schema, content })
+        Ok(Draft { schema, content, mistake: None })
     }
 
     pub(super) fn replace(&mut self, schema: Schema) {
@@ -146,8 +148,7 @@ impl Draft {
 
     pub(super) fn normalize_if_asked(&mut self, call: &Call<'_>, config: &Config) -> Result<()> {
         if call.query.flag("normalize") || config.normalize == Some(true) {
-            // Normalizing would drop a wrong default instead of reporting it.
-            self.schema.validate()?;
+            self.mistake = self.schema.validate().err();
             self.replace(self.schema.normalized()?);
             self.content
                 .references
@@ -172,7 +173,7 @@ impl Draft {
             }
         }
         if config.validate_new_schemas != Some(false) || self.schema.kind() != SchemaType::Avro {
-            self.schema.validate()?;
+            self.mistake.clone().map_or_else(|| self.schema.validate(), Err)?;
         }
         Ok(())
     }

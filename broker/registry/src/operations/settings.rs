@@ -93,9 +93,11 @@ pub(super) fn set_config(call: &Call<'_>, scope: &str) -> Result<Outcome> {
     check_writable(call.state, scope)?;
     let old = call.state.configs.get(scope).cloned().unwrap_or_default();
     let mut fields = body::object(&Outcome::json(&old).body)?;
+    // An unchanged value is written too, since only a write proves that this state is current.
+    let is_set = echo != Config::default();
     fields.extend(changes);
     let new: Config = body::typed(fields)?;
-    Ok(Outcome::json(&echo).after((new != old).then(|| records::config(scope, Some(&new)))))
+    Ok(Outcome::json(&echo).after((is_set || new != old).then(|| records::config(scope, Some(&new)))))
 }
 
 pub(super) fn delete_config(call: &Call<'_>, scope: &str) -> Result<Outcome> {
@@ -155,7 +157,7 @@ pub(super) fn set_mode(call: &Call<'_>, scope: &str) -> Result<Outcome> {
         // Confluent writes `CLEAR_SUBJECT`, whose effect compaction can undo.
         changes = delete::purge(call.state, &existing);
     }
-    changes.extend((call.state.modes.get(scope) != Some(&new)).then(|| records::mode(scope, Some(new))));
+    changes.push(records::mode(scope, Some(new)));
     Ok(Outcome::json(&ModeSetting { mode: new }).after(changes))
 }
 

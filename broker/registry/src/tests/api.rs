@@ -180,6 +180,10 @@ fn contexts_and_aliases() {
         GET /schemas/ids/1/schema?subject=other => "int"
         GET /schemas/ids/1/schema?subject=:.c: => "long"
         GET /schemas/ids/1?subject=:.c:other => !40403
+        GET /subjects/:.::.::.c:t/versions/1 => !40401
+        POST /subjects/:.::.:t/versions {"schema":"'int'"} => !42208
+        POST /subjects/t/versions {"schema":"'null'"} => {"id":2}
+        GET /schemas/ids/1/schema?subject=t => "int"
         PUT /config/a {"alias":"s"}
         GET /subjects/a/versions/latest => {"subject":"s"}
         GET /schemas?aliases=true&subjectPrefix=a => [{"subject":"s","aliases":["a"]}]

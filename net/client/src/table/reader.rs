@@ -68,12 +68,17 @@ impl<V: View, E: Env> Reader<V, E> {
 
     async fn refresh(&mut self, at_least: Option<i64>) -> Result<(), ClientError> {
         let (client, name, began) = (&self.client, &*self.config.topic, self.client.env().now());
-        let Some(topic_id) = topic::find(client, name).await? else {
+        let is_same = |id: &Uuid| {
+            self.pass
+                .as_ref()
+                .is_none_or(|pass| pass.topic_id == *id || [pass.topic_id, *id].contains(&Uuid::ZERO))
+        };
+        let Some(topic_id) = topic::find(client, name).await?.filter(is_same) else {
             if self.pass.is_none() && at_least.is_none() {
                 return Ok(());
             }
             let why = format!(
-                "the topic {name} is gone: restore it, or restart this process to begin with an empty one"
+                "the topic {name} was deleted or replaced: save what this process has, and then restart it"
             );
             return Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, why));
         };
@@ -81,8 +86,7 @@ impl<V: View, E: Env> Reader<V, E> {
         // A reader that has been idle for long may have missed a deletion whose tombstone is gone.
         let can_continue = |pass: &Pass<V, E>| {
             let position = pass.consumer.position(name, 0).unwrap_or(0);
-            pass.topic_id == topic_id
-                && (end <= position || began.since(pass.current_at) < pass.tombstone_lifetime / 2)
+            end <= position || began.since(pass.current_at) < pass.tombstone_lifetime / 2
         };
         if !self.pass.as_ref().is_some_and(can_continue) {
             self.begin_pass(topic_id).await?;

@@ -131,7 +131,13 @@ impl<E: Env> Writer<E> {
         });
         producer.commit().await.map_err(cause)?;
         self.producer = Some(producer);
-        table.catch_up(Some(last + 1)).await
+        table.catch_up(Some(last + 1)).await?;
+        let is_read_back = table.shared.awaited.lock().is_none();
+        if is_read_back {
+            Ok(())
+        } else {
+            Err(ClientError::Broker(ErrorCode::TransactionAbortable, "the records were aborted".into()))
+        }
     }
 
     /// If this fails, the next writer or the coordinator's timeout aborts the transaction.

@@ -29,7 +29,7 @@ pub(super) struct Decoder {
 
 impl Decoder {
     /// Returns `None` if no schema is asked for.
-    pub(super) fn of(
+    pub(super) async fn of(
         env: &TokioEnv,
         connect: &Connect,
         arguments: &DecoderArguments,
@@ -44,7 +44,7 @@ impl Decoder {
             return Ok(None);
         }
         Ok(Some(Decoder {
-            deserializer: Deserializer::new(arguments.locate.client(env, connect)?),
+            deserializer: Deserializer::new(arguments.locate.client(env, connect).await?),
             parts,
             keeps_undecoded: arguments.keep_undecoded,
         }))

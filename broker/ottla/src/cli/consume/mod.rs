@@ -29,7 +29,7 @@ use super::{Failure, LEADER_WITHIN, Output, SAID_AFTER, name_unreachable, termin
 
 pub(super) async fn main(env: TokioEnv, arguments: ConsumeArguments, output: Output) -> Result<(), Failure> {
     let (bounds, selection) = (Bounds::of(&arguments, env.wall().0)?, Selection::of(&arguments)?);
-    let decoder = decoder::Decoder::of(&env, &arguments.connect, &arguments.decoder)?;
+    let decoder = decoder::Decoder::of(&env, &arguments.connect, &arguments.decoder).await?;
     let renderer = Renderer::of(&arguments, decoder, output, io::stdout().is_terminal())?;
     let client = arguments.connect.client(&env).await?;
     name_unreachable(&client);

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use clap::Args;
 use ottla_client::TokioEnv;
 use ottla_input::{Format, Record};
-use ottla_serde::{Part, Serializer};
-use serde_json::Value;
+use ottla_serde::{Error, Part, Serializer};
+use serde_json::{Map, Value};
 
-use crate::cli::{Connect, Failure, schema::locate::Locate};
+use crate::cli::{Connect, Failure, printable, schema::locate::Locate, terminal::note};
 
 #[derive(Args)]
 pub(super) struct EncoderArguments {
@@ -37,6 +37,7 @@ pub(super) struct Encoder {
     key: Option<Serializer>,
     value: Option<Serializer>,
     drops_unknown: bool,
+    unknown_noted: std::sync::Once,
     /// Of the current input.
     pub(super) format: Format,
 }
@@ -52,7 +53,7 @@ impl Encoder {
         if !arguments.schema && !arguments.key_schema {
             return Ok(None);
         }
-        let (registry, mut key, mut value) = (arguments.locate.client(env, connect)?, None, None);
+        let (registry, mut key, mut value) = (arguments.locate.client(env, connect).await?, None, None);
         if arguments.key_schema {
             key = Some(Serializer::latest(&registry, &Part::Key.subject(topic)).await?);
         }
@@ -66,7 +67,13 @@ impl Encoder {
                 arguments.message.iter().try_fold(serializer, |serializer, name| serializer.message(name))?,
             );
         }
-        Ok(Some(Encoder { key, value, drops_unknown: arguments.drop_unknown, format: Format::Lines }))
+        Ok(Some(Encoder {
+            key,
+            value,
+            drops_unknown: arguments.drop_unknown,
+            format: Format::Lines,
+            unknown_noted: std::sync::Once::new(),
+        }))
     }
 
     /// The encoded key and value. `None` stands for one that stays as it is, as null does.
@@ -86,26 +93,52 @@ impl Encoder {
         Ok([key.map_err(|why| format!("the key: {why}"))?, value?])
     }
 
-    fn encode_value(&self, serializer: &Serializer, text: &[u8]) -> Result<Bytes, String> {
-        let mut value: Value = serde_json::from_slice(text)
-            .map_err(|e| format!("the value is not JSON ({e}): for a table, use --format csv"))?;
-        if let (true, Value::Object(members)) = (self.drops_unknown, &mut value) {
+    fn encode_object(
+        &self,
+        serializer: &Serializer,
+        mut members: Map<String, Value>,
+        is_table: bool,
+    ) -> Result<Bytes, Error> {
+        let unknown: Vec<String> =
+            members.keys().filter(|name| !serializer.has_field(name)).cloned().collect();
+        if self.drops_unknown && !unknown.is_empty() {
             members.retain(|name, _| serializer.has_field(name));
+            if members.is_empty() {
+                return Err(Error::Data(format!(
+                    "nothing would be left, since the schema has none of {:.300}: check their spelling and case",
+                    unknown.join(", ")
+                )));
+            }
         }
+        let encoded = if is_table {
+            serializer.serialize_row(members)
+        } else {
+            serializer.serialize_json(&members.into())
+        }?;
+        if !unknown.is_empty() {
+            let fate = if self.drops_unknown { "left out" } else { "stored as text" };
+            self.unknown_noted.call_once(|| {
+                note(format_args!("not in the schema, and {fate}: {:.300}", printable(&unknown.join(", "))))
+            });
+        }
+        Ok(encoded)
+    }
+
+    fn encode_value(&self, serializer: &Serializer, text: &[u8]) -> Result<Bytes, String> {
         let is_table = matches!(self.format, Format::Csv | Format::Tsv);
-        let encoded = match value {
-            Value::Object(row) if is_table => serializer.serialize_row(row),
-            value => serializer.serialize_json(&value),
+        let encoded = match (is_table || self.drops_unknown).then(|| serde_json::from_slice(text)) {
+            Some(Ok(members)) => self.encode_object(serializer, members, is_table),
+            _ => serializer.serialize_text(text),
         };
         encoded.map_err(|e| {
             let why = e.to_string();
-            match ["NA", "N/A", "NULL", "None", "nan", "-"]
+            match ["NA", "N/A", "n/a", "NULL", "None", "nan", "-"]
                 .iter()
                 .find(|word| is_table && why.contains(&format!("\"{word}\"")))
             {
                 Some(word) => format!("{why}: if that stands for a missing value, use --null {word}"),
                 None if why.starts_with("the schema has no field") => {
-                    format!("{why}: register a version with it, or use --drop-unknown")
+                    format!("{why}: check its spelling and case, register a version with it, or use --drop-unknown")
                 }
                 None => why,
             }

@@ -84,7 +84,7 @@ impl RegistryArguments {
                     .any(|part| key.contains(part));
             match (is_known, protects && !value.trim().is_empty()) {
                 (true, _) => {}
-                (false, true) => return Err(format!("{key}: this registry would ignore it and be more open: use ssl.* and the cluster's ACLs instead").into()),
+                (false, true) => return Err(format!("{key}: this registry cannot apply it, and may be more open without it: remove the line, and use ssl.* and ACLs").into()),
                 (false, false) => tracing::warn!("the setting {key} has no effect"),
             }
             let value = if key == CLIENT_AUTH {
@@ -164,7 +164,7 @@ async fn run(env: &TokioEnv, arguments: &RegistryArguments, log: &Log) -> Result
         .await
         .map_err(|why| format!("{why}: choose another address with --listen"))?;
     let (client, security) =
-        cluster.client(env).await.map(|client| (client.config().clone(), client.security().clone()))?;
+        cluster.unchecked_client(env).map(|client| (client.config().clone(), client.security().clone()))?;
     let stopped = interruption()?;
     log.say(
         To::Output,

@@ -7,7 +7,7 @@ use ottla_client::{ClientConfig, TokioEnv};
 use ottla_core::env::net::is_loopback;
 use ottla_http::Uri;
 use ottla_security::{Properties, Protocol, sasl::Jaas};
-use ottla_serde::{Error, RegistryClient};
+use ottla_serde::{Error, Method, RegistryClient};
 
 use crate::cli::{Connect, Failure};
 
@@ -37,12 +37,29 @@ fn hosts(addresses: &str) -> Vec<String> {
 }
 
 impl Locate {
-    pub(in crate::cli) fn client(
+    pub(in crate::cli) async fn client(
         &self,
         env: &TokioEnv,
         connect: &Connect,
     ) -> Result<RegistryClient, Failure> {
-        Ok(RegistryClient::new(env.clone(), self.properties(connect)?)?)
+        let registry = RegistryClient::new(env.clone(), self.properties(connect)?)?;
+        // A guessed address may be that of another cluster's registry, whose ids mean other schemas.
+        if self.registry.as_ref().is_none_or(String::is_empty)
+            && !connect.properties.contains_key(URL)
+            && !connect.is_default()
+            && let Ok(about) = registry.call::<serde_json::Value>(Method::GET, "/v1/metadata/id", None).await
+            && let Some(served) = about["scope"]["clusters"]["kafka-cluster"].as_str()
+            && connect
+                .client(env)
+                .await?
+                .describe_topics(Some(&[]))
+                .await?
+                .cluster_id
+                .is_some_and(|own| own != served)
+        {
+            return Err(format!("the registry on port 8081 belongs to another cluster than {}: name the right one with --registry", connect.bootstrap).into());
+        }
+        Ok(registry)
     }
 
     fn properties(&self, connect: &Connect) -> Result<BTreeMap<String, String>, Failure> {
@@ -95,6 +112,9 @@ impl Locate {
 /// Adds what a user of the command line can do about an error of the registry.
 pub(in crate::cli) fn with_advice(failure: Failure) -> Failure {
     let advice = match failure.downcast_ref() {
+        Some(Error::Unreachable(why)) if why.contains("invalid HTTP version") => {
+            "That port may need https://"
+        }
         Some(Error::Unreachable(_)) => {
             "Name one with --registry or OTTLA_REGISTRY. `ottla serve` runs one only if schema.registry.listeners is set"
         }

@@ -59,7 +59,7 @@ enum SchemaCommand {
         #[arg(long)]
         normalize: bool,
     },
-    /// Tests whether a schema could be registered. If not, says why and exits with an error.
+    /// Tests whether a schema is valid and compatible. If not, says why and exits with an error.
     Check(Source),
     /// Compares two versions or files. With one, compares it with the latest version; with none, shows the last change.
     Diff {
@@ -114,7 +114,7 @@ impl Session {
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: SchemaArguments, output: Output) -> Result<(), Failure> {
-    let session = &Session { registry: arguments.locate.client(&env, &arguments.connect)?, output };
+    let session = &Session { registry: arguments.locate.client(&env, &arguments.connect).await?, output };
     match arguments.command {
         SchemaCommand::List { subject, deleted } => show::list(session, subject.as_deref(), deleted).await,
         SchemaCommand::Get { subject, version, id } => {

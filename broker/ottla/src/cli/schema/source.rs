@@ -49,13 +49,28 @@ pub(super) fn read_text(file: &Path, most: usize) -> Result<String, String> {
 }
 
 /// Avro schemas are often saved as `.json` too.
-fn detect(file: &Path, text: &str) -> SchemaType {
+fn detect(file: &Path, text: &str) -> Option<SchemaType> {
+    const KEYWORDS: [&str; 11] = [
+        "type",
+        "properties",
+        "items",
+        "$ref",
+        "$defs",
+        "definitions",
+        "enum",
+        "const",
+        "allOf",
+        "anyOf",
+        "oneOf",
+    ];
     let extension = file.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-    match (&*extension, text.parse::<Json>()) {
+    Some(match (&*extension, text.parse::<Json>()) {
         ("proto", _) => SchemaType::Protobuf,
         ("avsc", _) | (_, Ok(Json::String(_) | Json::Array(_))) => SchemaType::Avro,
         (_, Ok(json)) => match json.get("type").and_then(Json::as_str) {
             _ if json.get("$schema").is_some() => SchemaType::Json,
+            // Any object is a valid JSON Schema, including one that was meant as something else.
+            None if KEYWORDS.iter().all(|key| json.get(key).is_none()) => return None,
             None | Some("object" | "integer" | "number") => SchemaType::Json,
             Some("string" | "boolean" | "null" | "array")
                 if extension == "json" && !text.contains("\"record\"") =>
@@ -64,9 +79,11 @@ fn detect(file: &Path, text: &str) -> SchemaType {
             }
             Some(_) => SchemaType::Avro,
         },
-        (_, Err(_)) if text.trim_start().starts_with(['{', '[', '"']) => SchemaType::Avro,
+        (_, Err(_)) if extension == "json" || text.trim_start().starts_with(['{', '[', '"']) => {
+            SchemaType::Avro
+        }
         (_, Err(_)) => SchemaType::Protobuf,
-    }
+    })
 }
 
 impl Source {
@@ -76,7 +93,13 @@ impl Source {
         if text.trim().is_empty() {
             return Err(format!("{}: the file is empty", self.file.display()));
         }
-        let mut definition = Definition::new(self.kind.unwrap_or_else(|| detect(&self.file, &text)), &text);
+        let kind = self.kind.or_else(|| detect(&self.file, &text)).ok_or_else(|| {
+            format!(
+                "{}: this JSON has no \"type\": give the bare schema, or use --type json",
+                self.file.display()
+            )
+        })?;
+        let mut definition = Definition::new(kind, &text);
         definition.references = self.references.clone();
         Ok(definition)
     }

@@ -171,7 +171,9 @@ impl Status {
             let name = topic.name.as_deref().unwrap_or_default();
             let least = minimums.get(name).and_then(|least| least.parse().ok()).unwrap_or(0);
             status.below_min_in_sync.extend(below_min_in_sync(topic, least));
-            if topic.partitions.iter().any(|p| p.replica_nodes.len() < least) {
+            // Kafka's default for this topic is 2, which a single broker did not ask for.
+            let is_default = name == "__transaction_state" && status.brokers.len() == 1;
+            if !is_default && topic.partitions.iter().any(|p| p.replica_nodes.len() < least) {
                 status.too_few_replicas.insert(name.to_owned(), least);
             }
         }

@@ -17,6 +17,8 @@ fn rows_and_keys_are_encoded_and_a_foreign_record_is_named() {
     );
     let printed = served.run("consume t --schema --key-schema --format key-value", "");
     assert_eq!(printed, "\"007\"\t{\"zip\":\"007\",\"n\":5}\n\"8000\"\t{\"zip\":\"8000\",\"n\":null}\n");
+    served.run("health", "");
+    served.run("serve --check", "");
     served.run("produce t", "plain\n");
     assert!(refused(&mut served.command("consume t --schema")).1.contains("offset 2 of t-0"));
     assert!(served.run("consume t --schema --keep-undecoded", "").ends_with("null}\nplain\n"));
