@@ -124,3 +124,9 @@ pub const ACCESS_ENTRIES_MAX: usize = 200_000;
 pub const ACCESS_NAME_MAX_BYTES: usize = 1_024;
 /// The most ACLs, credentials or quota entities that one request changes.
 pub const ACCESS_CHANGES_MAX: usize = 10_000;
+/// The most links into one cluster.
+pub const LINKS_MAX: usize = 100;
+/// The size of a link's settings, including its certificates.
+pub const LINK_SETTINGS_MAX_BYTES: usize = 512 * 1024;
+/// The most offsets that a linked partition skips at once. Each 2^30 of them take an empty batch.
+pub const LINK_GAP_MAX: i64 = 1 << 42;

@@ -32,6 +32,11 @@ impl fmt::Display for Offset {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct LeaderEpoch(pub i32);
 
+impl LeaderEpoch {
+    /// An epoch that is never reached.
+    pub const NEVER: LeaderEpoch = LeaderEpoch(i32::MAX);
+}
+
 impl fmt::Display for LeaderEpoch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)

@@ -23,6 +23,7 @@ pub use keys::{HONOURED, OTTLA_BROKER, OTTLA_TOPIC, TOPIC_NOT_HONOURED};
 pub use listener::{Override, printable};
 use ottla_base::properties;
 pub use properties::{decode_text, parse_properties, print_property};
+pub use providers::resolve_providers;
 pub use running::{changes_at_run_time, check_running};
 pub use sources::{Read, VARIABLE_PREFIX};
 

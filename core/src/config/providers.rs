@@ -17,6 +17,23 @@ pub(super) fn is_about(name: &str) -> bool {
     name == "config.providers" || name.starts_with("config.providers.")
 }
 
+/// Puts what the providers of a file supply into its values.
+///
+/// # Errors
+/// A sentence that names the setting: a value does not exist, or a provider is not supported.
+pub fn resolve_providers(
+    file: BTreeMap<String, String>,
+    environment: &BTreeMap<String, String>,
+    files: ReadFile<'_>,
+) -> Result<BTreeMap<String, String>, String> {
+    let file = Vec::from_iter(file);
+    let providers = Providers::new(&file, environment, files);
+    let resolve = |(name, value): &(String, String)| {
+        Ok((name.clone(), providers.resolve(value).map_err(|why| format!("{name}: {why}"))?))
+    };
+    file.iter().map(resolve).collect()
+}
+
 impl<'a> Providers<'a> {
     pub(super) fn new(
         file: &'a [(String, String)],

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
     access::{Access, is_about_access},
+    links::{Links, is_about_links},
     records::{self, AbsentDirectory, Endpoint, Record, uuid},
 };
 use crate::types::{
@@ -153,6 +154,7 @@ pub struct Image {
     /// The settings of all else than topics, by Kafka's number for what it is and by its name.
     configs: BTreeMap<(i32, String), BTreeMap<String, String>>,
     access: Access,
+    links: Links,
 }
 
 /// The settings of whatever has none.
@@ -162,6 +164,11 @@ impl Image {
     /// The ACLs, users and quotas.
     pub fn access(&self) -> &Access {
         &self.access
+    }
+
+    /// The links to other clusters.
+    pub fn links(&self) -> &Links {
+        &self.links
     }
 
     /// A broker that runs an earlier release, if one is registered.
@@ -332,6 +339,7 @@ impl Image {
             cluster_id: self.cluster_id.clone(),
             features: self.features.clone(),
             access: self.access.clone(),
+            links: self.links.clone(),
             configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect(),
             ..*self
         }
@@ -429,6 +437,7 @@ impl Image {
                 self.features.insert(r.name.clone(), (r.level as i16, r.epoch));
             }
             Record::Config(r) if is_about_access(r) => self.access.replay(r),
+            Record::Config(r) if is_about_links(r) => self.links.replay(r),
             Record::Config(r) => {
                 let key = (r.resource_type, r.resource.clone());
                 let configs = self.configs.entry(key.clone()).or_default();
@@ -536,6 +545,7 @@ impl Image {
             }));
         }
         self.access.snapshot(&mut records);
+        self.links.snapshot(&mut records);
         records.extend(self.brokers.values().map(|b| {
             Record::RegisterBroker(records::RegisterBroker {
                 node: b.node.0,

@@ -13,6 +13,8 @@ mod configs;
 pub mod elections;
 mod features;
 pub mod image;
+pub mod link_changes;
+pub mod links;
 pub mod partitions;
 pub mod placement;
 pub mod reassign;

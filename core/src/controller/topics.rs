@@ -299,6 +299,23 @@ pub fn create_partitions(
     count: i32,
     assignments: Option<&[Vec<i32>]>,
 ) -> Result<Vec<Record>, Refusal> {
+    let linked = image.topic(name).and_then(|topic| image.links().topic(name, topic.id));
+    if linked.is_some_and(|linked| linked.is_following()) {
+        return refuse(
+            ErrorCode::PolicyViolation,
+            format!("The topic {name} follows a link: add the partitions at its source."),
+        );
+    }
+    add_partitions(image, name, count, assignments)
+}
+
+/// Works like [`create_partitions`], also for a topic that follows a link.
+pub(super) fn add_partitions(
+    image: &Image,
+    name: &str,
+    count: i32,
+    assignments: Option<&[Vec<i32>]>,
+) -> Result<Vec<Record>, Refusal> {
     let Some(topic) = image.topic(name) else {
         // Kafka gives no sentence here.
         return refuse(ErrorCode::UnknownTopicOrPartition, "");

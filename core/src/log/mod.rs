@@ -18,6 +18,7 @@ mod contents;
 pub mod contiguity;
 pub mod index;
 pub mod leader_epochs;
+pub mod linked;
 pub mod lookup;
 pub mod producer_state;
 pub mod recovery;
@@ -168,6 +169,8 @@ pub struct Log<D: Disk> {
     compacted_to: Offset,
     epochs: LeaderEpochs,
     epochs_dirty: bool,
+    /// Batches of earlier leader epochs were copied by a link; see [`linked`].
+    writable_from: LeaderEpoch,
     producers: ProducerState,
     idle_producers: IdleProducers,
     aborted: AbortedIndex,
@@ -251,6 +254,7 @@ impl<D: Disk> Log<D> {
             compacted_to: Offset(0),
             epochs: LeaderEpochs::default(),
             epochs_dirty: false,
+            writable_from: LeaderEpoch(0),
             producers: ProducerState::default(),
             idle_producers: IdleProducers::default(),
             aborted: AbortedIndex::default(),
@@ -460,7 +464,7 @@ impl<D: Disk> Log<D> {
             self.staged_at = placed.position;
         }
         self.epochs_dirty |= self.epochs.assign(placed.leader_epoch, placed.base_offset);
-        if let Some(ended) = self.producers.note(&view) {
+        if let Some(ended) = self.producers.note_in(&view, self.writable_from) {
             self.transaction_ended(ended, self.producers.first_open());
         }
         let interval = self.config.index_interval_bytes;

@@ -15,7 +15,7 @@ use crate::{
     planted,
     record::{self, BatchView, batch::sequence_after, marker::Marker},
     situations::{Situation, reached},
-    types::{Mono, Offset, ProducerId},
+    types::{LeaderEpoch, Mono, Offset, ProducerId},
 };
 
 /// One batch that was appended.
@@ -312,6 +312,37 @@ impl ProducerState {
             }
             _ => Verdict::Append,
         }
+    }
+
+    /// Applies a batch of a log whose own producers write from leader epoch `writable_from` on.
+    ///
+    /// The producer ids in earlier batches are another cluster's, and this one may give out the same. Their sequence numbers
+    /// would make a new producer's batches look like duplicates, so they are known only while they have an open transaction.
+    pub(super) fn note_in(&mut self, batch: &BatchView<'_>, writable_from: LeaderEpoch) -> Option<Ended> {
+        if writable_from == LeaderEpoch(0) {
+            return self.note(batch);
+        }
+        let id = batch.producer_id()?;
+        let ends_copied = batch.is_control() && self.is_open_in(id, NO_EPOCH);
+        let is_copied = batch.leader_epoch() < writable_from || ends_copied;
+        planted!("link/keeps-foreign-producers": is_copied = false);
+        if !is_copied {
+            return self.note(batch);
+        }
+        let ended = self.note(batch);
+        match self.producers.get(&id)?.open_since {
+            Some(first) => {
+                self.producers.insert(id, Producer { open_since: Some(first), ..Producer::new(NO_EPOCH) })
+            }
+            None => self.producers.remove(&id),
+        };
+        ended
+    }
+
+    /// The open transactions by first offset, each with its producer and that producer's epoch, which is -1 for another
+    /// cluster's.
+    pub(super) fn open(&self) -> impl Iterator<Item = (Offset, ProducerId, i16)> {
+        self.open.iter().map(|(first, id)| (*first, *id, self.producers[id].epoch))
     }
 
     /// Applies an appended batch, whose offsets must be set. Returns the transaction that it ends, if any.

@@ -166,7 +166,7 @@ impl<D: Disk> Log<D> {
         known: Known,
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
-        Log::recover(disk, dir, config, known, false, now)
+        Log::recover(disk, dir, config, known, false, LeaderEpoch(0), now)
     }
 
     /// Opens a backup copy, which may have been taken while the log was being written.
@@ -181,15 +181,21 @@ impl<D: Disk> Log<D> {
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
         // After a clean shutdown the checkpoint cannot be newer than the segments, so the normal rules apply.
-        Log::recover(disk, dir, config, known, !known.clean, now)
+        Log::recover(disk, dir, config, known, !known.clean, LeaderEpoch(0), now)
     }
 
-    fn recover(
+    /// Opens any log. `is_copy` allows what [`Log::open_copy`] does after a crash, and `writable_from` becomes its
+    /// [`Log::writable_from`].
+    ///
+    /// # Errors
+    /// Fails like [`Log::open`] or [`Log::open_copy`].
+    pub fn recover(
         disk: D,
         dir: &str,
         config: Arc<LogConfig>,
         known: Known,
         is_copy: bool,
+        writable_from: LeaderEpoch,
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
         let mut bases = Vec::new();
@@ -254,7 +260,7 @@ impl<D: Disk> Log<D> {
         }
         let Opening { mut report, written, last_epoch, .. } = opening;
         let mut log = Log::assemble(disk, dir, config, segments);
-        log.aux_paths = written;
+        (log.aux_paths, log.writable_from) = (written, writable_from);
         log.snapshots = snapshots;
         aborting.retain(|base| log.segments.binary_search_by_key(base, |s| s.base).is_ok());
         log.aborted =
@@ -375,9 +381,13 @@ impl<D: Disk> Log<D> {
         let segments = &self.segments;
         let cut = self.aborted.cut(&self.disk, &self.dir, from, |offset| base_of(segments, offset));
         step("truncating aborted transactions", cut)?;
-        let mut ended = Vec::new();
+        let (mut ended, writable_from) = (Vec::new(), self.writable_from);
         self.walk_from(from, |view, _| {
-            ended.extend(producers.note(view).map(|transaction| (transaction, producers.first_open())));
+            ended.extend(
+                producers
+                    .note_in(view, writable_from)
+                    .map(|transaction| (transaction, producers.first_open())),
+            );
         })?;
         self.unreplicated_txns.clear();
         ended

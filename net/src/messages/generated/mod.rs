@@ -99,6 +99,9 @@ pub mod streams_group_describe;
 pub mod describe_share_group_offsets;
 pub mod alter_share_group_offsets;
 pub mod delete_share_group_offsets;
+pub mod alter_link;
+pub mod describe_links;
+pub mod probe_link;
 
 /// The key of an API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -282,11 +285,17 @@ pub enum ApiKey {
     AlterShareGroupOffsets = 91,
     /// DeleteShareGroupOffsets, key 92.
     DeleteShareGroupOffsets = 92,
+    /// AlterLink, key 20000.
+    AlterLink = 20000,
+    /// DescribeLinks, key 20001.
+    DescribeLinks = 20001,
+    /// ProbeLink, key 20002.
+    ProbeLink = 20002,
 }
 
 impl ApiKey {
     /// Every API, in the order of keys.
-    pub const ALL: [ApiKey; 89] = [
+    pub const ALL: [ApiKey; 92] = [
         ApiKey::Produce,
         ApiKey::Fetch,
         ApiKey::ListOffsets,
@@ -376,6 +385,9 @@ impl ApiKey {
         ApiKey::DescribeShareGroupOffsets,
         ApiKey::AlterShareGroupOffsets,
         ApiKey::DeleteShareGroupOffsets,
+        ApiKey::AlterLink,
+        ApiKey::DescribeLinks,
+        ApiKey::ProbeLink,
     ];
 
     /// What the schema says of the API.
@@ -470,6 +482,9 @@ impl ApiKey {
             ApiKey::DescribeShareGroupOffsets => ApiSpec { name: "DescribeShareGroupOffsets", versions: (0, 1), flexible: Some(0), on_broker: true, on_controller: false },
             ApiKey::AlterShareGroupOffsets => ApiSpec { name: "AlterShareGroupOffsets", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
             ApiKey::DeleteShareGroupOffsets => ApiSpec { name: "DeleteShareGroupOffsets", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
+            ApiKey::AlterLink => ApiSpec { name: "AlterLink", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: true },
+            ApiKey::DescribeLinks => ApiSpec { name: "DescribeLinks", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
+            ApiKey::ProbeLink => ApiSpec { name: "ProbeLink", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
         }
     }
 }
@@ -671,6 +686,12 @@ pub enum Request {
     AlterShareGroupOffsets(alter_share_group_offsets::AlterShareGroupOffsetsRequest),
     /// DeleteShareGroupOffsets.
     DeleteShareGroupOffsets(delete_share_group_offsets::DeleteShareGroupOffsetsRequest),
+    /// AlterLink.
+    AlterLink(alter_link::AlterLinkRequest),
+    /// DescribeLinks.
+    DescribeLinks(describe_links::DescribeLinksRequest),
+    /// ProbeLink.
+    ProbeLink(probe_link::ProbeLinkRequest),
 }
 
 impl Request {
@@ -769,6 +790,9 @@ impl Request {
             ApiKey::DescribeShareGroupOffsets => Self::DescribeShareGroupOffsets(Message::decode(r, version)?),
             ApiKey::AlterShareGroupOffsets => Self::AlterShareGroupOffsets(Message::decode(r, version)?),
             ApiKey::DeleteShareGroupOffsets => Self::DeleteShareGroupOffsets(Message::decode(r, version)?),
+            ApiKey::AlterLink => Self::AlterLink(Message::decode(r, version)?),
+            ApiKey::DescribeLinks => Self::DescribeLinks(Message::decode(r, version)?),
+            ApiKey::ProbeLink => Self::ProbeLink(Message::decode(r, version)?),
         })
     }
 
@@ -864,6 +888,9 @@ impl Request {
             Self::DescribeShareGroupOffsets(m) => m.encode(w, version),
             Self::AlterShareGroupOffsets(m) => m.encode(w, version),
             Self::DeleteShareGroupOffsets(m) => m.encode(w, version),
+            Self::AlterLink(m) => m.encode(w, version),
+            Self::DescribeLinks(m) => m.encode(w, version),
+            Self::ProbeLink(m) => m.encode(w, version),
         }
     }
 
@@ -959,6 +986,9 @@ impl Request {
             Self::DescribeShareGroupOffsets(_) => ApiKey::DescribeShareGroupOffsets,
             Self::AlterShareGroupOffsets(_) => ApiKey::AlterShareGroupOffsets,
             Self::DeleteShareGroupOffsets(_) => ApiKey::DeleteShareGroupOffsets,
+            Self::AlterLink(_) => ApiKey::AlterLink,
+            Self::DescribeLinks(_) => ApiKey::DescribeLinks,
+            Self::ProbeLink(_) => ApiKey::ProbeLink,
         }
     }
 
@@ -1055,6 +1085,9 @@ impl Request {
             ApiKey::DescribeShareGroupOffsets => Self::DescribeShareGroupOffsets(Message::sample(s, version)),
             ApiKey::AlterShareGroupOffsets => Self::AlterShareGroupOffsets(Message::sample(s, version)),
             ApiKey::DeleteShareGroupOffsets => Self::DeleteShareGroupOffsets(Message::sample(s, version)),
+            ApiKey::AlterLink => Self::AlterLink(Message::sample(s, version)),
+            ApiKey::DescribeLinks => Self::DescribeLinks(Message::sample(s, version)),
+            ApiKey::ProbeLink => Self::ProbeLink(Message::sample(s, version)),
         }
     }
 }
@@ -1241,6 +1274,12 @@ pub enum Response {
     AlterShareGroupOffsets(alter_share_group_offsets::AlterShareGroupOffsetsResponse),
     /// DeleteShareGroupOffsets.
     DeleteShareGroupOffsets(delete_share_group_offsets::DeleteShareGroupOffsetsResponse),
+    /// AlterLink.
+    AlterLink(alter_link::AlterLinkResponse),
+    /// DescribeLinks.
+    DescribeLinks(describe_links::DescribeLinksResponse),
+    /// ProbeLink.
+    ProbeLink(probe_link::ProbeLinkResponse),
 }
 
 impl Response {
@@ -1339,6 +1378,9 @@ impl Response {
             ApiKey::DescribeShareGroupOffsets => Self::DescribeShareGroupOffsets(Message::decode(r, version)?),
             ApiKey::AlterShareGroupOffsets => Self::AlterShareGroupOffsets(Message::decode(r, version)?),
             ApiKey::DeleteShareGroupOffsets => Self::DeleteShareGroupOffsets(Message::decode(r, version)?),
+            ApiKey::AlterLink => Self::AlterLink(Message::decode(r, version)?),
+            ApiKey::DescribeLinks => Self::DescribeLinks(Message::decode(r, version)?),
+            ApiKey::ProbeLink => Self::ProbeLink(Message::decode(r, version)?),
         })
     }
 
@@ -1434,6 +1476,9 @@ impl Response {
             Self::DescribeShareGroupOffsets(m) => m.encode(w, version),
             Self::AlterShareGroupOffsets(m) => m.encode(w, version),
             Self::DeleteShareGroupOffsets(m) => m.encode(w, version),
+            Self::AlterLink(m) => m.encode(w, version),
+            Self::DescribeLinks(m) => m.encode(w, version),
+            Self::ProbeLink(m) => m.encode(w, version),
         }
     }
 
@@ -1529,6 +1574,9 @@ impl Response {
             Self::DescribeShareGroupOffsets(_) => ApiKey::DescribeShareGroupOffsets,
             Self::AlterShareGroupOffsets(_) => ApiKey::AlterShareGroupOffsets,
             Self::DeleteShareGroupOffsets(_) => ApiKey::DeleteShareGroupOffsets,
+            Self::AlterLink(_) => ApiKey::AlterLink,
+            Self::DescribeLinks(_) => ApiKey::DescribeLinks,
+            Self::ProbeLink(_) => ApiKey::ProbeLink,
         }
     }
 
@@ -1625,6 +1673,9 @@ impl Response {
             ApiKey::DescribeShareGroupOffsets => Self::DescribeShareGroupOffsets(Message::sample(s, version)),
             ApiKey::AlterShareGroupOffsets => Self::AlterShareGroupOffsets(Message::sample(s, version)),
             ApiKey::DeleteShareGroupOffsets => Self::DeleteShareGroupOffsets(Message::sample(s, version)),
+            ApiKey::AlterLink => Self::AlterLink(Message::sample(s, version)),
+            ApiKey::DescribeLinks => Self::DescribeLinks(Message::sample(s, version)),
+            ApiKey::ProbeLink => Self::ProbeLink(Message::sample(s, version)),
         }
     }
 }

@@ -1,0 +1,443 @@
+//! The controller's decisions about links.
+//!
+//! Whenever a topic begins or ceases to follow, its partitions get a new leader epoch. Each batch's epoch therefore tells
+//! whether it was copied from the source, and a follower cannot fetch a batch before it knows that.
+
+use std::collections::BTreeMap;
+
+use super::{
+    ConfigChange, Image, NewTopic, PartitionImage, Refusal, Subject, TopicDefaults, TopicImage,
+    alter_configs, create_topics,
+    links::{
+        FOLLOWING, INITIAL_END, LinkSettings, LinkedTopic, OF_LINK, RESYNC, SOURCE_ID, STOPPED, TOPIC_ID,
+        WRITABLE_FROM, setting_record, topic_record,
+    },
+    records::{Nodes, PartitionChange, Record},
+    refuse,
+    topics::add_partitions,
+    version::finalized,
+};
+use crate::{
+    errors::ErrorCode,
+    limits::{LINK_SETTINGS_MAX_BYTES, LINKS_MAX},
+    link::configs,
+    types::{LeaderEpoch, Offset, PartitionIndex, TopicName, Uuid, is_internal},
+};
+
+/// The reason of a partition that had records before its link was created.
+pub const ADOPTED: &str =
+    "the topic existed before the link, and its last records cannot be found in the source";
+
+/// A topic of the source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SourceTopic {
+    /// Its name in both clusters.
+    pub name: String,
+    /// Its id in the source, or zero.
+    pub id: Uuid,
+    /// How many partitions it has.
+    pub partitions: i32,
+    /// Their end offsets, if they were looked up.
+    pub end_offsets: Vec<i64>,
+    /// The configuration to [copy](configs::copied), if it was looked up.
+    pub configs: Option<BTreeMap<String, String>>,
+}
+
+/// A partition in one of its leader epochs. A request about an earlier epoch is out of date.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkedPartition {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's number.
+    pub index: PartitionIndex,
+    /// The epoch in which its state was seen.
+    pub epoch: LeaderEpoch,
+}
+
+/// A change to one link.
+pub enum LinkChange {
+    /// Creates it. Those of the topics that exist already begin to follow too.
+    Create(LinkSettings, Vec<SourceTopic>),
+    /// Changes settings. An empty value removes one.
+    Alter(LinkSettings),
+    /// Creates topics, and updates the partitions and configuration of those that follow.
+    Follow(Vec<SourceTopic>),
+    /// Makes these topics writable.
+    Promote(Vec<String>),
+    /// Makes all its topics writable, and forgets it.
+    Remove,
+    /// Records why partitions have stopped or, without a reason, that they match the source again.
+    Mark(Vec<(LinkedPartition, Option<String>)>),
+    /// Lets partitions continue from these offsets. The flag says whether their logs are truncated there.
+    Resync(Vec<(LinkedPartition, Offset, bool)>),
+}
+
+/// Records, and the image as it is after them.
+struct Decision<'a> {
+    link: &'a str,
+    image: Image,
+    records: Vec<Record>,
+}
+
+/// Decides about a change to a link, as a whole.
+///
+/// # Errors
+/// Kafka's code and a sentence.
+pub fn change_link(
+    image: &Image,
+    link: &str,
+    change: &LinkChange,
+    defaults: TopicDefaults,
+    new_id: impl FnMut() -> Uuid,
+) -> Result<Vec<Record>, Refusal> {
+    match (change, image.links().all().contains_key(link)) {
+        (LinkChange::Create(..), true) => {
+            return refuse(
+                ErrorCode::DuplicateResource,
+                format!("The link {link} exists already: see `ottla link status`."),
+            );
+        }
+        (LinkChange::Create(..), false) | (_, true) => {}
+        (_, false) => return refuse(ErrorCode::ResourceNotFound, format!("There is no link {link}.")),
+    }
+    let mut decision = Decision { link, image: image.clone(), records: Vec::new() };
+    match change {
+        LinkChange::Create(settings, topics) => {
+            check_new(image, link)?;
+            decision.configure(settings)?;
+            topics.iter().try_for_each(|topic| decision.adopt(topic))?;
+            decision.follow(topics, defaults, new_id)?;
+        }
+        LinkChange::Alter(settings) => decision.configure(settings)?,
+        LinkChange::Follow(topics) => decision.follow(topics, defaults, new_id)?,
+        LinkChange::Promote(topics) => topics.iter().try_for_each(|topic| decision.promote(topic))?,
+        LinkChange::Remove => decision.remove()?,
+        LinkChange::Mark(partitions) => {
+            for (at, reason) in partitions {
+                if decision.current(at).is_ok() {
+                    decision.set(&at.topic, &format!("{STOPPED}{}", at.index), reason.clone());
+                }
+            }
+        }
+        LinkChange::Resync(partitions) => {
+            partitions
+                .iter()
+                .try_for_each(|(at, offset, truncates)| decision.resync(at, *offset, *truncates))?;
+        }
+    }
+    finalized(image, "Links", decision.records)
+}
+
+fn check_new(image: &Image, link: &str) -> Result<(), Refusal> {
+    if TopicName::new(link).is_err() {
+        return refuse(
+            ErrorCode::InvalidRequest,
+            "A link's name has 1 to 249 letters, digits, dots, dashes or underscores.",
+        );
+    }
+    if LINKS_MAX <= image.links().all().len() {
+        return refuse(
+            ErrorCode::PolicyViolation,
+            format!("A cluster has at most {LINKS_MAX} links: remove one."),
+        );
+    }
+    Ok(())
+}
+
+/// What has to be done for a topic of the source that a link selects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Due {
+    /// The topic is up to date, was promoted, or cannot follow this topic of the source.
+    Nothing,
+    /// It does not exist yet.
+    Create,
+    /// It lacks partitions, or has another configuration.
+    Update,
+}
+
+/// Compares a topic of the source with this cluster's.
+///
+/// # Errors
+/// The name is taken by a topic that does not belong to this link.
+pub fn due(image: &Image, link: &str, source: &SourceTopic) -> Result<Due, Refusal> {
+    let name = &source.name;
+    if image.links().named(name).is_some_and(|entry| entry.link() == Some(link) && !entry.is_following()) {
+        return Ok(Due::Nothing);
+    }
+    let Some(topic) = image.topic(name) else { return Ok(Due::Create) };
+    match image.links().topic(name, topic.id).filter(|entry| entry.is_following()) {
+        Some(entry) if entry.link() == Some(link) => {
+            let is_recreated = ![Uuid::ZERO, source.id].contains(&entry.source_id());
+            let has_changed = topic.partitions.len() < source.partitions as usize
+                || !config_changes(topic, entry, source).is_empty();
+            Ok(if has_changed && !is_recreated { Due::Update } else { Due::Nothing })
+        }
+        Some(entry) => refuse(
+            ErrorCode::TopicAlreadyExists,
+            format!(
+                "The topic {name} already follows the link {}, and can follow only one: leave it out of --topics, or remove that link.",
+                entry.link().unwrap_or_default()
+            ),
+        ),
+        None => refuse(
+            ErrorCode::TopicAlreadyExists,
+            format!(
+                "This cluster has its own topic {name}: delete it, or leave it out with `ottla link alter {link} --topics`."
+            ),
+        ),
+    }
+}
+
+fn config_changes(
+    topic: &TopicImage,
+    entry: &LinkedTopic,
+    source: &SourceTopic,
+) -> Vec<(String, ConfigChange)> {
+    // The source's retention must not delete records that may exist only here.
+    let Some(wanted) = source.configs.as_ref().filter(|_| !entry.has_stopped()) else { return Vec::new() };
+    let set = wanted.iter().filter(|(name, value)| topic.configs.get(*name) != Some(value));
+    let deleted = topic.configs.keys().filter(|name| !configs::is_local(name) && !wanted.contains_key(*name));
+    set.map(|(name, value)| (name.clone(), ConfigChange::Set(value.clone())))
+        .chain(deleted.map(|name| (name.clone(), ConfigChange::Delete)))
+        .collect()
+}
+
+impl Decision<'_> {
+    fn extend(&mut self, records: impl IntoIterator<Item = Record>) {
+        for record in records {
+            self.image.replay(&record);
+            self.records.push(record);
+        }
+    }
+
+    fn set(&mut self, topic: &str, field: &str, value: Option<String>) {
+        self.extend([topic_record(topic, field, value)]);
+    }
+
+    fn clear(&mut self, topic: &str, is_cleared: impl Fn(&str) -> bool) {
+        let fields = self.image.links().named(topic).into_iter().flat_map(LinkedTopic::fields);
+        let records: Vec<_> =
+            fields.filter(|field| is_cleared(field)).map(|field| topic_record(topic, field, None)).collect();
+        self.extend(records);
+    }
+
+    fn configure(&mut self, settings: &LinkSettings) -> Result<(), Refusal> {
+        let link = self.link;
+        self.extend(
+            settings.iter().map(|(name, value)| {
+                setting_record(link, name, Some(value).filter(|v| !v.expose().is_empty()))
+            }),
+        );
+        let stored = self.image.links().all().get(link).into_iter().flatten();
+        match stored.map(|(name, value)| name.len() + value.expose().len()).sum() {
+            1..=LINK_SETTINGS_MAX_BYTES => Ok(()),
+            _ => refuse(
+                ErrorCode::InvalidConfig,
+                format!(
+                    "A link needs settings, of at most {} KiB with its files.",
+                    LINK_SETTINGS_MAX_BYTES >> 10
+                ),
+            ),
+        }
+    }
+
+    fn begin_following(&mut self, source: &SourceTopic, id: Uuid) {
+        self.clear(&source.name, |_| true);
+        for (field, value) in [
+            (TOPIC_ID, id.to_string()),
+            (SOURCE_ID, source.id.to_string()),
+            (OF_LINK, self.link.into()),
+            (FOLLOWING, String::new()),
+        ] {
+            self.set(&source.name, field, Some(value));
+        }
+        for (index, end) in source.end_offsets.iter().enumerate().filter(|(_, end)| 0 < **end) {
+            self.set(&source.name, &format!("{INITIAL_END}{index}"), Some(end.to_string()));
+        }
+    }
+
+    /// Lets an existing topic follow. Its partitions stay stopped until their leaders have found their last records in the
+    /// source.
+    fn adopt(&mut self, source: &SourceTopic) -> Result<(), Refusal> {
+        let name = &source.name;
+        let Some(topic) = self.image.topic(name).cloned() else { return Ok(()) };
+        if topic.id == source.id {
+            return refuse(
+                ErrorCode::InvalidRequest,
+                "The source is this cluster: give another one with --source.",
+            );
+        }
+        if self.image.links().topic(name, topic.id).is_some_and(LinkedTopic::is_following) {
+            return due(&self.image, self.link, source).map(drop);
+        }
+        if (source.partitions as usize) < topic.partitions.len() {
+            return refuse(
+                ErrorCode::InvalidPartitions,
+                format!(
+                    "The topic {name} has more partitions here than in the source: delete it here, or leave it out."
+                ),
+            );
+        }
+        self.begin_following(source, topic.id);
+        for (index, partition) in topic.indexed() {
+            self.set(name, &format!("{STOPPED}{index}"), Some(ADOPTED.into()));
+            self.extend([Record::PartitionChange(next_epoch(&topic, index, partition))]);
+        }
+        Ok(())
+    }
+
+    fn follow(
+        &mut self,
+        topics: &[SourceTopic],
+        defaults: TopicDefaults,
+        mut new_id: impl FnMut() -> Uuid,
+    ) -> Result<(), Refusal> {
+        let factor = self.image.links().all()[self.link]
+            .get("replication.factor")
+            .and_then(|n| n.expose().parse().ok());
+        let mut new = BTreeMap::new();
+        for source in topics {
+            let name = &source.name;
+            if is_internal(name) {
+                return refuse(
+                    ErrorCode::InvalidTopicException,
+                    format!("The internal topic {name} cannot be linked."),
+                );
+            }
+            match due(&self.image, self.link, source)? {
+                Due::Nothing => {}
+                Due::Create => _ = new.insert(name, source),
+                Due::Update => self.update(source)?,
+            }
+        }
+        let plan = |source: &&SourceTopic| NewTopic {
+            name: source.name.clone(),
+            partitions: source.partitions,
+            replication_factor: factor.unwrap_or(-1),
+            assignments: Vec::new(),
+            configs: source
+                .configs
+                .iter()
+                .flatten()
+                .map(|(name, value)| (name.clone(), Some(value.clone())))
+                .collect(),
+        };
+        let planned: Vec<_> = new.values().map(|source| (plan(source), new_id())).collect();
+        let (records, outcomes) = create_topics(&self.image, &planned, defaults);
+        outcomes.into_iter().collect::<Result<(), _>>()?;
+        self.extend(records);
+        new.values().zip(planned).for_each(|(source, (_, id))| self.begin_following(source, id));
+        Ok(())
+    }
+
+    fn update(&mut self, source: &SourceTopic) -> Result<(), Refusal> {
+        let (topic, entry) = self.following(&source.name)?;
+        let (count, changes) = (topic.partitions.len(), config_changes(topic, entry, source));
+        if count < source.partitions as usize {
+            self.extend(add_partitions(&self.image, &source.name, source.partitions, None)?);
+        }
+        self.extend(alter_configs(&self.image, Subject::Topic(&source.name), &changes)?);
+        Ok(())
+    }
+
+    fn following(&self, name: &str) -> Result<(&TopicImage, &LinkedTopic), Refusal> {
+        let found =
+            self.image.topic(name).and_then(|topic| Some((topic, self.image.links().topic(name, topic.id)?)));
+        match found.filter(|(_, entry)| entry.is_following() && entry.link() == Some(self.link)) {
+            Some(found) => Ok(found),
+            None => refuse(
+                ErrorCode::UnknownTopicOrPartition,
+                format!("The topic {name} does not follow the link {}.", self.link),
+            ),
+        }
+    }
+
+    fn current(&self, at: &LinkedPartition) -> Result<(&TopicImage, &PartitionImage), Refusal> {
+        let (topic, _) = self.following(&at.topic)?;
+        match topic
+            .partition(at.index)
+            .filter(|partition| partition.leader_epoch == at.epoch && partition.leader.is_some())
+        {
+            Some(partition) => Ok((topic, partition)),
+            None => refuse(
+                ErrorCode::FencedLeaderEpoch,
+                format!("{}-{} has a new leader: try again.", at.topic, at.index),
+            ),
+        }
+    }
+
+    fn promote(&mut self, name: &str) -> Result<(), Refusal> {
+        // A request may be repeated after its response was lost.
+        if self
+            .image
+            .links()
+            .named(name)
+            .is_some_and(|entry| entry.link() == Some(self.link) && !entry.is_following())
+        {
+            return Ok(());
+        }
+        let topic = self.following(name)?.0.clone();
+        self.clear(name, |field| {
+            field == FOLLOWING || field.starts_with(STOPPED) || field.starts_with(INITIAL_END)
+        });
+        for (index, partition) in topic.indexed() {
+            self.set(
+                name,
+                &format!("{WRITABLE_FROM}{index}"),
+                Some((partition.leader_epoch.0 + 1).to_string()),
+            );
+            self.extend([Record::PartitionChange(next_epoch(&topic, index, partition))]);
+        }
+        Ok(())
+    }
+
+    fn remove(&mut self) -> Result<(), Refusal> {
+        let (before, link) = (self.image.clone(), self.link);
+        for (name, entry) in before.links().topics_of(link) {
+            let exists = before.topic_by_id(entry.id()).is_some();
+            if exists {
+                self.promote(name)?;
+            }
+            // The log of a topic is still replayed by the epochs from which it was writable.
+            self.clear(name, |field| field == OF_LINK || !exists);
+        }
+        self.extend(before.links().all()[link].keys().map(|name| setting_record(link, name, None)));
+        Ok(())
+    }
+
+    fn resync(&mut self, at: &LinkedPartition, offset: Offset, truncates: bool) -> Result<(), Refusal> {
+        if offset < Offset(0) {
+            return refuse(ErrorCode::InvalidRequest, "An offset is not negative.");
+        }
+        let (topic, partition) = self.current(at)?;
+        let mut changes = vec![next_epoch(topic, at.index, partition)];
+        let mut directive = format!("{offset} ");
+        if truncates {
+            // As after an unclean election, only the leader counts, so that the others may truncate committed records. The
+            // leader truncates in the epoch between, in which it does not lead.
+            let alone = PartitionChange {
+                in_sync: Some(Nodes { nodes: partition.leader.iter().map(|leader| leader.0).collect() }),
+                eligible: Some(Nodes { nodes: Vec::new() }),
+                absent: Vec::new(),
+                ..changes[0].clone()
+            };
+            changes = vec![alone.clone(), alone];
+            directive += &(at.epoch.0 + 2).to_string();
+        }
+        self.set(&at.topic, &format!("{STOPPED}{}", at.index), None);
+        self.set(&at.topic, &format!("{RESYNC}{}", at.index), Some(directive));
+        self.extend(changes.into_iter().map(Record::PartitionChange));
+        Ok(())
+    }
+}
+
+/// The change that begins a new leader epoch, and leaves everything else.
+fn next_epoch(topic: &TopicImage, index: PartitionIndex, partition: &PartitionImage) -> PartitionChange {
+    PartitionChange {
+        topic_id: topic.id.0.to_vec(),
+        index: index.0,
+        leader: Some(partition.leader.map_or(-1, |leader| leader.0)),
+        absent: partition.absent.clone(),
+        ..Default::default()
+    }
+}
