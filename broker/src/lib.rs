@@ -8,6 +8,7 @@
 //! | [`server`] | Accepts connections, reads requests and writes responses. |
 //! | [`handlers`] | Turns each request into a response. |
 //! | [`broker`] | Holds the components below. |
+//! | [`links`] | Copies topics and group offsets from other clusters. |
 //! | [`coordinators`], [`replication`] | Manage groups, transactions and producer ids; replicate partitions. |
 //! | [`controller`] | Runs the active controller and the brokers' channel to it. |
 //! | [`quorum`] | Elects the active controller and commits metadata. |
@@ -28,6 +29,7 @@ mod common;
 mod controller;
 mod coordinators;
 mod handlers;
+mod links;
 mod node;
 mod quorum;
 mod replication;

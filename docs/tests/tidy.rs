@@ -50,6 +50,7 @@ const FLOORS: &[&[&str]] = &[
     &["quorum"],
     &["controller"],
     &["coordinators", "replication"],
+    &["links"],
     &["broker"],
     &["handlers"],
     &["server"],

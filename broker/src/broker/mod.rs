@@ -20,6 +20,7 @@ use crate::{
     },
     controller::{Channel, Common, Controller},
     coordinators::{groups::Groups, producer_ids::ProducerIds, transactions::Transactions},
+    links::Links,
     quorum::Quorum,
     replication::{fetcher::Fetchers, in_sync::InSync, throttles::ReplicaThrottle},
     security::{audit::Audit, meters::Usage, setup::NodeSecurity, unauthenticated::Unauthenticated},
@@ -45,6 +46,7 @@ pub struct Broker<E: Env> {
     pub(crate) groups: Arc<Groups<E>>,
     pub(crate) transactions: Arc<Transactions<E>>,
     pub(crate) producer_ids: Arc<ProducerIds<E>>,
+    pub(crate) links: Links<E>,
     pub(crate) sessions: Mutex<FetchSessions>,
     pub(crate) connections: Connections,
     pub(crate) security: Arc<NodeSecurity>,
@@ -91,6 +93,7 @@ impl<E: Env> Broker<E> {
         let (groups, producer_ids) =
             (Groups::new(&common), Arc::new(ProducerIds::new(common.channel.clone())));
         let transactions = Transactions::new(&common, groups.clone(), producer_ids.clone());
+        let links = Links::new(&common, groups.clone());
         let Common { env, settings, clock, metrics, replicas, channel, stopping } = common;
         let slots = settings.latest().fetch_sessions_max;
         let connections = Connections::new(settings.clone(), metrics.clone());
@@ -117,6 +120,7 @@ impl<E: Env> Broker<E> {
             in_sync,
             throttle,
             groups,
+            links,
             sessions: Mutex::new(FetchSessions::new(slots)),
             connections,
             taken_in: tokio::sync::Mutex::default(),

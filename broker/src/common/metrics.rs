@@ -143,8 +143,13 @@ struct PhaseLabels {
 /// Takes the timed requests of clients, and must not wait.
 pub(crate) type Tracer = Box<dyn Fn(&Timed<'_>) + Send + Sync>;
 
-/// More than the highest key of an API.
-const API_KEYS: usize = 128;
+const API_KEYS: usize = ApiKey::ALL.len();
+
+/// The place of an API among all. Ottla's own keys lie far above Kafka's.
+fn slot(key: ApiKey) -> usize {
+    const ALL: &[ApiKey] = &ApiKey::ALL;
+    ALL.binary_search(&key).expect("every key is listed in order")
+}
 
 /// How many requests of each API were answered, and how long each took.
 pub(crate) struct Requests {
@@ -180,7 +185,7 @@ impl Requests {
     pub(crate) fn timed(&self, timed: &Timed<'_>) {
         let of_phase =
             |phase| self.phases.get_or_create_owned(&PhaseLabels { api: timed.key.spec().name, phase });
-        let histograms = self.phases_by_key[timed.key as usize].get_or_init(|| PHASES.map(of_phase));
+        let histograms = self.phases_by_key[slot(timed.key)].get_or_init(|| PHASES.map(of_phase));
         histograms
             .iter()
             .zip(timed.phases)
@@ -190,8 +195,7 @@ impl Requests {
     /// A request was answered after so long.
     pub(crate) fn answered(&self, key: ApiKey, took: Duration) {
         let labels = || ApiLabels { api: key.spec().name };
-        let durations =
-            self.by_key[key as usize].get_or_init(|| self.durations.get_or_create_owned(&labels()));
+        let durations = self.by_key[slot(key)].get_or_init(|| self.durations.get_or_create_owned(&labels()));
         durations.observe(took.as_secs_f64());
     }
 }

@@ -34,6 +34,8 @@ pub(crate) enum ConnectionPurpose {
     Markers,
     /// Questions of coordinators whether they still lead.
     Witness,
+    /// Requests of links: changes to their topics, and the progress of other brokers.
+    Links,
     /// Questions for metrics.
     Metrics,
 }

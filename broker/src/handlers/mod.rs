@@ -14,6 +14,7 @@ mod fetch;
 mod fetch_buffers;
 mod forwarded;
 mod groups;
+mod links;
 mod log_dirs;
 mod metadata;
 mod offsets;
@@ -50,6 +51,7 @@ use self::{
     fetch::FetchApi,
     forwarded::Forwarder,
     groups::{Client, GroupApis},
+    links::LinkApis,
     log_dirs::LogDirApis,
     metadata::MetadataApis,
     offsets::OffsetApis,
@@ -107,6 +109,7 @@ pub(crate) fn refuse<E: Env>(
         ApiKey::AddRaftVoter => with::<E, m::add_raft_voter::AddRaftVoterRequest>,
         ApiKey::AlterClientQuotas => with::<E, m::alter_client_quotas::AlterClientQuotasRequest>,
         ApiKey::AlterConfigs => with::<E, m::alter_configs::AlterConfigsRequest>,
+        ApiKey::AlterLink => with::<E, m::alter_link::AlterLinkRequest>,
         ApiKey::AlterPartitionReassignments => {
             with::<E, m::alter_partition_reassignments::AlterPartitionReassignmentsRequest>
         }
@@ -364,6 +367,9 @@ impl<E: Env> Broker<E> {
             }
             ApiKey::AlterClientQuotas => serve!(|q| AccessApis::of(self, caller).alter_quotas(q).await),
             ApiKey::DescribeClientQuotas => serve!(|q| AccessApis::of(self, caller).describe_quotas(q)),
+            ApiKey::AlterLink => serve!(|q| LinkApis::of(self).alter_link(q).await),
+            ApiKey::DescribeLinks => serve!(|q| LinkApis::of(self).describe_links(q).await),
+            ApiKey::ProbeLink => serve!(|q| Box::pin(LinkApis::of(self).probe_link(q)).await),
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => refuse(
                 r,
                 ErrorCode::IllegalSaslState,

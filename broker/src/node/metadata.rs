@@ -223,6 +223,7 @@ impl<E: Env> Broker<E> {
         }
         self.groups.settle(changed);
         self.transactions.settle(changed);
+        self.links.settle(image);
         self.begin_to_open(changed);
     }
 

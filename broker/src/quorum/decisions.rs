@@ -4,7 +4,7 @@ use std::fmt;
 
 use ottla_core::{
     controller::{
-        Image, PartitionImage, access,
+        Image, PartitionImage, access, links,
         records::{PartitionChange, Record, uuid},
     },
     types::{PartitionIndex, Uuid},
@@ -147,6 +147,7 @@ impl fmt::Display for Decision<'_> {
                 )
             }),
             Record::Config(config) if access::is_about_access(config) => Some(access::describe(config)),
+            Record::Config(config) if links::is_about_links(config) => Some(links::describe(config)),
             other => of_broker(other),
         };
         match words {

@@ -582,8 +582,16 @@ impl<E: Env> Fetcher<E> {
                 && (known.in_sync.contains(&node) || known.eligible.contains(&node))
         };
         let is_clean = all.quorum.image().partition(partition.topic_id, index).is_some_and(is_clean);
+        let resync = all
+            .quorum
+            .image()
+            .links()
+            .topic(topic.as_str(), partition.topic_id)
+            .and_then(|entry| entry.resync(index));
         if high_watermark <= to {
             tracing::info!("truncating {topic}-{index} to offset {to}: it diverges from the leader's log");
+        } else if resync.is_some_and(|resync| partition.awaits_truncation(resync)) {
+            tracing::warn!("truncating {topic}-{index} to offset {to}, from where its link copies again");
         } else if partition.refuses_truncation(to, leader, is_clean) {
             return Err(ErrorCode::OffsetNotAvailable);
         } else {

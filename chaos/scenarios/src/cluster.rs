@@ -79,6 +79,13 @@ impl Processes {
         self.all.push((name, Box::new(move |env| Box::pin(main(env)))));
     }
 
+    /// Starts a process again after the caller has crashed it.
+    pub(crate) fn boot(&self, name: &str) {
+        let (_, main) =
+            self.all.iter().find(|(known, _)| known == name).expect("the process was started before");
+        self.world.spawn(name, main(self.world.boot(name)));
+    }
+
     /// Crashes and partitions processes for about `time`, and leaves all of them running. Returns the number of faults.
     pub(crate) async fn disturb(&self, time: Duration) -> u64 {
         let (world, mut draws, mut faults) = (&self.world, self.world.draws("scenario"), 0);

@@ -3,6 +3,7 @@
 //! They live apart from `ottla-chaos-run`, which would otherwise depend on every subsystem.
 
 mod cluster;
+mod copying;
 mod registry;
 mod security;
 
@@ -26,7 +27,8 @@ pub struct Scenario {
 }
 
 /// All scenarios.
-pub const ALL: &[Scenario] = &[security::SCENARIO, registry::SCENARIO];
+pub const ALL: &[Scenario] =
+    &[security::SCENARIO, registry::SCENARIO, copying::link::SCENARIO, copying::mirror::SCENARIO];
 
 /// The result of one seed.
 #[derive(Debug, PartialEq, Eq)]

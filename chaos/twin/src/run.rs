@@ -33,10 +33,15 @@ pub fn apis() -> Result<Apis, String> {
         let text = std::fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
         let stem = path.file_stem().and_then(|s| s.to_str()).unwrap_or_default();
         let api = schema::parse(stem, &text).map_err(|e| format!("{}: {e}", path.display()))?;
-        apis.insert(api.name.clone(), api);
+        if api.key < FIRST_OWN_KEY {
+            apis.insert(api.name.clone(), api);
+        }
     }
     Ok(apis)
 }
+
+/// APIs from this key on are Ottla's own, so Kafka has nothing to compare them with.
+const FIRST_OWN_KEY: i16 = 20_000;
 
 /// The error code for a group that does not exist.
 const GROUP_ID_NOT_FOUND: i16 = 69;

@@ -10,7 +10,7 @@
 //! # }
 //! ```
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use ottla_base::env::Env;
 use ottla_net::{
@@ -196,20 +196,32 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The topic does not exist, or no broker can be reached.
     pub async fn topic_configs(&self, name: &str) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
-        let resource = DescribeConfigsResource {
-            resource_type: 2,
-            resource_name: Str::from(name),
+        self.configs_of_topics(&[name]).await?.pop().ok_or(ClientError::Decode)?
+    }
+
+    /// Returns the configurations of several topics from one request, in the order of their names.
+    ///
+    /// # Errors
+    /// No broker can be reached. A topic that cannot be described has its own error.
+    pub async fn configs_of_topics(
+        &self,
+        names: &[&str],
+    ) -> Result<Vec<Result<Vec<DescribeConfigsResourceResult>, ClientError>>, ClientError> {
+        let resource = |name: &&str| DescribeConfigsResource {
+            resource_type: TOPIC,
+            resource_name: Str::from(*name),
             configuration_keys: None,
         };
-        let request = DescribeConfigsRequest {
-            resources: vec![resource],
-            include_synonyms: false,
-            include_documentation: false,
-        };
+        let request =
+            DescribeConfigsRequest { resources: names.iter().map(resource).collect(), ..Default::default() };
         let response: DescribeConfigsResponse = self.call(ApiKey::DescribeConfigs, &request).await?;
-        let result = response.results.into_iter().next().ok_or(ClientError::Decode)?;
-        check(result.error_code, result.error_message.as_ref())?;
-        Ok(result.configs)
+        let mut results: BTreeMap<_, _> =
+            response.results.into_iter().map(|result| (result.resource_name.clone(), result)).collect();
+        let configs = |name: &&str| {
+            let result = results.remove(*name).ok_or(ClientError::Decode)?;
+            check(result.error_code, result.error_message.as_ref()).map(|()| result.configs)
+        };
+        Ok(names.iter().map(configs).collect())
     }
 
     /// Changes one setting of a topic. `None` removes the override, so that the broker's default applies.

@@ -21,7 +21,7 @@
 //! ```
 
 mod fetch;
-mod record;
+pub(crate) mod record;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

@@ -50,6 +50,9 @@ use crate::{
 /// ```
 pub type Offsets = BTreeMap<(String, i32), i64>;
 
+/// The same, each with the text that a consumer stored beside it.
+pub type OffsetsWithMetadata = BTreeMap<(String, i32), (i64, Str)>;
+
 /// The description of a consumer group, for either protocol.
 ///
 /// ```no_run
@@ -257,6 +260,20 @@ impl<E: Env> Client<E> {
     }
 
     async fn fetch_offsets(&self, group: &str, require_stable: bool) -> Result<Offsets, ClientError> {
+        let committed = self.committed_with_metadata(group, require_stable).await?;
+        Ok(committed.into_iter().map(|(place, (offset, _))| (place, offset)).collect())
+    }
+
+    /// Returns a group's committed offsets with the text that its consumers stored beside them. With `require_stable` it
+    /// works like [`Client::stable_offsets`], otherwise like [`Client::committed`].
+    ///
+    /// # Errors
+    /// The same as theirs.
+    pub async fn committed_with_metadata(
+        &self,
+        group: &str,
+        require_stable: bool,
+    ) -> Result<OffsetsWithMetadata, ClientError> {
         let group_id = Str::from(group);
         let request = OffsetFetchRequest { group_id, topics: None, require_stable, ..Default::default() };
         let response: OffsetFetchResponse =
@@ -266,7 +283,11 @@ impl<E: Env> Client<E> {
         let partitions = topics.flat_map(|t| t.partitions.iter().map(|p| (t.name.to_string(), p)));
         partitions.clone().try_for_each(|(_, p)| check(p.error_code, None))?;
         let known = partitions.filter(|(_, p)| 0 <= p.committed_offset);
-        Ok(known.map(|(topic, p)| ((topic, p.partition_index), p.committed_offset)).collect())
+        Ok(known
+            .map(|(topic, p)| {
+                ((topic, p.partition_index), (p.committed_offset, p.metadata.clone().unwrap_or_default()))
+            })
+            .collect())
     }
 
     /// Returns a group's lag in each partition: the end offset minus the committed offset.
@@ -320,8 +341,21 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The group has members, a partition does not exist, or the coordinator cannot be reached.
     pub async fn commit_for(&self, group: &str, offsets: &Offsets) -> Result<(), ClientError> {
+        let offsets = offsets.iter().map(|(place, offset)| (place.clone(), (*offset, Str::new())));
+        self.commit_with_metadata(group, &offsets.collect()).await
+    }
+
+    /// Works like [`Client::commit_for`], and stores a text beside each offset.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn commit_with_metadata(
+        &self,
+        group: &str,
+        offsets: &OffsetsWithMetadata,
+    ) -> Result<(), ClientError> {
         let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-        for ((topic, index), offset) in offsets {
+        for ((topic, index), (offset, metadata)) in offsets {
             if topics.last().is_none_or(|last| *last.name != **topic) {
                 let name = Str::from(topic.as_str());
                 topics.push(OffsetCommitRequestTopic { name, ..Default::default() });
@@ -330,7 +364,7 @@ impl<E: Env> Client<E> {
                 partition_index: *index,
                 committed_offset: *offset,
                 committed_leader_epoch: -1,
-                committed_metadata: Some(Str::new()),
+                committed_metadata: Some(metadata.clone()),
             });
         }
         let request = OffsetCommitRequest {

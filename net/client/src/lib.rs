@@ -12,6 +12,8 @@
 //! | Consume as part of a group | [`group::GroupConsumer`] |
 //! | Write records atomically | [`transaction::TransactionalProducer`] |
 //! | Share state through a compacted topic | [`table::Table`] |
+//! | Copy whole batches between clusters | [`batches`] |
+//! | Manage links to other clusters | [`link::Link`] |
 //! | Manage topics, groups and the cluster | the methods of [`Client`] |
 //!
 //! `net/client/examples` has programs for common use cases, including a service with graceful shutdown. The client
@@ -23,14 +25,17 @@ mod address;
 pub mod admin;
 pub mod assignor;
 pub mod backoff;
+pub mod batches;
 pub mod cluster_admin;
 pub mod connection;
 pub mod consumer;
 mod coordinator;
 pub mod group;
 pub mod group_admin;
+pub mod link;
 mod login;
 mod metadata;
+pub mod offsets;
 pub mod partitioner;
 pub mod producer;
 mod reach;

@@ -613,7 +613,7 @@ fn judged(why: ClientError) -> TransactionError {
 }
 
 /// Takes the identity of a producer whose transactions have that long; waits until what another has left open is aborted.
-async fn begin<E: Env>(
+pub(crate) async fn begin<E: Env>(
     client: &Client<E>,
     coordinator: &mut Coordinator<E>,
     id: &str,
@@ -641,7 +641,7 @@ pub(crate) async fn terminate<E: Env>(client: &Client<E>, id: &str) -> Result<()
 }
 
 /// Asks a coordinator until it answers with what another try does not mend.
-async fn retry<E: Env, Q, A>(
+pub(crate) async fn retry<E: Env, Q, A>(
     client: &Client<E>,
     coordinator: &mut Coordinator<E>,
     api: UpTo,

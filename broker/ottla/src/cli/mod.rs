@@ -13,7 +13,9 @@ mod elect;
 mod finalize;
 mod generate;
 mod group;
+mod link;
 mod log;
+mod mirror;
 mod offsets_file;
 mod owner;
 mod private_file;
@@ -100,6 +102,10 @@ enum Command {
     Schema(schema::SchemaArguments),
     /// Runs the schema registry alone, against any Kafka cluster.
     Registry(registry::standalone::RegistryArguments),
+    /// Makes this cluster follow topics of Ottla or Kafka, with the same offsets.
+    Link(link::LinkArguments),
+    /// Copies topics between any Kafka clusters, in place of MirrorMaker 2.
+    Mirror(mirror::MirrorArguments),
     /// Runs a local cluster, or inspects and manages any cluster.
     Cluster(cluster::ClusterArguments),
     /// Shows the metadata quorum's leader, voters and replication progress.
@@ -141,6 +147,7 @@ impl Command {
             Command::Consume(arguments) => Some(&mut arguments.connect),
             Command::Schema(arguments) => Some(&mut arguments.connect),
             Command::Registry(arguments) => Some(&mut arguments.connect),
+            Command::Link(arguments) => Some(&mut arguments.connect),
             Command::Cluster(arguments) => arguments.connect(),
             Command::Quorum(arguments) => Some(&mut arguments.connect),
             Command::Reassign(arguments) => Some(&mut arguments.connect),
@@ -151,6 +158,7 @@ impl Command {
             Command::Acl(arguments) => Some(&mut arguments.connect),
             Command::Quota(arguments) => Some(&mut arguments.connect),
             Command::Serve(_)
+            | Command::Mirror(_)
             | Command::Secure(_)
             | Command::Restore(_)
             | Command::Generate(_)
@@ -296,6 +304,10 @@ pub(crate) fn main() -> ExitCode {
         }
         Command::Registry(arguments) => {
             TokioEnv::run(1, async |env| registry::standalone::main(env, arguments, log_format).await)
+        }
+        Command::Link(arguments) => TokioEnv::run(1, async |env| link::main(env, arguments, output).await),
+        Command::Mirror(arguments) => {
+            TokioEnv::run(1, async |env| mirror::main(env, arguments, output, log_format).await)
         }
         Command::Profile(arguments) => profile::main(arguments, command_config, output),
         Command::Generate(arguments) => {

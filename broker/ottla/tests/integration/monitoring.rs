@@ -44,7 +44,32 @@ fn every_metric_of_the_dashboard_and_the_alerts_is_served() {
     );
     ottla(at, &["produce", "t"], "one\ntwo\n");
     ottla(at, &["consume", "t", "-n", "1", "-g", "a \"group\"\\"], "");
-    let (_, served) = get(operators, "localhost", "/metrics");
+    // The same goes for links and mirrors.
+    let (other_dir, file, of_mirror) =
+        (tempfile::tempdir().expect("a directory"), tempfile::NamedTempFile::new().expect("a file"), port());
+    let (_source, source_at) = broker(&other_dir, &[]);
+    ottla(source_at, &["produce", "linked"], "one\n");
+    ottla(
+        at,
+        &["link", "create", "old", "--source", &format!("127.0.0.1:{source_at}"), "--topics", "linked"],
+        "",
+    );
+    let flow = format!(
+        "clusters=A,B\nA.bootstrap.servers=127.0.0.1:{}\nB.bootstrap.servers=127.0.0.1:{source_at}\nA->B.enabled=true",
+        port()
+    );
+    std::fs::write(&file, flow).expect("the file is writable");
+    let mut mirror = std::process::Command::new(ottla_harness::program());
+    mirror.arg("mirror").arg(file.path()).args(["--http", &format!("127.0.0.1:{of_mirror}")]);
+    let _mirror = Node::of(
+        mirror
+            .stdout(std::process::Stdio::null())
+            .stderr(std::process::Stdio::null())
+            .spawn()
+            .expect("it starts"),
+    );
+    ottla_harness::wait_for("the mirror", || std::net::TcpStream::connect(("127.0.0.1", of_mirror)).ok());
+    let served = get(operators, "localhost", "/metrics").1 + &get(of_mirror, "localhost", "/metrics").1;
     let is_group =
         |line: &&str| line.starts_with(r#"ottla_group_lag_seconds{consumergroup="a \"group\"\\",topic="t""#);
     assert!(served.lines().any(|line| is_group(&line)), "{served}");

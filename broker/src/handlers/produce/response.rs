@@ -14,6 +14,9 @@ use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
 use super::{Part, Pending, ProduceContext, State, Topic};
 
+const READ_ONLY: &str =
+    "The topic follows a link, and is read-only until `ottla link promote`: write to its source instead.";
+
 /// The broker that leads a partition whose batch was refused here.
 #[derive(Clone, Copy)]
 struct OtherLeader {
@@ -129,7 +132,8 @@ impl<E: Env> Part<E> {
                 w.nullable_string(Some(record.fault.why()));
                 w.no_tags();
             }
-            w.nullable_string(batch_error.map(BatchError::to_string).as_deref());
+            let read_only = (code == ErrorCode::PolicyViolation).then_some(READ_ONLY);
+            w.nullable_string(batch_error.map(BatchError::to_string).as_deref().or(read_only));
         }
         match leader {
             None => w.no_tags(),

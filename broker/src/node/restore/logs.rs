@@ -31,7 +31,7 @@ use ottla_core::{
     },
     shard::LogRecord,
     transaction::{self, Transaction},
-    types::{Offset, PartitionId, PartitionIndex, ProducerId, TopicName, Uuid},
+    types::{LeaderEpoch, Offset, PartitionId, PartitionIndex, ProducerId, TopicName, Uuid},
 };
 
 use super::{Source, end_of, refused, step};
@@ -155,7 +155,9 @@ impl Logs {
                 self.notes.push(format!("{path}/{dir} is not used: the metadata has no such partition"));
                 continue;
             };
-            self.take(env, config, source, known, PartitionIndex(index), false).await?;
+            let index = PartitionIndex(index);
+            self.take(env, config, source, (known, index), image.links().writable_from(known, index), false)
+                .await?;
         }
         Ok(())
     }
@@ -166,13 +168,14 @@ impl Logs {
         env: &E,
         config: &BrokerConfig,
         source: &mut Source<E::Disk>,
-        topic: &TopicImage,
-        index: PartitionIndex,
+        (topic, index): (&TopicImage, PartitionIndex),
+        writable_from: LeaderEpoch,
         accepts_damage: bool,
     ) -> Result<(), StartError> {
         let (path, key) = (source.path.clone(), (topic.name.to_string(), index));
         let dir = directory(&key.0, index);
-        let opened = source.open_log(env, config, &key.0, index, &topic.configs, accepts_damage);
+        let opened =
+            source.open_log(env, config, &key.0, index, (&topic.configs, writable_from), accepts_damage);
         let (mut log, report) = match opened {
             Ok(opened) => opened,
             Err(why @ (OpenError::Damaged { .. } | OpenError::Beheaded { .. })) if !accepts_damage => {
@@ -242,7 +245,15 @@ impl Logs {
                     }
                 }
                 step("renaming a log", &path, source.disk.rename(&name, &dir))?;
-                self.take(env, config, source, topic, index, false).await?;
+                self.take(
+                    env,
+                    config,
+                    source,
+                    (topic, index),
+                    image.links().writable_from(topic, index),
+                    false,
+                )
+                .await?;
                 self.notes.push(format!("{path}/{dir} is used again: it was {name}"));
             }
         }
@@ -340,7 +351,14 @@ impl Logs {
                 continue;
             };
             let source = sources.iter_mut().find(|source| source.node.0 == node).expect("it has the copy");
-            let opened = source.open_log(env, config, name, PartitionIndex(index), &topic.configs, false);
+            let opened = source.open_log(
+                env,
+                config,
+                name,
+                PartitionIndex(index),
+                (&topic.configs, LeaderEpoch(0)),
+                false,
+            );
             let (mut log, _) = opened.map_err(|e| StartError::Refused(format!("{}: {e}", source.path)))?;
             let records =
                 missing(&log).map_err(|why| StartError::Refused(format!("{}: {why}", source.path)))?;
@@ -393,7 +411,15 @@ impl Logs {
             for source in
                 sources.iter_mut().filter(|source| found.iter().any(|(path, _)| *path == source.path))
             {
-                self.take(env, config, source, topic, index, true).await?;
+                self.take(
+                    env,
+                    config,
+                    source,
+                    (topic, index),
+                    image.links().writable_from(topic, index),
+                    true,
+                )
+                .await?;
             }
             let end = self.copies.get(&PartitionId { topic: id, index }).and_then(|ends| ends.values().max());
             let end = end.map_or(Offset(0), |end| end.offset);

@@ -365,7 +365,7 @@ impl<D: Disk> Source<D> {
         config: &BrokerConfig,
         topic: &str,
         index: PartitionIndex,
-        settings: &BTreeMap<String, String>,
+        (settings, writable_from): (&BTreeMap<String, String>, LeaderEpoch),
         accepts_damage: bool,
     ) -> Result<(Log<D>, Report), OpenError> {
         let key = (topic.to_owned(), index);
@@ -374,7 +374,7 @@ impl<D: Disk> Source<D> {
         let known = Known { recovery_point, log_start, clean: false, cache_in_doubt: false };
         let (dir, config) = (directory(topic, index), config.log_config(settings));
         if !accepts_damage {
-            return Log::open_copy(self.disk.clone(), &dir, config, known, env.wall());
+            return Log::recover(self.disk.clone(), &dir, config, known, true, writable_from, env.wall());
         }
         // No record counts as durable, and the log begins where there is a segment.
         let listed = self.disk.list(&dir);
@@ -383,7 +383,7 @@ impl<D: Disk> Source<D> {
         let bases = names.iter().filter_map(|name| name.strip_suffix(".log")?.parse().ok());
         let log_start = log_start.max(bases.min().map_or(Offset(0), Offset));
         let known = Known { recovery_point: Offset(0), log_start, ..known };
-        Log::open(self.disk.clone(), &dir, config, known, env.wall())
+        Log::recover(self.disk.clone(), &dir, config, known, false, writable_from, env.wall())
     }
 
     /// Makes a log durable with its indexes, and notes where it begins and ends; returns its end.
@@ -464,7 +464,14 @@ fn read_metadata<E: Env>(
         Metadata { end: LogEnd::default(), image: Image::default(), last: Timestamp(0) },
         |(newest, _)| Metadata { end: newest.id, image: newest.image, last: newest.last },
     );
-    let log = source.open_log(env, config, METADATA_TOPIC, PartitionIndex(0), &BTreeMap::new(), false);
+    let log = source.open_log(
+        env,
+        config,
+        METADATA_TOPIC,
+        PartitionIndex(0),
+        (&BTreeMap::new(), LeaderEpoch(0)),
+        false,
+    );
     let (log, _) = log.map_err(|e| e.to_string())?;
     source.metadata_end = ids.last().map_or(Offset(0), |id| id.offset).max(log.log_end());
     if metadata.end.offset < log.log_start() {

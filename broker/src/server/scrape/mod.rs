@@ -6,6 +6,7 @@
 
 mod family;
 mod groups;
+mod links;
 mod security;
 
 use std::time::Duration;
@@ -65,6 +66,7 @@ impl<E: Env> Broker<E> {
         }
         self.tell_cluster(&mut text);
         self.tell_groups(&mut text).await;
+        links::write(self, &mut text).await;
         let text = Bytes::from(text);
         *last = Some(Scraped { text: text.clone(), at: self.env.now(), ..now });
         text

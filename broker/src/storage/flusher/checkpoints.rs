@@ -225,7 +225,7 @@ impl<E: Env> Flusher<E> {
         Ok(())
     }
 
-    async fn write_high_watermarks(&self) -> io::Result<()> {
+    pub(super) async fn write_high_watermarks(&self) -> io::Result<()> {
         self.write_checkpoint(checkpoint::HIGH_WATERMARK_FILE, Partition::durable_high_watermark).await
     }
 

@@ -187,6 +187,9 @@ impl<E: Env> Flusher<E> {
         reset: bool,
         must_write: bool,
     ) -> Result<(), ErrorCode> {
+        if partition.uncommit_linked(to) {
+            partition.may_truncate_committed(self.write_high_watermarks().await)?;
+        }
         if must_write {
             partition.may_truncate(self.write_checkpoints().await)?;
         }

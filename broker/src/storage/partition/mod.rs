@@ -11,6 +11,7 @@
 mod arrivals;
 mod checkpoints;
 mod compaction;
+pub(crate) mod linked;
 mod metadata_errors;
 mod mutants;
 pub(crate) mod replication;
@@ -270,7 +271,7 @@ impl<E: Env> Partition<E> {
         for incoming in batches.iter_mut() {
             let batch = std::mem::take(&mut incoming.batch);
             let size = batch.len() as u64;
-            let may_append = inner.may_append(incoming.acks_all).and(room);
+            let may_append = inner.check_writable().and(inner.may_append(incoming.acks_all)).and(room);
             incoming.result = may_append.and_then(|()| inner.stage(batch, epoch, now, incoming.guard));
             // Reject the remaining batches too. A smaller one might fit where this one needed a new segment,
             // and would overtake it.

@@ -204,6 +204,7 @@ impl<E: Env> Partition<E> {
             Role::Follower(image.leader)
         };
         inner.is_changing = false;
+        self.abort_copied(&mut inner);
         inner.waiters.notify_all();
         inner.advance();
         self.written(&inner);

@@ -19,10 +19,11 @@ impl<E: Env> Partition<E> {
     /// value. The caller must make it durable.
     ///
     /// # Errors
-    /// The log is offline, another broker leads, or `to` is below -1 or past the high watermark.
+    /// The log is offline, another broker leads, the topic follows a link, or `to` is below -1 or past the high watermark.
     pub(crate) fn delete_records(&self, to: i64) -> Result<Offset, ErrorCode> {
         let mut inner = self.lock();
         let positions = inner.leader_positions()?;
+        inner.check_writable()?;
         let to = if to == -1 { positions.high_watermark } else { Offset(to) };
         if to < Offset(0) || positions.high_watermark < to {
             return Err(ErrorCode::OffsetOutOfRange);
@@ -77,7 +78,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    fn remove(&self, log: &mut Log<E::Disk>, removal: Option<Removal>) {
+    pub(super) fn remove(&self, log: &mut Log<E::Disk>, removal: Option<Removal>) {
         if let Some(removal) = removal {
             tracing::info!(target: "ottla::retention", "{}-{}: {removal}", self.topic, self.index);
             log.advance_start(removal.to);

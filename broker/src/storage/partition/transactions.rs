@@ -138,9 +138,13 @@ impl<E: Env> Partition<E> {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         inner.may_append(true)?;
+        if !inner.is_linked() {
+            inner.check_writable()?;
+        }
         let log = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?;
         // A marker that is refused must not end the verification of a later transaction.
-        let is_new = log.producers().check_marker(producer, epoch, marker, version)?;
+        // A linked partition has only the source's batches, although a producer may have added it to a transaction.
+        let is_new = !inner.is_linked() && log.producers().check_marker(producer, epoch, marker, version)?;
         inner.verified.end(ending);
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
         let log_start = log.log_start();
@@ -159,7 +163,9 @@ impl<E: Env> Partition<E> {
     /// The log is offline.
     pub(crate) fn producers(&self) -> Result<Vec<ActiveProducer>, ErrorCode> {
         let inner = self.lock();
-        Ok(inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?.producers().active().collect())
+        let active = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?.producers().active();
+        // Those of a linked partition are the source's, and would look like hanging transactions here.
+        Ok(active.filter(|_| !inner.is_linked()).collect())
     }
 }
 

@@ -36,6 +36,8 @@ impl Delta {
                 Record::TopicConfig(c) => drop(delta.touched.insert(uuid(&c.topic_id), None)),
                 // A registration begins new leader epochs; a topic takes what it does not say itself from the broker.
                 Record::Config(config) if ottla_core::controller::access::is_about_access(config) => {}
+                // A topic that begins or ceases to follow a link also gets new leader epochs.
+                Record::Config(config) if ottla_core::controller::links::is_about_links(config) => {}
                 Record::RegisterBroker(_) | Record::Defaults(_) | Record::Config(_) => delta.touch_all(image),
                 _ => {}
             }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use ottla_core::{
-    controller::{Image, TopicImage},
+    controller::{Image, PartitionImage, TopicImage},
     env::{Disk, Env, disk::Trouble},
     errors::ErrorCode,
     limits::INTERNAL_SEGMENT_MAX_BYTES,
@@ -20,7 +20,7 @@ use ottla_core::{
     log::{Log, recovery::Known},
     planted,
     replica::Proposal,
-    types::{INTERNAL_TOPICS, NodeId, Offset, PartitionId, PartitionIndex, Uuid, is_internal},
+    types::{INTERNAL_TOPICS, LeaderEpoch, NodeId, Offset, PartitionId, PartitionIndex, Uuid, is_internal},
 };
 
 pub(crate) use self::{
@@ -298,8 +298,44 @@ impl<E: Env> ReplicaManager<E> {
                 let _ = self.flusher.truncate(&here, epoch, high_watermark, false).await;
             }
         );
+        here.set_writable_from(image.links().writable_from(topic, index));
+        let resync = image.links().topic(topic.name.as_str(), topic.id).and_then(|entry| entry.resync(index));
+        if let Some(resync) =
+            resync.filter(|resync| partition.leader == Some(self.node) && here.awaits_truncation(*resync))
+            && !self.truncate_for_link(&here, partition, resync.offset).await
+        {
+            return Some(here);
+        }
         here.take_role(self.node, partition, image.min_in_sync(topic, settled), unanswered).await;
         Some(here)
+    }
+
+    /// Truncates a linked partition before this broker leads it, as an operator has decided. Only a follower truncates, so the
+    /// partition spends the epoch before `image` as one. Returns whether that has succeeded.
+    async fn truncate_for_link(&self, here: &Arc<Partition<E>>, image: &PartitionImage, to: Offset) -> bool {
+        let epoch = here.epoch().max(LeaderEpoch(image.leader_epoch.0 - 1));
+        here.take_role(
+            self.node,
+            &PartitionImage { leader: None, leader_epoch: epoch, ..image.clone() },
+            1,
+            None,
+        )
+        .await;
+        tracing::warn!(
+            "truncating {}-{} to offset {to}, from where its link copies again",
+            here.topic,
+            here.index
+        );
+        let truncated = self.flusher.truncate(here, epoch, to, false).await;
+        truncated
+            .inspect_err(|code| {
+                tracing::error!(
+                    "{}-{} cannot be truncated ({code}): restart this broker",
+                    here.topic,
+                    here.index
+                )
+            })
+            .is_ok()
     }
 
     /// Begins a damaged copy from scratch, with nothing in it; returns what is there from now on. The caller lets one change in at

@@ -287,9 +287,11 @@ impl<E: Env> ReplicaManager<E> {
                 // The directory may well be this partition's.
                 Err(e) => return Err(failed(format!("{dir}/{PARTITION_FILE} cannot be read: {e}"), &e)),
             }
-            let open = if may_lack_end { Log::open_copy } else { Log::open };
-            let config = self.log_config(topic);
-            let opened = open(self.disk.clone(), &dir, config, known, self.env.wall());
+            let (config, writable_from) =
+                (self.log_config(topic), self.image().links().writable_from(topic, index));
+            let is_copy = may_lack_end && !known.clean;
+            let opened =
+                Log::recover(self.disk.clone(), &dir, config, known, is_copy, writable_from, self.env.wall());
             let opened = opened.and_then(|(mut log, report)| {
                 if self.is_copy && !may_lack_end {
                     log.rebuild_epochs()?;

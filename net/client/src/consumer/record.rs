@@ -87,19 +87,19 @@ pub enum Position {
 }
 
 /// The aborted transactions of an answer: those to come, and the producers whose records do not count now.
-pub(super) struct Aborted {
+pub(crate) struct Aborted {
     to_come: Vec<AbortedTransaction>,
     open: BTreeSet<i64>,
 }
 
 impl Aborted {
-    pub(super) fn new(mut to_come: Vec<AbortedTransaction>) -> Aborted {
+    pub(crate) fn new(mut to_come: Vec<AbortedTransaction>) -> Aborted {
         to_come.sort_unstable_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
         Aborted { to_come, open: BTreeSet::new() }
     }
 
     /// Whether the records of the next batch belong to an aborted transaction.
-    pub(super) fn has(&mut self, batch: &BatchView<'_>) -> bool {
+    pub(crate) fn has(&mut self, batch: &BatchView<'_>) -> bool {
         while let Some(begun) = self.to_come.pop_if(|next| next.first_offset <= batch.last_offset().0) {
             self.open.insert(begun.producer_id);
         }

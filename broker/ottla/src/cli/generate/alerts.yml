@@ -95,3 +95,46 @@ groups:
         annotations:
           summary: "group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
           description: "`ottla group describe` shows its members and their lag. `ottla group delete` removes an unused group."
+      - alert: OttlaLinkStopped
+        expr: sum by (link, topic) (ottla_link_partitions_stopped{job="ottla"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "link {{ $labels.link }} has stopped for {{ $value }} partitions of {{ $labels.topic }}"
+          description: "The source has lost, deleted or replaced records. `ottla link status` names the offsets and your choices."
+      - alert: OttlaLinkStalled
+        expr: sum by (link) (ottla_link_partitions_stalled{job="ottla"}) > 0 or max by (link) (ottla_link_problems{job="ottla"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "link {{ $labels.link }} cannot copy everything"
+          description: "`ottla link status` names the cause."
+      - alert: OttlaLinkIsBehind
+        expr: max by (link, topic) (ottla_link_lag_seconds{job="ottla"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "link {{ $labels.link }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: "Check the network to the source, its quotas, and the disks of this cluster."
+      # Mirrors are scraped as the job `ottla-mirror`.
+      - alert: OttlaMirrorDown
+        expr: up{job="ottla-mirror"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the mirror at {{ $labels.instance }} is not responding"
+          description: "Restart it. Other instances take over its work meanwhile."
+      - alert: OttlaMirrorStalled
+        expr: max by (source, target) (ottla_mirror_problems) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the mirror from {{ $labels.source }} to {{ $labels.target }} cannot copy everything"
+          description: "`ottla mirror FILE --status` names the cause."
+      - alert: OttlaMirrorIsBehind
+        expr: max by (source, target) (ottla_mirror_lag_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the mirror from {{ $labels.source }} to {{ $labels.target }} is {{ $value | humanizeDuration }} behind"
+          description: "Check the network and the quotas of both clusters, or start another instance."

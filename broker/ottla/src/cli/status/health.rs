@@ -21,8 +21,8 @@ use ottla_net::{
 };
 use serde_json::json;
 
-use super::Status;
-use crate::cli::{Connect, Failure, Output, client_at, counted};
+use super::{Status, copies};
+use crate::cli::{Connect, Failure, Output, client_at, counted, printable};
 
 #[derive(Args)]
 pub(in crate::cli) struct HealthArguments {
@@ -47,12 +47,20 @@ pub(in crate::cli) async fn main(
     }
     check_groups(&client, &status).await?;
     check_transactions(&client, &status).await?;
+    let copies = copies::check(&client).await?;
     let (brokers, partitions) = (status.brokers.len(), status.partitions);
     let well = format!("all is well: {}, {}", counted(brokers, "broker"), counted(partitions, "partition"));
     match output {
-        Output::Text => writeln!(stdout(), "{well}")?,
+        Output::Text => [well]
+            .into_iter()
+            .chain(copies.iter().map(|copy| printable(&copy.line())))
+            .try_for_each(|line| writeln!(stdout(), "{line}"))?,
         Output::Json => {
-            writeln!(stdout(), "{}", json!({ "well": true, "brokers": brokers, "partitions": partitions }))?
+            let mut all = json!({ "well": true, "brokers": brokers, "partitions": partitions });
+            if !copies.is_empty() {
+                all["copies"] = copies.iter().map(copies::Copying::json).collect();
+            }
+            writeln!(stdout(), "{all}")?
         }
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! `ottla cluster status`: how a cluster stands, and its problems.
 
+mod copies;
 pub(super) mod health;
 
 use std::{

@@ -191,7 +191,16 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             if !yes {
                 confirm_internal(&name, "delete records from it", &format!("{name} was not trimmed"))?;
             }
-            client.delete_records(&name, partition, before).await.map_err(|e| match e {
+            let deleted = client.delete_records(&name, partition, before).await;
+            let is_in = |link: &ottla_client::link::LinkStatus| {
+                link.partitions.contains_key(&(name.as_str().into(), partition))
+            };
+            let is_linked =
+                deleted.is_err() && client.links().await.is_ok_and(|links| links.iter().any(is_in));
+            deleted.map_err(|e| match e {
+                ClientError::Broker(ErrorCode::PolicyViolation, _) if is_linked => {
+                    format!("{name} follows a link: trim it at its source")
+                }
                 ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
                     format!("there is no partition {name}-{partition}: see `ottla topic list`")
                 }

@@ -4,6 +4,7 @@ mod authentication;
 mod authorization;
 mod configuration;
 mod http;
+mod links;
 mod migration;
 mod node;
 mod quotas;

@@ -1,0 +1,199 @@
+//! What the tasks of one flow share in an instance.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
+
+use ottla_base::{env::Env, types::Mono};
+use ottla_client::{
+    Client, ClientError, ErrorCode, Str,
+    batches::Place,
+    producer::{Producer, ProducerConfig, ProducerRecord},
+};
+use parking_lot::Mutex;
+
+use crate::{
+    config::{Cluster, Config, FlowConfig},
+    formats::{OffsetSync, Pair},
+    translation::Syncs,
+};
+
+/// The number of lanes decides which transactional id a partition has, so it can never change.
+pub(crate) const LANES: i32 = 8;
+/// A failure that a retry may end is reported once it has lasted this long. Changes of leaders take less.
+pub(crate) const GRACE: Duration = Duration::from_secs(5);
+/// The most problems that one task reports.
+pub(crate) const PROBLEMS_MAX: usize = 10;
+
+/// A topic of the source whose copy exists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Topic {
+    pub(crate) target: Str,
+    pub(crate) partitions: i32,
+    /// The copy's `max.message.bytes`.
+    pub(crate) batch_max_bytes: usize,
+}
+
+/// The topics by their names in the source, once they have been listed.
+pub(crate) type Catalog = Mutex<Option<Arc<BTreeMap<Str, Topic>>>>;
+
+/// Since when a task has had problems, and each with whether it has been logged.
+type TaskProblems = (Mono, Vec<(String, bool)>);
+
+/// What a lane last knew of its partitions.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Progress {
+    pub(crate) at: Mono,
+    pub(crate) partitions: usize,
+    pub(crate) lag_records: i64,
+    pub(crate) lag: Duration,
+    pub(crate) problems: Vec<String>,
+}
+
+pub(crate) struct Flow<E: Env> {
+    pub(crate) all: Arc<Config>,
+    pub(crate) index: usize,
+    pub(crate) source: Client<E>,
+    pub(crate) target: Client<E>,
+    /// The catalogs of all flows, by their indexes.
+    pub(crate) catalogs: Arc<[Catalog]>,
+    /// This instance owns lane 0.
+    pub(crate) leads: AtomicBool,
+    /// The lanes that this instance owns.
+    pub(crate) lanes: Mutex<BTreeMap<i32, Progress>>,
+    /// The records and bytes that this instance has committed.
+    pub(crate) copied: Mutex<(u64, u64)>,
+    pub(crate) syncs: Mutex<BTreeMap<Place, Syncs>>,
+    problems: Mutex<BTreeMap<&'static str, TaskProblems>>,
+}
+
+pub(crate) fn client_of<E: Env>(env: &E, cluster: &Cluster) -> Client<E> {
+    Client::secured(env.clone(), cluster.client.clone(), cluster.security.clone())
+}
+
+impl<E: Env> Flow<E> {
+    pub(crate) fn new(env: &E, all: Arc<Config>, index: usize, catalogs: Arc<[Catalog]>) -> Flow<E> {
+        let (source, target) =
+            (client_of(env, &all.flows[index].source), client_of(env, &all.flows[index].target));
+        let (leads, lanes, copied, syncs, problems) = Default::default();
+        Flow { all, index, source, target, catalogs, leads, lanes, copied, syncs, problems }
+    }
+
+    pub(crate) fn config(&self) -> &FlowConfig {
+        &self.all.flows[self.index]
+    }
+
+    pub(crate) fn env(&self) -> &E {
+        self.target.env()
+    }
+
+    pub(crate) fn topics(&self) -> Option<Arc<BTreeMap<Str, Topic>>> {
+        self.catalogs[self.index].lock().clone()
+    }
+
+    /// The other flows that write, or may turn out to write, into the same copy as this topic of the source.
+    pub(crate) fn others_into(&self, topic: &str) -> impl Iterator<Item = usize> {
+        let copy = self.config().copy_of(topic);
+        (0..self.all.flows.len()).filter(move |at| {
+            let other = &self.all.flows[*at];
+            let is_beside = *at != self.index && other.target.alias == self.config().target.alias;
+            is_beside
+                && other.copy_of(topic) == copy
+                && self.catalogs[*at].lock().as_ref().is_none_or(|topics| topics.contains_key(topic))
+        })
+    }
+
+    pub(crate) fn queue_sync(&self, place: &Place, sync: OffsetSync) {
+        if self.config().emits_syncs {
+            self.syncs.lock().entry(place.clone()).or_default().add(sync);
+        }
+    }
+
+    /// Replaces the problems of a task, and logs those that are new and last.
+    pub(crate) fn report(&self, task: &'static str, problems: impl IntoIterator<Item = String>) {
+        let (mut all, now) = (self.problems.lock(), self.env().now());
+        let (since, known) = all.remove(task).unwrap_or((now, Vec::new()));
+        let problems: Vec<String> = problems.into_iter().take(PROBLEMS_MAX).collect();
+        let is_lasting = GRACE <= now.since(since);
+        let is_logged =
+            |why: &String| known.iter().any(|(earlier, was_logged)| earlier == why && *was_logged);
+        for why in problems.iter().filter(|why| is_lasting && !is_logged(why)) {
+            tracing::warn!("{}: {why}", self.config().name());
+        }
+        if !problems.is_empty() {
+            all.insert(task, (since, problems.into_iter().map(|why| (why, is_lasting)).collect()));
+        }
+    }
+
+    /// The lasting problems of the tasks other than lanes.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        let now = self.env().now();
+        self.problems
+            .lock()
+            .values()
+            .filter(|(since, _)| GRACE <= now.since(*since))
+            .flat_map(|(_, all)| all.iter().map(|(why, _)| why.clone()))
+            .collect()
+    }
+
+    pub(crate) fn at_source(&self, error: &ClientError) -> String {
+        explain(&self.config().source, error)
+    }
+
+    pub(crate) fn at_target(&self, error: &ClientError) -> String {
+        explain(&self.config().target, error)
+    }
+}
+
+/// Puts an error of a cluster into words, with its remedy.
+pub(crate) fn explain(cluster: &Cluster, error: &ClientError) -> String {
+    let alias = &cluster.alias;
+    match error {
+        ClientError::Connect(_) | ClientError::Disconnected | ClientError::Timeout => {
+            format!(
+                "cluster {alias} is unreachable ({error}): check that it runs, and {alias}.bootstrap.servers"
+            )
+        }
+        ClientError::Broker(ErrorCode::SaslAuthenticationFailed | ErrorCode::UnsupportedSaslMechanism, _) => {
+            format!(
+                "cluster {alias} refuses the login ({error}): correct {alias}.sasl.jaas.config and {alias}.sasl.mechanism"
+            )
+        }
+        other => format!("cluster {alias}: {other}"),
+    }
+}
+
+/// A producer for internal topics. It gives up soon, because newer records replace those that fail.
+pub(crate) fn producer<E: Env>(client: &Client<E>) -> Producer<E> {
+    let config = ProducerConfig {
+        delivery_timeout: Duration::from_secs(10),
+        buffer_bytes: 4 << 20,
+        ..Default::default()
+    };
+    Producer::create(client.clone(), config).expect("the configuration is valid")
+}
+
+/// Writes records to partitions of a topic, and waits for all of them.
+pub(crate) async fn deliver<E: Env>(
+    producer: &Producer<E>,
+    topic: &str,
+    records: Vec<(i32, Pair)>,
+) -> Result<(), ClientError> {
+    let mut receipts = Vec::new();
+    for (partition, (key, value)) in records {
+        receipts.push(
+            producer
+                .post(ProducerRecord {
+                    partition: Some(partition),
+                    ..ProducerRecord::new(topic, value).with_key(key)
+                })
+                .await,
+        );
+    }
+    for receipt in receipts {
+        receipt.await?;
+    }
+    Ok(())
+}

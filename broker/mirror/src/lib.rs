@@ -1,0 +1,31 @@
+//! Copies topics, their configuration and ACLs, and group offsets between Kafka clusters. It reads the file of MirrorMaker 2
+//! and writes its internal topics, so either can take over from the other.
+//!
+//! A *flow* is one direction between two clusters. Its partitions are divided among a fixed number of *lanes*, each with a
+//! transactional id of its own, and the running instances share the lanes through a consumer group on the target. A lane commits
+//! records and its positions in one transaction. The owner of lane 0 also does what is needed only once: checkpoints,
+//! heartbeats, configuration and ACLs.
+//!
+//! The mirror is a client of both clusters, and generic over the environment, so it also runs in the simulator.
+
+#![forbid(unsafe_code)]
+
+mod checkpoints;
+mod config;
+mod flow;
+mod formats;
+mod heartbeats;
+mod http;
+mod internal_topics;
+mod lane;
+mod membership;
+mod mirror;
+mod report;
+mod settings_sync;
+mod topic_reader;
+mod topics;
+mod translation;
+
+pub use config::{Config, FlowConfig};
+pub use mirror::Mirror;
+pub use report::{FlowStatus, flows_into};

@@ -1,0 +1,182 @@
+//! The status of a flow. The owner of each lane writes it to the target, where anyone can read it, also once the mirror is gone.
+
+use std::time::Duration;
+
+use ottla_base::{env::Env, types::Timestamp};
+use ottla_client::{Client, ClientError, ErrorCode};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    flow::{Flow, LANES, deliver, producer},
+    formats::Pair,
+    topic_reader::TopicReader,
+};
+
+const TOPIC_PREFIX: &str = "mm2-ottla-status.";
+const TOPIC_SUFFIX: &str = ".internal";
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A status is written at least this often, and at once if its problems change.
+const WRITE_EVERY: Duration = Duration::from_secs(5);
+/// A status that is older than this counts as stalled.
+const FRESH_FOR: Duration = Duration::from_secs(15);
+
+/// The state of a flow, or of some of its lanes.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FlowStatus {
+    /// The flow's name, as in `A->B`.
+    pub flow: String,
+    /// When the status was taken, in milliseconds since 1970.
+    pub at_ms: i64,
+    /// How many partitions are copied.
+    pub partitions: usize,
+    /// How many records the source has that were not copied yet.
+    pub lag_records: i64,
+    /// The time since the slowest partition last had all records of the source.
+    pub lag_seconds: f64,
+    /// What is wrong, each with its remedy. The flow is healthy if there is nothing.
+    pub problems: Vec<String>,
+}
+
+impl FlowStatus {
+    fn add(&mut self, part: FlowStatus) {
+        self.partitions += part.partitions;
+        self.lag_records = self.lag_records.saturating_add(part.lag_records);
+        self.lag_seconds = self.lag_seconds.max(part.lag_seconds);
+        // When a cluster fails, every lane and task says so.
+        fn cause(problem: &str) -> &str {
+            problem.find("cluster ").map_or(problem, |at| &problem[at..])
+        }
+        for problem in part.problems {
+            if self.problems.iter().all(|known| cause(known) != cause(&problem)) {
+                self.problems.push(problem);
+            }
+        }
+    }
+}
+
+/// The topic has a partition for each lane, so that a consumer group can assign the lanes.
+pub(crate) fn topic(source: &str) -> String {
+    format!("{TOPIC_PREFIX}{source}{TOPIC_SUFFIX}")
+}
+
+/// The status of the lanes that this instance owns, or of one of them.
+pub(crate) fn own_status<E: Env>(flow: &Flow<E>, only: Option<i32>) -> FlowStatus {
+    let (now, lanes) = (flow.env().now(), flow.lanes.lock().clone());
+    let mut status =
+        FlowStatus { flow: flow.config().name(), at_ms: flow.env().wall().0, ..Default::default() };
+    status.add(FlowStatus { problems: flow.problems(), ..Default::default() });
+    for (_, lane) in lanes.into_iter().filter(|(index, _)| only.is_none_or(|only| only == *index)) {
+        let (silence, mut problems) = (now.since(lane.at), lane.problems);
+        let is_stalled = FRESH_FOR < silence;
+        if is_stalled && problems.is_empty() {
+            problems.push(format!(
+                "cluster {} does not complete requests: check its brokers",
+                flow.config().target.alias
+            ));
+        }
+        let lag_seconds = (if is_stalled { lane.lag + silence } else { lane.lag }).as_secs_f64();
+        status.add(FlowStatus {
+            partitions: lane.partitions,
+            lag_records: lane.lag_records,
+            lag_seconds,
+            problems,
+            ..Default::default()
+        });
+    }
+    status
+}
+
+fn record((lane, status): &(i32, FlowStatus)) -> (i32, Pair) {
+    (*lane, ("status".into(), serde_json::json!(status).to_string().into()))
+}
+
+/// Reports that this instance no longer runs these lanes. Their next owner replaces that.
+pub(crate) async fn write_stopped<E: Env>(flow: &Flow<E>, lanes: &[i32]) -> Result<(), ClientError> {
+    let topic = topic(&flow.config().source.alias);
+    let status = FlowStatus {
+        problems: vec![format!("it was stopped: {}", remedy(&topic))],
+        ..own_status(flow, None)
+    };
+    deliver(
+        &producer(&flow.target),
+        &topic,
+        lanes.iter().map(|lane| record(&(*lane, status.clone()))).collect(),
+    )
+    .await
+}
+
+fn remedy(topic: &str) -> String {
+    format!("start `ottla mirror`, or if the flow has ended, delete the topic {topic}")
+}
+
+/// Writes the status of this instance's lanes.
+pub(crate) async fn run<E: Env>(flow: &Flow<E>) {
+    let (env, producer, topic) = (flow.env(), producer(&flow.target), topic(&flow.config().source.alias));
+    let (mut written, mut due_at) = (Vec::new(), env.now());
+    loop {
+        env.sleep(LOOK_EVERY).await;
+        let lanes: Vec<i32> = flow.lanes.lock().keys().copied().collect();
+        let statuses: Vec<_> = lanes.into_iter().map(|lane| (lane, own_status(flow, Some(lane)))).collect();
+        let gist: Vec<_> = statuses
+            .iter()
+            .map(|(lane, status)| {
+                (*lane, status.partitions, status.lag_records == 0, status.problems.clone())
+            })
+            .collect();
+        if gist == written && env.now() < due_at {
+            continue;
+        }
+        let delivered = deliver(&producer, &topic, statuses.iter().map(record).collect()).await;
+        flow.report(
+            "status",
+            delivered.err().map(|e| format!("the status is not written: {}", flow.at_target(&e))),
+        );
+        (written, due_at) = (gist, env.now() + WRITE_EVERY);
+    }
+}
+
+/// Reads the status of each flow that has ever written into a cluster. One whose mirror no longer reports has a problem.
+///
+/// # Errors
+/// The cluster is unavailable.
+pub async fn flows_into<E: Env>(target: &Client<E>) -> Result<Vec<FlowStatus>, ClientError> {
+    let mut flows = Vec::new();
+    for name in target.describe_topics(None).await?.topics.into_iter().filter_map(|topic| topic.name) {
+        if let Some(source) = name.strip_prefix(TOPIC_PREFIX).and_then(|rest| rest.strip_suffix(TOPIC_SUFFIX))
+        {
+            match read(target, source).await {
+                // Like a topic that the caller may not see.
+                Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => {}
+                status => flows.push(status?),
+            }
+        }
+    }
+    Ok(flows)
+}
+
+pub(crate) async fn read<E: Env>(target: &Client<E>, source: &str) -> Result<FlowStatus, ClientError> {
+    let name = topic(source);
+    let (mut reader, mut lanes) = (TopicReader::new(target, &name), Vec::<FlowStatus>::new());
+    let ends = reader.ends().await?;
+    reader.next = ends.iter().map(|(place, end)| (place.clone(), 0.max(end - 1))).collect();
+    reader
+        .read_to(ends, |_, value| lanes.extend(value.and_then(|value| serde_json::from_slice(value).ok())))
+        .await?;
+    let now_ms = target.env().wall().0;
+    let oldest_ms = lanes.iter().map(|lane| lane.at_ms).min().filter(|_| LANES as usize <= lanes.len());
+    let flow = lanes.first().map_or_else(|| format!("{source}->"), |lane| lane.flow.clone());
+    let mut status = FlowStatus { flow, at_ms: oldest_ms.unwrap_or(now_ms), ..Default::default() };
+    let silence_ms = now_ms.saturating_sub(status.at_ms);
+    let remedy = remedy(&name);
+    match oldest_ms {
+        None => status.problems.push(format!("it has not reported yet: {remedy}")),
+        Some(at_ms) if (FRESH_FOR.as_millis() as i64) < silence_ms => {
+            status.problems.push(format!("it has not reported since {}: {remedy}", Timestamp(at_ms)));
+            status.lag_seconds = silence_ms as f64 / 1e3;
+        }
+        Some(_) => {}
+    }
+    lanes.into_iter().for_each(|lane| status.add(lane));
+    Ok(status)
+}

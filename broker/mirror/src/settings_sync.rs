@@ -1,0 +1,162 @@
+//! Copies the configuration and the ACLs of topics.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
+    time::Duration,
+};
+
+use ottla_base::env::Env;
+use ottla_client::{
+    ClientError, ErrorCode,
+    acl::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType},
+    messages::generated::describe_configs::response::DescribeConfigsResourceResult as Setting,
+};
+
+use crate::{config::FlowConfig, flow::Flow};
+
+/// The most topics whose configuration one request asks for.
+pub(crate) const CONFIGS_AT_ONCE: usize = 200;
+/// The source of a setting that a topic has itself.
+const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+
+/// Runs `task` now and then while this instance leads, and reports its problems. After a failure it runs again sooner.
+pub(crate) async fn while_leading<E: Env, F: Future<Output = Vec<String>>>(
+    flow: &Flow<E>,
+    name: &'static str,
+    period: Option<Duration>,
+    mut task: impl FnMut() -> F,
+) {
+    const WAIT: Duration = Duration::from_secs(1);
+    let Some(period) = period else { return };
+    loop {
+        let is_due = flow.leads.load(Ordering::Relaxed) && flow.topics().is_some();
+        let problems = if is_due { task().await } else { Vec::new() };
+        let pause = if !is_due {
+            WAIT
+        } else if problems.is_empty() {
+            period
+        } else {
+            period.min(3 * WAIT)
+        };
+        flow.report(name, problems);
+        flow.env().sleep(pause).await;
+    }
+}
+
+fn settings(flow: &FlowConfig, all: &[Setting], with_defaults: bool) -> BTreeMap<String, String> {
+    let is_copied = |setting: &&Setting| {
+        (with_defaults || setting.config_source == DYNAMIC_TOPIC_CONFIG)
+            && !setting.read_only
+            && !flow.excluded_configs.matches(&setting.name)
+    };
+    all.iter()
+        .filter(is_copied)
+        .filter_map(|setting| Some((setting.name.to_string(), setting.value.as_ref()?.to_string())))
+        .collect()
+}
+
+/// The settings that the copy of a topic gets.
+pub(crate) fn copied_configs(flow: &FlowConfig, source: &[Setting]) -> BTreeMap<String, String> {
+    settings(flow, source, flow.copies_defaults)
+}
+
+pub(crate) async fn copy_configs<E: Env>(flow: &Flow<E>) -> Vec<String> {
+    let (topics, mut problems) = (flow.topics().unwrap_or_default(), Vec::new());
+    // Of several flows into one topic, only the first configures it.
+    let own: Vec<_> =
+        topics.iter().filter(|(name, _)| flow.others_into(name).all(|other| flow.index < other)).collect();
+    for chunk in own.chunks(CONFIGS_AT_ONCE) {
+        let (names, copies): (Vec<&str>, Vec<&str>) =
+            chunk.iter().map(|(name, topic)| (&***name, &*topic.target)).unzip();
+        let (sources, targets) =
+            match (flow.source.configs_of_topics(&names).await, flow.target.configs_of_topics(&copies).await)
+            {
+                (Ok(sources), Ok(targets)) => (sources, targets),
+                (Err(e), _) => return vec![flow.at_source(&e)],
+                (_, Err(e)) => return vec![flow.at_target(&e)],
+            };
+        for (copy, (source, target)) in copies.into_iter().zip(sources.into_iter().zip(targets)) {
+            let copied = match (source, target) {
+                (Ok(source), Ok(target)) => {
+                    copy_config(flow, copy, &source, &target).await.map_err(|e| flow.at_target(&e))
+                }
+                (Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)), _) => Ok(()),
+                (Err(e), _) => Err(flow.at_source(&e)),
+                (_, Err(e)) => Err(flow.at_target(&e)),
+            };
+            problems.extend(copied.err().map(|why| {
+                format!("the configuration of {copy} is not copied: {why}. See config.properties.exclude")
+            }));
+        }
+    }
+    problems
+}
+
+async fn copy_config<E: Env>(
+    flow: &Flow<E>,
+    copy: &str,
+    source: &[Setting],
+    target: &[Setting],
+) -> Result<(), ClientError> {
+    let (wanted, present) = (copied_configs(flow.config(), source), settings(flow.config(), target, false));
+    let set = wanted
+        .iter()
+        .filter(|(name, value)| present.get(*name) != Some(value))
+        .map(|(name, value)| (&**name, Some(&**value)));
+    // A setting that the source does not know is the target's own affair. So is a raised size limit, because the source may
+    // inherit a higher one.
+    let is_reset = |name: &&String| {
+        *name != "max.message.bytes"
+            && !wanted.contains_key(*name)
+            && source.iter().any(|setting| *setting.name == ***name)
+    };
+    let changes: Vec<_> = set.chain(present.keys().filter(is_reset).map(|name| (&**name, None))).collect();
+    if changes.is_empty() { Ok(()) } else { flow.target.alter_topic_configs(copy, &changes).await }
+}
+
+/// As in MirrorMaker, nobody gets to write to a copy, and no ACL is ever removed.
+fn for_copy(acl: Acl, copy: &str) -> Option<Acl> {
+    let operation = match (acl.permission, acl.operation) {
+        (Permission::Allow, Operation::Write) => return None,
+        (Permission::Allow, Operation::All) => Operation::Read,
+        (_, operation) => operation,
+    };
+    Some(Acl { name: copy.into(), operation, ..acl })
+}
+
+pub(crate) async fn copy_acls<E: Env>(flow: &Flow<E>) -> Vec<String> {
+    let topics = flow.topics().unwrap_or_default();
+    let filter = AclFilter {
+        resource_type: Some(ResourceType::Topic),
+        pattern: PatternFilter::Is(PatternType::Literal),
+        ..Default::default()
+    };
+    let copy = async {
+        let acls = flow.source.describe_acls(&filter).await.map_err(|e| (flow.at_source(&e), e))?;
+        let mut wanted: BTreeSet<Acl> = acls
+            .into_iter()
+            .filter_map(|acl| topics.get(&*acl.name).and_then(|topic| for_copy(acl, &topic.target)))
+            .collect();
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        let failed = |e| (flow.at_target(&e), e);
+        flow.target
+            .describe_acls(&filter)
+            .await
+            .map_err(failed)?
+            .iter()
+            .for_each(|present| _ = wanted.remove(present));
+        for chunk in Vec::from_iter(wanted).chunks(1_000) {
+            flow.target.create_acls(chunk).await.map_err(failed)?;
+        }
+        Ok(())
+    };
+    match copy.await {
+        Ok(()) | Err((_, ClientError::Broker(ErrorCode::SecurityDisabled, _))) => Vec::new(),
+        Err((why, _)) => {
+            vec![format!("ACLs are not copied: {why}. To do without, set sync.topic.acls.enabled=false")]
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! The commands that end a topic's following, or resume it at a loss: `promote`, `remove` and `resync`.
+
+use std::{
+    io::{IsTerminal, Write, stdin, stdout},
+    time::Duration,
+};
+
+use ottla_client::{
+    Client, Env,
+    link::{Link, LinkStatus, State, lag},
+};
+use serde_json::json;
+
+use super::Topics;
+use crate::cli::{Failure, Output, confirm, counted, printable, terminal::note, topic::done};
+
+/// Says what the chosen topics lack, as far as the link knows.
+fn note_losses(status: &LinkStatus, is_chosen: impl Fn(&str) -> bool) {
+    let partitions = || status.partitions.values().filter(|partition| is_chosen(&partition.topic));
+    let missing: i64 = partitions().map(lag).sum();
+    if 0 < missing {
+        note(format_args!("at least {} of the source had not been copied", counted(missing, "record")));
+    }
+    let unsure = partitions().filter(|partition| State::of(partition) != State::Following).count();
+    if 0 < unsure {
+        note(format_args!(
+            "{} had not been following, and may lack the source's last records",
+            counted(unsure, "partition")
+        ));
+    }
+}
+
+/// Without a timeout, it waits for nothing.
+pub(super) async fn promote(
+    link: &Link,
+    only: &Topics,
+    timeout: Option<u32>,
+    output: Output,
+) -> Result<(), Failure> {
+    let status = link.status().await?;
+    let following = status.partitions.keys().map(|place| &*place.0);
+    let mut topics = only.among(&status.name, following.chain(status.promoted.keys().map(String::as_str)))?;
+    topics.retain(|topic| !status.promoted.contains_key(topic));
+    match timeout {
+        _ if topics.is_empty() => {}
+        None => {
+            link.promote_now(&topics).await?;
+            note_losses(&status, |topic| topics.iter().any(|chosen| chosen == topic));
+        }
+        Some(seconds) => {
+            let mut said = String::new();
+            let waiting = |why: &str| {
+                // The numbers in a reason change each time.
+                let gist = why.replace(char::is_numeric, "");
+                if std::mem::replace(&mut said, gist.clone()) != gist {
+                    note(format_args!("waiting: {}", printable(why)));
+                }
+            };
+            if link.promote(&topics, Duration::from_secs(seconds.into()), waiting).await? == 0 {
+                note(
+                    "no offsets were copied: the source has no groups that the link selects and may describe",
+                );
+            }
+        }
+    }
+    link.wait_for(|status| topics.iter().all(|topic| status.promoted.contains_key(topic))).await?;
+    Ok(match output {
+        Output::Text => writeln!(
+            stdout(),
+            "promoted {}: {}",
+            counted(topics.len(), "topic"),
+            if topics.is_empty() { "none was following".into() } else { topics.join(", ") }
+        ),
+        Output::Json => writeln!(stdout(), "{}", json!({ "promoted": topics })),
+    }?)
+}
+
+pub(super) async fn remove(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
+    let link = Link::new(client.clone(), name);
+    let status = link.status().await?;
+    link.remove().await?;
+    if !status.partitions.is_empty() {
+        note("its topics were still following, and are writable now");
+        note_losses(&status, |_| true);
+    }
+    // Brokers learn of it a moment later.
+    let deadline = client.env().now() + Duration::from_secs(5);
+    while client.env().now() < deadline && link.status().await.is_ok() {
+        client.env().sleep(Duration::from_millis(50)).await;
+    }
+    Ok(done(output, "removed", name)?)
+}
+
+pub(super) async fn resync(
+    link: &Link,
+    only: &Topics,
+    is_confirmed: bool,
+    output: Output,
+) -> Result<(), Failure> {
+    let status = link.status().await?;
+    let topics = only.among(&status.name, status.partitions.keys().map(|place| &*place.0))?;
+    let (mut decisions, mut effects) = (Vec::new(), Vec::new());
+    for partition in
+        status.partitions.values().filter(|partition| topics.iter().any(|topic| **topic == *partition.topic))
+    {
+        let name = format!("{}-{}", partition.topic, partition.index);
+        if let state @ (State::Diverged | State::Overtaken) = State::of(partition) {
+            let offset = link.resync_offset(partition).await.map_err(|e| format!("{name}: {e}"))?;
+            effects.push(match state {
+                State::Overtaken => format!(
+                    "{name} skips from offset {offset} to the source's start, and deletes its earlier records"
+                ),
+                _ => format!(
+                    "{name} deletes {} from offset {offset} on",
+                    counted(partition.end_offset - offset, "record")
+                ),
+            });
+            decisions.push((partition.clone(), offset));
+        }
+    }
+    if decisions.is_empty() {
+        let rest = status.problem().map(|why| format!(". {why}")).unwrap_or_default();
+        return Err(format!("no partition waits for a resync{rest}").into());
+    }
+    if !is_confirmed {
+        if !stdin().is_terminal() {
+            return Err(format!("{}\nUse --yes to do so", effects.join("\n")).into());
+        }
+        confirm(&effects.join("\n"), "Go on?", "nothing was changed")?;
+    }
+    link.resync(&decisions).await?;
+    let follows = |status: &LinkStatus| {
+        decisions.iter().all(|(was, _)| {
+            let now = status.partitions.get(&(was.topic.clone(), was.index));
+            now.is_some_and(|now| was.leader_epoch < now.leader_epoch && State::of(now) == State::Following)
+        })
+    };
+    link.wait_for(follows).await?.problem().inspect(|why| note(printable(why)));
+    Ok(match output {
+        Output::Text => {
+            writeln!(stdout(), "{}\nresynced {}", effects.join("\n"), counted(decisions.len(), "partition"))
+        }
+        Output::Json => {
+            let rows: Vec<_> = decisions
+                .iter()
+                .map(|(p, offset)| json!({ "topic": *p.topic, "partition": p.index, "offset": offset }))
+                .collect();
+            writeln!(stdout(), "{}", json!({ "resynced": rows }))
+        }
+    }?)
+}

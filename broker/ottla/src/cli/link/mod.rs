@@ -1,0 +1,230 @@
+//! `ottla link`: makes this cluster follow topics of another one, with the same offsets.
+
+mod decide;
+mod show;
+
+use std::{
+    io::{Write, stdout},
+    path::PathBuf,
+};
+
+use clap::{Args, Subcommand};
+use ottla_client::{
+    ClientError, TokioEnv,
+    link::{
+        Link, State,
+        settings::{self, Settings},
+    },
+    messages::ApiKey,
+};
+use ottla_net::env::read_config_file;
+use serde_json::json;
+
+use super::{Connect, Failure, Output, counted, private_file, terminal::note, topic::done};
+
+#[derive(Args)]
+pub(super) struct LinkArguments {
+    #[command(flatten)]
+    pub(super) connect: Connect,
+    #[command(subcommand)]
+    command: LinkCommand,
+}
+
+#[derive(Subcommand)]
+enum LinkCommand {
+    /// Begins to follow topics: `ottla link create old --source kafka:9092 --topics orders,payments`.
+    #[command(mut_arg("topics", |topics| topics.required(true)))]
+    #[command(mut_arg("source", |source| source.required_unless_present("source_config")))]
+    Create {
+        /// The link's name.
+        name: String,
+        #[command(flatten)]
+        source: Source,
+    },
+    /// Changes the source's address or credentials, or what is selected. Topics that follow already go on doing so.
+    Alter {
+        /// The link's name.
+        name: String,
+        #[command(flatten)]
+        source: Source,
+    },
+    /// Shows the lag of linked topics, and what is wrong.
+    #[command(alias = "list")]
+    Status {
+        /// A link (default: all).
+        name: Option<String>,
+        /// Shows each partition.
+        #[arg(long)]
+        partitions: bool,
+    },
+    /// Compares the records of both clusters. Exits with an error if they differ.
+    Verify {
+        /// The link's name.
+        name: String,
+        #[command(flatten)]
+        topics: Topics,
+    },
+    /// Makes topics writable, once the source's producers have stopped and everything is copied.
+    Promote {
+        /// The link's name.
+        name: String,
+        #[command(flatten)]
+        topics: Topics,
+        /// Promotes at once, as after the loss of the source. Records that were not copied are missing, and open transactions
+        /// are aborted.
+        #[arg(long)]
+        force: bool,
+        /// How long to wait for the last records.
+        #[arg(long, default_value_t = 60, value_name = "SECONDS", conflicts_with = "force")]
+        timeout: u32,
+    },
+    /// Lets stopped partitions follow again. Deletes the records that the source has lost, and skips those that it has deleted.
+    Resync {
+        /// The link's name.
+        name: String,
+        #[command(flatten)]
+        topics: Topics,
+        /// Does not ask.
+        #[arg(long, short)]
+        yes: bool,
+    },
+    /// Ends a link. Its topics stay, and become writable.
+    #[command(alias = "delete")]
+    Remove {
+        /// The link's name.
+        name: String,
+    },
+}
+
+#[derive(Args)]
+struct Source {
+    /// The brokers of the source, as the brokers of this cluster reach them.
+    #[arg(long, value_name = "ADDRESS")]
+    source: Option<String>,
+    /// The topics to follow: names or regular expressions, comma-separated.
+    #[arg(long, value_name = "LIST")]
+    topics: Option<String>,
+    /// The groups whose offsets are copied, in the same form (default: all).
+    #[arg(long, value_name = "LIST")]
+    groups: Option<String>,
+    /// A Kafka client properties file with the source's TLS and SASL settings. The cluster stores them, with the files that
+    /// they name.
+    #[arg(long, value_name = "FILE")]
+    source_config: Option<PathBuf>,
+    /// The number of replicas of new topics (default: the cluster's).
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+    replication_factor: Option<i16>,
+}
+
+#[derive(Args)]
+struct Topics {
+    /// Only these topics, comma-separated.
+    #[arg(long, alias = "topic", value_delimiter = ',', value_name = "LIST")]
+    topics: Vec<String>,
+}
+
+impl Source {
+    fn settings(self) -> Result<Settings, Failure> {
+        let (mut given, mut source) = (Settings::new(), self.source);
+        if let Some(file) = &self.source_config {
+            let properties = private_file::read_properties(file)?;
+            settings::add_security(&mut given, &properties, &read_config_file)
+                .map_err(|e| format!("{}: {e}", file.display()))?;
+            source = source.or_else(|| properties.get(settings::SOURCE).cloned());
+        }
+        if self.groups.as_ref().is_some_and(|groups| groups.trim().is_empty()) {
+            return Err("--groups: to copy no group, give a name that none has".into());
+        }
+        let factor = self.replication_factor.map(|factor| factor.to_string());
+        for (name, value) in [
+            (settings::SOURCE, source),
+            (settings::TOPICS, self.topics),
+            (settings::GROUPS, self.groups),
+            (settings::REPLICATION_FACTOR, factor),
+        ] {
+            given.extend(value.map(|value| (name.to_owned(), value.into())));
+        }
+        if given.is_empty() {
+            Err("nothing to change: give --source, --source-config, --topics or --groups".into())
+        } else {
+            Ok(given)
+        }
+    }
+}
+
+impl Topics {
+    /// The chosen ones among the link's topics.
+    fn among<'a>(&self, link: &str, all: impl Iterator<Item = &'a str>) -> Result<Vec<String>, Failure> {
+        let all: std::collections::BTreeSet<&str> = all.collect();
+        if let Some(unknown) = self.topics.iter().find(|topic| !all.contains(topic.as_str())) {
+            return Err(
+                format!("the link {link} has no topic {unknown}: see `ottla link status {link}`").into()
+            );
+        }
+        Ok(all
+            .into_iter()
+            .map(str::to_owned)
+            .filter(|topic| self.topics.is_empty() || self.topics.contains(topic))
+            .collect())
+    }
+}
+
+async fn create(link: &Link, name: &str, source: Source, output: Output) -> Result<(), Failure> {
+    let topics = link.create(&source.settings()?).await?;
+    let has_begun = |status: &ottla_client::link::LinkStatus| {
+        topics.iter().all(|topic| status.partitions.contains_key(&(topic.as_str().into(), 0)))
+            && status
+                .partitions
+                .values()
+                .all(|partition| ![State::Starting, State::Stalled].contains(&State::of(partition)))
+    };
+    let status = link.wait_for(has_begun).await?;
+    match output {
+        Output::Text => writeln!(
+            stdout(),
+            "created link {name}: following {} of {}",
+            counted(topics.len(), "topic"),
+            status.source
+        )?,
+        Output::Json => writeln!(stdout(), "{}", json!({ "created": name, "topics": topics }))?,
+    }
+    if topics.is_empty() {
+        note("no topic of the source matches yet: those that do later are followed then");
+    }
+    status.problem().inspect(|why| note(super::printable(why)));
+    Ok(())
+}
+
+pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output) -> Result<(), Failure> {
+    let client = arguments.connect.client(&env).await?;
+    let link = |name: &str| Link::new(client.clone(), name);
+    let result = async {
+        match arguments.command {
+            LinkCommand::Create { name, source } => create(&link(&name), &name, source, output).await,
+            LinkCommand::Alter { name, source } => {
+                link(&name).alter(&source.settings()?).await?;
+                Ok(done(output, "altered", &name)?)
+            }
+            LinkCommand::Status { name: Some(name), partitions } => {
+                show::status(&[link(&name).status().await?], partitions, output)
+            }
+            LinkCommand::Status { name: None, partitions } => {
+                show::status(&client.links().await?, partitions, output)
+            }
+            LinkCommand::Verify { name, topics } => show::verify(&link(&name), &topics, output).await,
+            LinkCommand::Promote { name, topics, force, timeout } => {
+                decide::promote(&link(&name), &topics, (!force).then_some(timeout), output).await
+            }
+            LinkCommand::Resync { name, topics, yes } => {
+                decide::resync(&link(&name), &topics, yes, output).await
+            }
+            LinkCommand::Remove { name } => decide::remove(&client, &name, output).await,
+        }
+    };
+    result.await.map_err(|failure: Failure| match failure.downcast_ref() {
+        Some(ClientError::Unsupported(ApiKey::AlterLink | ApiKey::DescribeLinks | ApiKey::ProbeLink)) => {
+            format!("{} has a broker without links: they run in the target, on Ottla 0.2.0 or later. To copy into Kafka, use `ottla mirror`", arguments.connect.bootstrap).into()
+        }
+        _ => failure,
+    })
+}

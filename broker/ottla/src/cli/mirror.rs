@@ -1,0 +1,165 @@
+//! `ottla mirror`: copies between any two Kafka clusters, by the file of MirrorMaker 2.
+
+use std::{
+    collections::BTreeMap,
+    env,
+    io::{Write, stdout},
+    path::PathBuf,
+    sync::Arc,
+};
+
+use clap::Args;
+use futures_util::future::select;
+use ottla_client::TokioEnv;
+use ottla_core::{
+    config::resolve_providers,
+    env::{Env, Network},
+};
+use ottla_http::server::Server;
+use ottla_mirror::{Config, FlowStatus, Mirror};
+use ottla_net::env::read_config_file;
+use serde_json::json;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    Failure, Output,
+    log::{Log, To},
+    printable, private_file,
+    serve::raise_descriptor_limit,
+    table,
+    terminal::{interruption, note},
+};
+
+const DEFAULT_HTTP: &str = "127.0.0.1:9645";
+
+#[derive(Args)]
+pub(super) struct MirrorArguments {
+    /// The properties file of MirrorMaker 2.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// A setting, as name=value. Overrides the file.
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    settings: Vec<String>,
+    /// Runs only the flows into these clusters.
+    #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    clusters: Vec<String>,
+    /// Where to serve /metrics and /healthz, without authentication (default: 127.0.0.1:9645). Empty turns them off.
+    #[arg(long, value_name = "HOST:PORT")]
+    http: Option<String>,
+    /// Lets the stopped partitions of a source topic go on, although the source has lost, deleted or replaced records.
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
+    resume: Vec<String>,
+    /// Checks the file and lists its flows, without connecting.
+    #[arg(long)]
+    check: bool,
+    /// Shows the lag and problems of the running flows. Exits with an error if there is a problem.
+    #[arg(long, conflicts_with = "check")]
+    status: bool,
+}
+
+impl MirrorArguments {
+    fn config(&self) -> Result<Config, Failure> {
+        let mut entries = private_file::read_properties(&self.file)?;
+        for setting in &self.settings {
+            let (name, value) = setting.split_once('=').ok_or("--set: write NAME=VALUE")?;
+            entries.insert(name.trim().into(), value.into());
+        }
+        if !self.resume.is_empty() {
+            entries.insert("ottla.resume.topics".into(), self.resume.join(","));
+        }
+        let variables: BTreeMap<_, _> = env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+            .collect();
+        let config = resolve_providers(entries, &variables, &read_config_file)
+            .and_then(|entries| Config::read(&entries, &read_config_file));
+        let config = config.map_err(|why| format!("{}: {why}", self.file.display()))?;
+        config
+            .ignored
+            .iter()
+            .for_each(|key| note(format_args!("the setting {} has no effect", printable(key))));
+        Ok(config)
+    }
+}
+
+fn show(flows: &[FlowStatus], output: Output) -> Result<(), Failure> {
+    let state = |flow: &FlowStatus| if flow.problems.is_empty() { "copying" } else { "stalled" };
+    let row = |flow: &FlowStatus| {
+        [
+            flow.flow.clone(),
+            state(flow).into(),
+            flow.partitions.to_string(),
+            flow.lag_records.to_string(),
+            format!("{:.1}", flow.lag_seconds),
+        ]
+    };
+    match output {
+        Output::Text => {
+            table::print(["FLOW", "STATE", "PARTITIONS", "LAG", "SECONDS"], flows.iter().map(row))?
+        }
+        Output::Json => writeln!(stdout(), "{}", json!(flows))?,
+    }
+    let problems: Vec<_> = flows
+        .iter()
+        .flat_map(|flow| flow.problems.iter().map(|why| format!("{}: {why}", flow.flow)))
+        .collect();
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n").into()) }
+}
+
+async fn serve_http(
+    env: &TokioEnv,
+    given: Option<&str>,
+    mirror: &Arc<Mirror<TokioEnv>>,
+    stopping: &CancellationToken,
+) -> Result<(), Failure> {
+    let address = given.unwrap_or(DEFAULT_HTTP);
+    if address.is_empty() {
+        return Ok(());
+    }
+    match (env.network().listen(address).await, given) {
+        (Ok(listener), _) => {
+            let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+            env.spawn(
+                "mirror-http",
+                Server::new(host).run(env.clone(), listener, mirror.clone(), stopping.clone()),
+            );
+        }
+        (Err(e), None) => tracing::warn!("no metrics on {address} ({e}): choose another address with --http"),
+        (Err(e), Some(_)) => return Err(format!("--http {address}: {e}").into()),
+    }
+    Ok(())
+}
+
+pub(super) async fn main(
+    env: TokioEnv,
+    arguments: MirrorArguments,
+    output: Output,
+    log_format: Output,
+) -> Result<(), Failure> {
+    let mirror = Arc::new(Mirror::new(&env, arguments.config()?, &arguments.clusters)?);
+    let names: Vec<String> = mirror.own_status().into_iter().map(|status| status.flow).collect();
+    if arguments.check {
+        return Ok(match output {
+            Output::Text => writeln!(stdout(), "the file is valid: {}", names.join(", ")),
+            Output::Json => writeln!(stdout(), "{}", json!({ "flows": names })),
+        }?);
+    }
+    if arguments.status {
+        return show(&mirror.status().await, output);
+    }
+    let ((log, _levels), stopping) = (Log::start(log_format), CancellationToken::new());
+    raise_descriptor_limit();
+    let run = async {
+        serve_http(&env, arguments.http.as_deref(), &mirror, &stopping).await?;
+        let interrupted = interruption()?;
+        log.say(To::Output, format!("ottla mirrors {}\n", names.join(", ")));
+        let stop = async {
+            interrupted.await;
+            stopping.cancel();
+            std::future::pending().await
+        };
+        Ok(select(Box::pin(mirror.run(&stopping)), Box::pin(stop)).await.factor_first().0?)
+    };
+    let result = run.await;
+    log.finish();
+    result
+}

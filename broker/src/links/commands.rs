@@ -1,0 +1,118 @@
+//! Turns an `AlterLink` request into the controller's decision, wherever the controller is.
+
+use ottla_client::{
+    check,
+    link::{Operation, settings::check_change},
+};
+use ottla_core::{
+    controller::{
+        Refusal,
+        link_changes::{LinkChange, LinkedPartition, SourceTopic, change_link},
+        links::LinkSettings,
+        refuse,
+    },
+    env::Env,
+    errors::ErrorCode,
+    types::{LeaderEpoch, Offset, PartitionIndex, Uuid},
+};
+use ottla_net::messages::{
+    ApiKey,
+    generated::alter_link::{
+        AlterLinkRequest, AlterLinkResponse,
+        request::{LinkPartition, LinkTopic},
+    },
+};
+
+use crate::{
+    common::peers::ConnectionPurpose,
+    controller::{Common, Controller},
+};
+
+/// Reads the settings of a request.
+///
+/// # Errors
+/// A value is not text.
+pub(crate) fn settings<'a>(
+    given: impl Iterator<Item = (&'a str, &'a [u8])>,
+) -> Result<LinkSettings, Refusal> {
+    let setting = |(name, value): (&str, &[u8])| match str::from_utf8(value) {
+        Ok(text) => Ok((name.to_owned(), text.into())),
+        Err(_) => refuse(ErrorCode::InvalidConfig, format!("The value of {name} is not UTF-8.")),
+    };
+    given.map(setting).collect()
+}
+
+fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
+    let settings = || settings(request.settings.iter().map(|setting| (&*setting.name, &*setting.value)));
+    let topic = |topic: &LinkTopic| SourceTopic {
+        name: topic.name.to_string(),
+        id: topic.source_id,
+        partitions: topic.partition_count.max(0),
+        end_offsets: topic.end_offsets.clone(),
+        configs: topic.configs.as_ref().map(|all| {
+            all.iter().map(|config| (config.name.to_string(), config.value.to_string())).collect()
+        }),
+    };
+    let at = |partition: &LinkPartition| LinkedPartition {
+        topic: partition.topic.to_string(),
+        index: PartitionIndex(partition.index),
+        epoch: LeaderEpoch(partition.leader_epoch),
+    };
+    let (topics, partitions) = (request.topics.iter(), request.partitions.iter());
+    Ok(match Operation::from_code(request.operation) {
+        Some(Operation::Create) => LinkChange::Create(settings()?, topics.map(topic).collect()),
+        Some(Operation::Alter) => LinkChange::Alter(settings()?),
+        Some(Operation::Follow) => LinkChange::Follow(topics.map(topic).collect()),
+        Some(Operation::Promote) => LinkChange::Promote(topics.map(|topic| topic.name.to_string()).collect()),
+        Some(Operation::Remove) => LinkChange::Remove,
+        Some(Operation::Mark) => LinkChange::Mark(
+            partitions
+                .map(|p| (at(p), Some(p.reason.to_string()).filter(|reason| !reason.is_empty())))
+                .collect(),
+        ),
+        Some(Operation::Resync) => {
+            LinkChange::Resync(partitions.map(|p| (at(p), Offset(p.offset), p.truncates)).collect())
+        }
+        _ => {
+            return refuse(
+                ErrorCode::InvalidRequest,
+                format!("There is no operation {}.", request.operation),
+            );
+        }
+    })
+}
+
+/// Has this node's controller decide.
+///
+/// # Errors
+/// It refuses, or is not the active one.
+pub(crate) async fn decide<E: Env>(
+    env: &E,
+    controller: &Controller<E>,
+    request: &AlterLinkRequest,
+) -> Result<(), Refusal> {
+    let (changes, defaults) = ([change(request)?], controller.defaults());
+    let decided = controller.configure(&changes, false, |image, change| {
+        if let (LinkChange::Alter(given), Some(stored)) = (change, image.links().all().get(&*request.link)) {
+            check_change(stored, given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
+        }
+        change_link(image, &request.link, change, defaults, || Uuid::from_random(|| env.random_u64()))
+    });
+    decided.await.remove(0)
+}
+
+/// Sends this broker's own request to the active controller.
+///
+/// # Errors
+/// A sentence about its refusal or absence.
+pub(super) async fn submit<E: Env>(common: &Common<E>, request: &AlterLinkRequest) -> Result<(), String> {
+    let channel = &common.channel;
+    if channel.quorum.is_active() {
+        let decided = decide(&common.env, &channel.here, request).await;
+        return decided.map_err(|refusal| format!("{} [{}]", refusal.message, refusal.code));
+    }
+    let response = channel.ask(ApiKey::AlterLink, request, ConnectionPurpose::Links).await;
+    response
+        .and_then(|r: AlterLinkResponse| check(r.error_code, r.error_message.as_ref()))
+        .map_err(|e| e.to_string())
+}

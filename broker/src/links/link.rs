@@ -1,0 +1,154 @@
+//! What the tasks of one link share on a broker.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use ottla_client::link::settings::SOURCE;
+use ottla_core::{
+    controller::{
+        Image, TopicImage,
+        links::{LinkSettings, LinkedTopic},
+    },
+    env::{Env, until},
+};
+use ottla_net::messages::generated::describe_links::response::{
+    DescribedLink, DescribedLinkPartition, DescribedLinkTopic,
+};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+use tokio_util::sync::CancellationToken;
+
+use super::source::Source;
+use crate::controller::Common;
+
+/// If the copier does not report within this time, its partitions are left out, and so count as stalled.
+const REPORT_WITHIN: Duration = Duration::from_secs(3);
+/// The most problems that one task reports.
+const PROBLEMS_MAX: usize = 20;
+
+/// The offset that the link last gave each group, by topic and partition.
+pub(super) type CopiedOffsets = BTreeMap<String, BTreeMap<(String, i32), i64>>;
+
+pub(super) struct Link<E: Env> {
+    pub(super) name: String,
+    pub(super) settings: LinkSettings,
+    pub(super) common: Common<E>,
+    /// The error says why the settings cannot be used.
+    pub(super) source: Result<Source<E>, String>,
+    pub(super) stopping: CancellationToken,
+    /// Wakes the copier.
+    pub(super) signal: Arc<Notify>,
+    pub(super) has_new_metadata: AtomicBool,
+    /// Those who wait for the copier's report.
+    pub(super) inquiries: Mutex<Vec<oneshot::Sender<Vec<DescribedLinkPartition>>>>,
+    /// Held while groups are copied.
+    pub(super) copied_offsets: tokio::sync::Mutex<CopiedOffsets>,
+    /// The current problems of each task.
+    problems: Mutex<BTreeMap<&'static str, Vec<String>>>,
+}
+
+impl<E: Env> Link<E> {
+    pub(super) fn new(name: &str, settings: &LinkSettings, common: &Common<E>) -> Arc<Link<E>> {
+        let source = Source::open(&common.env, name, settings);
+        let unusable =
+            source.as_ref().err().map(|why| format!("{why}: correct it with `ottla link alter {name}`"));
+        let link = Arc::new(Link {
+            name: name.into(),
+            settings: settings.clone(),
+            common: common.clone(),
+            source,
+            stopping: common.stopping.child_token(),
+            signal: Arc::default(),
+            has_new_metadata: true.into(),
+            inquiries: Mutex::default(),
+            copied_offsets: Default::default(),
+            problems: Mutex::default(),
+        });
+        link.report("settings", Vec::from_iter(unusable));
+        link
+    }
+
+    /// Runs a task until the link ends, on the last core, since the first one sends heartbeats.
+    pub(super) fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        let (env, stopping) = (&self.common.env, self.stopping.clone());
+        env.spawn_on(env.cores() - 1, name, async move { _ = stopping.run_until_cancelled(task).await });
+    }
+
+    pub(super) fn metadata_changed(&self) {
+        self.has_new_metadata.store(true, Ordering::Relaxed);
+        self.signal.notify_one();
+    }
+
+    /// The topics that follow this link.
+    pub(super) fn following<'a>(
+        &'a self,
+        image: &'a Image,
+    ) -> impl Iterator<Item = (&'a TopicImage, &'a LinkedTopic)> {
+        let entries = image.links().topics_of(&self.name).filter(|(_, entry)| entry.is_following());
+        entries.filter_map(|(_, entry)| Some((image.topic_by_id(entry.id())?, entry)))
+    }
+
+    /// Whether all its topics are promoted. It then only waits to be removed, and its source may be gone.
+    pub(super) fn is_done(&self, image: &Image) -> bool {
+        image.links().topics_of(&self.name).map(|(_, entry)| !entry.is_following()).min() == Some(true)
+    }
+
+    /// Replaces the problems of a task, and logs the new ones.
+    pub(super) fn report(&self, task: &'static str, mut problems: Vec<String>) {
+        problems.truncate(PROBLEMS_MAX);
+        let mut all = self.problems.lock();
+        let known = all.entry(task).or_default();
+        for problem in problems.iter().filter(|problem| !known.contains(problem)) {
+            tracing::warn!("link {}: {problem}", self.name);
+        }
+        *known = problems;
+    }
+
+    /// The progress of the partitions that this broker leads.
+    pub(super) async fn partitions(&self) -> Vec<DescribedLinkPartition> {
+        let (inquiry, report) = oneshot::channel();
+        {
+            let mut inquiries = self.inquiries.lock();
+            inquiries.retain(|earlier| !earlier.is_closed());
+            inquiries.push(inquiry);
+        }
+        self.signal.notify_one();
+        until(self.common.env.sleep(REPORT_WITHIN), report).await.and_then(Result::ok).unwrap_or_default()
+    }
+
+    pub(super) async fn describe(&self) -> DescribedLink {
+        let partitions = if self.source.is_ok() { self.partitions().await } else { Vec::new() };
+        let image = self.common.replicas.image();
+        let topic = |(name, entry): (&str, &LinkedTopic)| {
+            let partition_count = image.topic_by_id(entry.id())?.partitions.len() as i32;
+            Some(DescribedLinkTopic {
+                name: name.into(),
+                partition_count,
+                is_promoted: !entry.is_following(),
+            })
+        };
+        if self.is_done(&image) {
+            self.problems.lock().clear();
+        }
+        DescribedLink {
+            name: self.name.as_str().into(),
+            source: self.settings.get(SOURCE).map_or("", |source| source.expose()).into(),
+            problems: self
+                .problems
+                .lock()
+                .values()
+                .flatten()
+                .map(|problem| format!("{problem:.1000}").into())
+                .collect(),
+            topics: image.links().topics_of(&self.name).filter_map(topic).collect(),
+            partitions,
+            ..Default::default()
+        }
+    }
+}

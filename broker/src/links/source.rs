@@ -1,0 +1,192 @@
+//! The cluster that a link follows.
+
+use std::time::Duration;
+
+use ottla_client::{
+    Client, ClientConfig, ClientError, Str, check,
+    link::settings::{self, GROUPS, REPLICATION_FACTOR, SOURCE, TOPICS},
+    offsets::LATEST,
+};
+use ottla_core::{
+    controller::{link_changes::SourceTopic, links::LinkSettings},
+    env::Env,
+    errors::ErrorCode,
+    limits::PARTITIONS_MAX,
+    link::{Selection, configs},
+    types::is_internal,
+};
+
+/// How long the source has for a response. It is shorter than a client's timeout, so that a client learns the cause.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long a partition of the source may take to get a leader.
+const LEADER_WITHIN: Duration = Duration::from_secs(5);
+/// The most topics whose configuration one request asks for.
+const CONFIGS_AT_ONCE: usize = 200;
+const LIST_MAX_BYTES: usize = 30_000;
+/// The source of a setting that a topic has itself.
+const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+
+pub(crate) struct Source<E: Env> {
+    pub(crate) client: Client<E>,
+    topics: Selection,
+    pub(super) groups: Selection,
+}
+
+impl<E: Env> Source<E> {
+    /// Reads the settings, without connecting.
+    ///
+    /// # Errors
+    /// A sentence about an invalid setting. It has no secret.
+    pub(crate) fn open(env: &E, link: &str, given: &LinkSettings) -> Result<Source<E>, String> {
+        let get =
+            |name: &str| given.get(name).map(|value| value.expose().trim()).filter(|value| !value.is_empty());
+        if let Some(name) = [SOURCE, TOPICS, GROUPS]
+            .into_iter()
+            .find(|name| get(name).is_some_and(|list| LIST_MAX_BYTES < list.len()))
+        {
+            return Err(format!(
+                "{name}: the list is longer than {LIST_MAX_BYTES} bytes: use a regular expression"
+            ));
+        }
+        if get(REPLICATION_FACTOR).is_some_and(|factor| !matches!(factor.parse::<i16>(), Ok(1..))) {
+            return Err(format!("{REPLICATION_FACTOR}: give a positive number"));
+        }
+        let config = ClientConfig {
+            client_id: format!("ottla-link-{link}"),
+            request_timeout: REQUEST_TIMEOUT,
+            ..ClientConfig::new(get(SOURCE).unwrap_or_default())
+        };
+        config.check().map_err(|e| format!("the source: {e}"))?;
+        Ok(Source {
+            client: Client::secured(
+                env.clone(),
+                config,
+                settings::security(given).map_err(|e| e.to_string())?,
+            ),
+            topics: Selection::new(get(TOPICS).ok_or("topics: name at least one")?)
+                .map_err(|why| format!("topics: {why}"))?,
+            groups: Selection::new(get(GROUPS).unwrap_or(".*")).map_err(|why| format!("groups: {why}"))?,
+        })
+    }
+
+    /// Lists the selected topics without their configuration. Also returns a sentence for each named one that cannot be
+    /// listed.
+    ///
+    /// # Errors
+    /// The source does not respond.
+    pub(crate) async fn topics(&self) -> Result<(Vec<SourceTopic>, Vec<(String, String)>), ClientError> {
+        let names: Vec<&str> = self.topics.names().collect();
+        let listed =
+            self.client.describe_topics((!self.topics.has_patterns()).then_some(&names)).await?.topics;
+        let (mut topics, mut missing) = (Vec::new(), Vec::new());
+        for topic in &listed {
+            let Some(name) = topic.name.as_deref().filter(|name| self.topics.has(name)) else { continue };
+            match check(topic.error_code, None) {
+                _ if is_internal(name) => {
+                    missing.push((name.to_owned(), "an internal topic cannot be linked".into()))
+                }
+                Err(e) => missing.push((name.to_owned(), self.explain(&e))),
+                Ok(()) => {
+                    let partitions = topic.partitions.len().min(PARTITIONS_MAX) as i32;
+                    topics.push(SourceTopic {
+                        name: name.into(),
+                        id: topic.topic_id,
+                        partitions,
+                        end_offsets: Vec::new(),
+                        configs: None,
+                    });
+                }
+            }
+        }
+        let unlisted = ClientError::Broker(ErrorCode::UnknownTopicOrPartition, String::new());
+        let listed: std::collections::BTreeSet<&str> =
+            listed.iter().filter_map(|topic| topic.name.as_deref()).collect();
+        missing.extend(
+            names
+                .iter()
+                .filter(|name| !listed.contains(*name))
+                .map(|name| ((*name).to_owned(), self.explain(&unlisted))),
+        );
+        Ok((topics, missing))
+    }
+
+    /// Looks up the configuration of topics. Returns a sentence for each that stays without.
+    ///
+    /// # Errors
+    /// The source does not respond.
+    pub(crate) async fn add_configs(&self, topics: &mut [SourceTopic]) -> Result<Vec<String>, ClientError> {
+        let mut problems = Vec::new();
+        for chunk in topics.chunks_mut(CONFIGS_AT_ONCE) {
+            let names: Vec<&str> = chunk.iter().map(|topic| &*topic.name).collect();
+            let results = self.client.configs_of_topics(&names).await?;
+            for (topic, result) in chunk.iter_mut().zip(results) {
+                match result {
+                    Ok(all) => {
+                        let given = all.iter().filter_map(|c| {
+                            Some((&*c.name, c.value.as_deref()?, c.config_source == DYNAMIC_TOPIC_CONFIG))
+                        });
+                        topic.configs = Some(configs::copied(given));
+                    }
+                    Err(e) => {
+                        problems.push(format!("the configuration of {}: {}", topic.name, self.explain(&e)))
+                    }
+                }
+            }
+        }
+        Ok(problems)
+    }
+
+    /// Looks up the end offsets of topics.
+    ///
+    /// # Errors
+    /// A partition has no leader that responds.
+    pub(crate) async fn add_end_offsets(&self, topics: &mut [SourceTopic]) -> Result<(), ClientError> {
+        let places = |topic: &SourceTopic| {
+            let name = Str::from(&*topic.name);
+            (0..topic.partitions).map(move |index| (name.clone(), index))
+        };
+        let all: Vec<_> = topics.iter().flat_map(places).collect();
+        let ends = self.client.retry_for(LEADER_WITHIN, || self.client.list_offsets(&all, LATEST)).await?;
+        topics
+            .iter_mut()
+            .for_each(|topic| topic.end_offsets = places(topic).map(|place| ends[&place]).collect());
+        Ok(())
+    }
+
+    /// Puts an error of the source into words, with its remedy.
+    pub(crate) fn explain(&self, error: &ClientError) -> String {
+        let address = self.client.config().bootstrap.join(",");
+        let alter = if self.client.security().has_sasl() { "correct" } else { "give" };
+        match error {
+            ClientError::Connect(why) => format!(
+                "the source {address} is unreachable: {why}. Check that it runs, and that every broker here can reach it"
+            ),
+            ClientError::Disconnected | ClientError::Timeout => {
+                format!(
+                    "the source {address} is unreachable ({error}): check that it runs, and that every broker here can reach it"
+                )
+            }
+            ClientError::Broker(
+                ErrorCode::SaslAuthenticationFailed | ErrorCode::UnsupportedSaslMechanism,
+                _,
+            ) => {
+                format!(
+                    "the source refuses the login ({error}): {alter} the credentials with --source-config"
+                )
+            }
+            ClientError::Broker(
+                ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed,
+                _,
+            ) => format!(
+                "the source denies access ({error}): its ACLs must allow Read and DescribeConfigs on the topics, and Describe on the groups"
+            ),
+            ClientError::Broker(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId, _) => {
+                "the source has no such topic: check its name".into()
+            }
+            ClientError::Misuse(why) if why.contains("security.protocol") => {
+                format!("the source {why}, in a file for --source-config")
+            }
+            other => format!("the source: {other}"),
+        }
+    }
+}

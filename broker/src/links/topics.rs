@@ -1,0 +1,98 @@
+//! Gives a link's topics the partitions and configuration that they have in the source, and creates new ones.
+
+use std::{sync::Arc, time::Duration};
+
+use ottla_client::{ClientError, link::Operation};
+use ottla_core::{
+    controller::link_changes::{Due, SourceTopic, due},
+    env::Env,
+};
+use ottla_net::messages::generated::alter_link::{
+    AlterLinkRequest,
+    request::{LinkTopic, LinkTopicConfig},
+};
+
+use super::{commands::submit, link::Link, source::Source};
+
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// Configuration is large, so it is compared only at every so many looks.
+const CONFIGS_EVERY: u32 = 6;
+
+pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
+    let own = link.clone();
+    link.spawn("link-topics", async move {
+        let (Ok(source), common) = (&own.source, &own.common) else { return };
+        let mut config_problems = Vec::new();
+        for round in 0u32.. {
+            common.env.next_tick(LOOK_EVERY).await;
+            let image = common.replicas.image();
+            let is_in_charge = image
+                .brokers()
+                .find(|broker| broker.is_active())
+                .is_some_and(|first| first.node == common.channel.node);
+            if !is_in_charge || own.is_done(&image) {
+                own.report("topics", Vec::new());
+                continue;
+            }
+            let with_configs = round.is_multiple_of(CONFIGS_EVERY) || !config_problems.is_empty();
+            let looked = look(&own, source, with_configs, &mut config_problems).await;
+            let problems = looked.unwrap_or_else(|e| vec![source.explain(&e)]);
+            own.report("topics", [problems, config_problems.clone()].concat());
+        }
+    });
+}
+
+/// Returns the problems of single topics.
+async fn look<E: Env>(
+    link: &Link<E>,
+    source: &Source<E>,
+    with_configs: bool,
+    config_problems: &mut Vec<String>,
+) -> Result<Vec<String>, ClientError> {
+    let (mut topics, missing) = source.topics().await?;
+    let image = link.common.replicas.image();
+    // A topic that exists here has been promoted, or its partitions report what is wrong.
+    let unknown = missing
+        .into_iter()
+        .filter(|(name, _)| image.links().named(name).is_none_or(|entry| entry.link() != Some(&link.name)));
+    let mut problems: Vec<String> = unknown.map(|(name, why)| format!("{name}: {why}")).collect();
+    topics.retain(|topic| {
+        let due =
+            due(&image, &link.name, topic).inspect_err(|refusal| problems.push(refusal.message.clone()));
+        due.is_ok_and(|due| with_configs || due != Due::Nothing)
+    });
+    *config_problems = source.add_configs(&mut topics).await?;
+    // Without its configuration, a new topic could lose records to this cluster's default retention.
+    topics.retain(|topic| match due(&image, &link.name, topic) {
+        Ok(Due::Create) => topic.configs.is_some(),
+        due => due == Ok(Due::Update),
+    });
+    // One at a time, so that a topic which the controller refuses holds up no other.
+    for mut topic in topics {
+        let name = topic.name.clone();
+        if let Err(e) = source.add_end_offsets(std::slice::from_mut(&mut topic)).await {
+            problems.push(format!("{name}: {}", source.explain(&e)));
+            continue;
+        }
+        let request =
+            AlterLinkRequest { topics: vec![on_the_wire(topic)], ..Operation::Follow.request(&link.name) };
+        problems.extend(
+            submit(&link.common, &request)
+                .await
+                .err()
+                .map(|why| format!("{name} cannot be created or changed here: {why}")),
+        );
+    }
+    Ok(problems)
+}
+
+fn on_the_wire(topic: SourceTopic) -> LinkTopic {
+    let config = |(name, value): (String, String)| LinkTopicConfig { name: name.into(), value: value.into() };
+    LinkTopic {
+        name: topic.name.into(),
+        source_id: topic.id,
+        partition_count: topic.partitions,
+        end_offsets: topic.end_offsets,
+        configs: topic.configs.map(|configs| configs.into_iter().map(config).collect()),
+    }
+}

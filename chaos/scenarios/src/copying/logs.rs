@@ -1,0 +1,46 @@
+//! Reads whole partitions with the ordinary consumer, which shares no code with what is checked.
+
+use ottla_client::{
+    Bytes, Client,
+    consumer::{Consumer, ConsumerConfig, Position},
+};
+use ottla_core::env::Env;
+use ottla_sim::SimEnv;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Record {
+    pub(super) offset: i64,
+    pub(super) timestamp: i64,
+    pub(super) key: Option<Bytes>,
+    pub(super) value: Option<Bytes>,
+}
+
+/// The records up to the high watermark. With `read_committed`, it fails while a transaction is open.
+pub(super) async fn read(
+    client: &Client<SimEnv>,
+    topic: &str,
+    index: i32,
+    read_committed: bool,
+) -> Result<Vec<Record>, String> {
+    let failed = |e| format!("reading {topic}-{index}: {e}");
+    let end = client.list_offset(topic, index, -1).await.map_err(failed)?;
+    let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    if read_committed {
+        consumer.read_committed();
+    }
+    consumer.assign(topic, index, Position::Earliest).await.map_err(failed)?;
+    let (mut records, deadline) = (Vec::new(), client.env().now() + std::time::Duration::from_secs(3));
+    while let Some(position) = consumer.position(topic, index).filter(|position| *position < end) {
+        if deadline < client.env().now() {
+            return Err(format!("{topic}-{index} cannot be read from {position} to {end}"));
+        }
+        let polled = consumer.poll().await.map_err(failed)?.into_iter();
+        records.extend(polled.map(|r| Record {
+            offset: r.offset,
+            timestamp: r.timestamp,
+            key: r.key,
+            value: r.value,
+        }));
+    }
+    Ok(records)
+}

@@ -1,0 +1,111 @@
+//! Reads and writes whole record batches, for programs that copy partitions between clusters.
+//!
+//! A [`BatchReader`] returns the bytes that brokers send, without decoding any record. It retries nothing: after a failure the
+//! partition is unassigned, so that its caller can check what the new leader has before it goes on. A [`BatchWriter`] sends
+//! batches in transactions, and retries nothing either.
+
+mod reader;
+mod session;
+mod writer;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_base::{
+    record::{BatchView, batch::batches},
+    types::Uuid,
+};
+use ottla_net::{messages::generated::fetch::response::AbortedTransaction, wire::Str};
+
+pub use self::{
+    reader::BatchReader,
+    writer::{BatchWriter, WriteError},
+};
+use crate::{ClientError, consumer::record::Aborted};
+
+/// A topic's name and a partition's number.
+pub type Place = (Str, i32);
+
+/// Configuration of a [`BatchReader`].
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct ReaderConfig {
+    /// Reads only up to the last stable offset, and learns which transactions were aborted.
+    pub read_committed: bool,
+    /// Has each broker keep a fetch session, which makes idle partitions cheap. Turn it off for a reader that is soon dropped.
+    /// Default: true.
+    pub uses_sessions: bool,
+    /// How long a broker waits for records. Default: 500 ms.
+    pub max_wait: Duration,
+    /// The size of a response, which one large batch may exceed. Default: 8 MiB.
+    pub max_bytes: i32,
+    /// The same for each partition. Default: 1 MiB.
+    pub partition_max_bytes: i32,
+}
+
+impl Default for ReaderConfig {
+    fn default() -> ReaderConfig {
+        ReaderConfig {
+            read_committed: false,
+            uses_sessions: true,
+            max_wait: Duration::from_millis(500),
+            max_bytes: 8 << 20,
+            partition_max_bytes: 1 << 20,
+        }
+    }
+}
+
+/// What a [`BatchReader`] has learnt about a partition.
+#[derive(Debug)]
+pub enum Event {
+    /// The leader has responded. That happens once after each assignment, and then whenever the partition changes.
+    Fetched(Fetched),
+    /// The position is outside the log. The partition stays assigned, so the caller must seek or unassign.
+    OutOfRange {
+        /// The id of the topic, or zero if the cluster has no topic ids.
+        topic_id: Uuid,
+        /// The log start offset.
+        start: i64,
+        /// The high watermark.
+        end: i64,
+    },
+    /// The partition cannot be read now, and is no longer assigned.
+    Failed(ClientError),
+}
+
+/// A partition's part of a fetch response.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Fetched {
+    /// The id of the topic, or zero if the cluster has no topic ids.
+    pub topic_id: Uuid,
+    /// The position that was fetched. The first batch may begin before it.
+    pub offset: i64,
+    /// Whole batches in format version 2, possibly none. Their checksums have not been checked.
+    pub records: Bytes,
+    /// The log start offset.
+    pub start: i64,
+    /// The high watermark.
+    pub high_watermark: i64,
+    /// The last stable offset.
+    pub last_stable: i64,
+    aborted: Vec<AbortedTransaction>,
+}
+
+impl Fetched {
+    /// The offset after the last batch, where the next fetch continues.
+    pub fn next_offset(&self) -> i64 {
+        batches(&self.records)
+            .last()
+            .map_or(self.offset, |(_, batch)| self.offset.max(batch.last_offset().0 + 1))
+    }
+
+    /// The batches that a consumer would read, each with its bytes: no markers, no empty batches and, with
+    /// [`ReaderConfig::read_committed`], none of an aborted transaction.
+    pub fn visible(&self) -> impl Iterator<Item = (BatchView<'_>, &[u8])> {
+        let mut aborted = Aborted::new(self.aborted.clone());
+        batches(&self.records)
+            .filter(move |(_, batch)| !aborted.has(batch) && !batch.is_control() && 0 < batch.record_count())
+            .filter_map(|(at, batch)| Some((batch, &self.records[at..at + batch.size()?])))
+    }
+}

@@ -1,0 +1,171 @@
+//! The state of links, gathered from all brokers.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use futures_util::future::join_all;
+use ottla_base::env::{Env, until};
+use ottla_net::messages::{
+    ApiKey,
+    generated::describe_links::{
+        DescribeLinksRequest, DescribeLinksResponse,
+        response::{DescribedLink, DescribedLinkPartition},
+    },
+};
+
+use crate::{Client, ClientError, batches::Place, check};
+
+/// How long a broker has for its status, unless it copies groups first.
+const STATUS_WITHIN: Duration = Duration::from_secs(5);
+
+/// The state of a linked partition, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum State {
+    /// It copies, or has everything.
+    Following = 0,
+    /// Its leader has just begun, and has not heard from the source yet.
+    Starting = 1,
+    /// It cannot copy now, and retries.
+    Stalled = 2,
+    /// The source has deleted records that were not copied yet. An operator has to decide.
+    Overtaken = 3,
+    /// The source has lost or replaced records that were copied. An operator has to decide.
+    Diverged = 4,
+    /// The source's topic was deleted and created again. An operator has to decide.
+    Recreated = 5,
+}
+
+impl State {
+    /// The state of a partition. An unknown number counts as stalled.
+    pub fn of(partition: &DescribedLinkPartition) -> State {
+        let known = [State::Following, State::Starting, State::Overtaken, State::Diverged, State::Recreated];
+        known.into_iter().find(|state| *state as i8 == partition.state).unwrap_or(State::Stalled)
+    }
+
+    /// Its name in the output of commands.
+    pub fn name(self) -> &'static str {
+        match self {
+            State::Following => "following",
+            State::Starting => "starting",
+            State::Stalled => "stalled",
+            State::Overtaken | State::Diverged | State::Recreated => "stopped",
+        }
+    }
+}
+
+/// A link, as all brokers together see it.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct LinkStatus {
+    /// The link's name.
+    pub name: String,
+    /// The addresses of its source.
+    pub source: String,
+    /// What is wrong, apart from the problems of single partitions.
+    pub problems: Vec<String>,
+    /// Its topics that have been promoted, with their partition counts.
+    pub promoted: BTreeMap<String, i32>,
+    /// Every partition of the topics that follow.
+    pub partitions: BTreeMap<Place, DescribedLinkPartition>,
+    /// How many groups the coordinators have just copied, if those are all that the source shows.
+    pub(super) copied_groups: Option<i32>,
+}
+
+/// How many records a partition lacks, as of its source's last response.
+pub fn lag(partition: &DescribedLinkPartition) -> i64 {
+    (partition.source_end_offset - partition.end_offset).max(0)
+}
+
+impl LinkStatus {
+    /// The gravest problem, or `None` if the link is healthy.
+    pub fn problem(&self) -> Option<String> {
+        let ailing = || self.partitions.values().filter(|partition| State::Stalled <= State::of(partition));
+        let worst = ailing().rev().max_by_key(|partition| State::of(partition)).map(|worst| {
+            let others = match ailing().count() - 1 {
+                0 => String::new(),
+                more => format!(" (and {more} more)"),
+            };
+            format!("{}-{}{others}: {}", worst.topic, worst.index, worst.problem)
+        });
+        worst.or_else(|| self.problems.first().cloned())
+    }
+
+    fn merge(views: Vec<DescribedLink>) -> LinkStatus {
+        let mut status = LinkStatus {
+            name: views[0].name.to_string(),
+            source: views[0].source.to_string(),
+            ..Default::default()
+        };
+        let copied = Some(views.iter().map(|view| view.copied_groups).sum());
+        status.copied_groups = copied.filter(|_| views.iter().map(|view| view.source_groups).max() <= copied);
+        let topics = || views.iter().flat_map(|view| &view.topics);
+        status.promoted = topics()
+            .filter(|topic| topic.is_promoted)
+            .map(|topic| (topic.name.to_string(), topic.partition_count))
+            .collect();
+        for topic in topics().filter(|topic| !status.promoted.contains_key(&*topic.name)) {
+            for index in 0..topic.partition_count {
+                let unreported = DescribedLinkPartition {
+                    topic: topic.name.clone(),
+                    index,
+                    leader_epoch: -1,
+                    state: State::Stalled as i8,
+                    problem:
+                        "no broker reports on it: check that it has a leader, with `ottla cluster status`"
+                            .into(),
+                    source_end_offset: -1,
+                    open_since: -1,
+                    ..Default::default()
+                };
+                status.partitions.insert((topic.name.clone(), index), unreported);
+            }
+        }
+        for view in views {
+            status.problems.extend(view.problems.iter().map(ToString::to_string));
+            for partition in view.partitions {
+                let known = status.partitions.get_mut(&(partition.topic.clone(), partition.index));
+                if let Some(known) = known.filter(|known| known.leader_epoch < partition.leader_epoch) {
+                    *known = partition;
+                }
+            }
+        }
+        status.problems.sort();
+        status.problems.dedup();
+        status
+    }
+}
+
+impl<E: Env> Client<E> {
+    /// Describes all links into this cluster. The partitions of a broker that does not respond count as stalled.
+    ///
+    /// # Errors
+    /// No broker responds, or the cluster has no such feature.
+    pub async fn links(&self) -> Result<Vec<LinkStatus>, ClientError> {
+        self.describe_links(&DescribeLinksRequest { link: None, copies_groups: false }).await
+    }
+
+    pub(super) async fn describe_links(
+        &self,
+        request: &DescribeLinksRequest,
+    ) -> Result<Vec<LinkStatus>, ClientError> {
+        let within = if request.copies_groups { self.config().request_timeout } else { STATUS_WITHIN };
+        let brokers = self.describe_topics(Some(&[])).await?.brokers;
+        let ask = |address: String| async move {
+            let call = async { self.connect(&address).await?.call(ApiKey::DescribeLinks, request).await };
+            let response: DescribeLinksResponse =
+                until(self.env().sleep(within), call).await.ok_or(ClientError::Timeout)??;
+            check(response.error_code, None).map(|()| response.links)
+        };
+        let asks: Vec<_> =
+            brokers.iter().map(|broker| format!("{}:{}", broker.host, broker.port)).map(ask).collect();
+        let responses = join_all(asks).await;
+        if responses.iter().all(Result::is_err) {
+            responses.first().cloned().unwrap_or(Err(ClientError::Timeout))?;
+        }
+        let mut views: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for view in responses.into_iter().flatten().flatten() {
+            views.entry(view.name.clone()).or_default().push(view);
+        }
+        Ok(views.into_values().map(LinkStatus::merge).collect())
+    }
+}
