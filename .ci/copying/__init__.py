@@ -1,0 +1,1 @@
+"""The checks of links and mirrors, their clients, and the benchmark's parts."""
