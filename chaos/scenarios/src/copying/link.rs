@@ -28,6 +28,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
 const UNCLEAN: [(&str, &str); 2] = [("unclean.leader.election.enable", "true"), ("min.insync.replicas", "1")];
 const COMPACTED: [(&str, &str); 3] =
     [("cleanup.policy", "compact"), ("segment.ms", "1000"), ("min.cleanable.dirty.ratio", "0.01")];
+/// Why a link stops if the source has compacted the start of a transaction that is still open in the copy.
+const LOST_MARKER: &str = "may have removed the marker";
 /// The time from the crash of a follower until its leader has lost records.
 const ELECTION_LASTS: Duration = Duration::from_secs(20);
 
@@ -69,7 +71,7 @@ async fn main(world: World) -> Result<Counts, String> {
     insist(env, "ending the last transaction", || producers::begin(source)).await?;
 
     let stopped = run.check_prefix().await?;
-    if let Some(partition) = stopped.first().filter(|_| !is_unclean) {
+    if let Some(partition) = stopped.iter().find(|problem| !is_unclean && !problem.contains(LOST_MARKER)) {
         return Err(format!("the link has stopped although the source has lost nothing: {partition:?}"));
     }
     if !stopped.is_empty() {
@@ -150,6 +152,9 @@ impl Run {
         for partition in status.partitions.values() {
             if State::of(partition) == State::Following {
                 self.compare(partition.index).await?;
+            } else if partition.problem.contains(LOST_MARKER) {
+                self.check_compacted(partition.index, partition.open_since).await?;
+                stopped.push(partition.problem.to_string());
             } else if [partition.end_offset, partition.source_end_offset]
                 .iter()
                 .all(|end| partition.problem.contains(&format!(" {end}")))
@@ -160,6 +165,17 @@ impl Run {
             }
         }
         Ok(stopped)
+    }
+
+    async fn check_compacted(&self, index: i32, offset: i64) -> Result<(), String> {
+        let log =
+            self.clusters.eventually(async || read(&self.clusters.source, TOPIC, index, false).await).await?;
+        if !self.is_compacted || offset < 0 || log.iter().any(|record| record.offset == offset) {
+            return Err(format!(
+                "partition {index} blames compaction, which has not removed offset {offset}"
+            ));
+        }
+        Ok(())
     }
 
     async fn compare(&self, index: i32) -> Result<(), String> {
