@@ -114,6 +114,8 @@ fn every_codec_goes_in_and_comes_out_across_a_restart() {
     }
     served.stop();
     assert!(dir.path().join(".kafka_cleanshutdown").exists());
+    // The process goes on, so the directory stays locked until the flusher's thread has ended.
+    std::fs::File::open(dir.path().join(".lock")).unwrap().lock().unwrap();
     let served = Served::start(&dir);
     for codec in codecs {
         let records = served.consume(codec, Offset::Beginning, 2_000);

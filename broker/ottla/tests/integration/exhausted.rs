@@ -377,8 +377,9 @@ fn the_metadata_log_waits_for_room() {
     let (mut child, address) = serving(command.stderr(Stdio::piped()));
     let log = BufReader::new(child.stderr.take().expect("it is piped"));
     let own = space.seen();
-    // A setting that is as long as any.
-    let long = format!("leader.replication.throttled.replicas=0:1{}", ",0:1".repeat(8_000));
+    // A setting that is as long as any. Its items differ, because a list is stored without duplicates.
+    let replicas: Vec<_> = (0..4_500).map(|partition| format!("{partition}:1")).collect();
+    let long = format!("leader.replication.throttled.replicas={}", replicas.join(","));
     let is_filling = AtomicBool::new(true);
     std::thread::scope(|scope| {
         scope.spawn(|| {
