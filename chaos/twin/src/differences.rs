@@ -60,10 +60,11 @@ pub const MEANT: &[Meant] = &[
     Meant {
         id: "own-settings",
         kafka: "has no Ottla-specific settings",
-        ottla: "lists `cluster.id` and the settings that begin with `ottla.`",
+        ottla: "lists `cluster.id` and the settings that begin with `ottla.` or `schema.registry.`",
         why: "every setting that can be configured can also be read",
         matches: |d| {
-            let is_own = d.path.contains("\"ottla.") || d.path.contains("\"cluster.id\"");
+            let is_own =
+                ["\"ottla.", "\"schema.registry.", "\"cluster.id\""].iter().any(|own| d.path.contains(own));
             is_own && d.reference == "not listed"
         },
     },
