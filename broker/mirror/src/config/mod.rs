@@ -156,7 +156,8 @@ mod tests {
             (there.syncs_topic(), there.source_heartbeats),
             ("mm2-offset-syncs.B.internal".into(), None)
         );
-        assert_eq!(config.ignored, ["topcs"]);
+        // No flow uses C.
+        assert_eq!(config.ignored, ["C.bootstrap.servers", "topcs"]);
     }
 
     #[test]
