@@ -115,7 +115,7 @@ async fn copy_config<E: Env>(
     if changes.is_empty() { Ok(()) } else { flow.target.alter_topic_configs(copy, &changes).await }
 }
 
-/// As in MirrorMaker, nobody gets to write to a copy, and no ACL is ever removed.
+/// As in MirrorMaker, write permissions are not copied, and no ACL is ever removed from the target.
 fn for_copy(acl: Acl, copy: &str) -> Option<Acl> {
     let operation = match (acl.permission, acl.operation) {
         (Permission::Allow, Operation::Write) => return None,

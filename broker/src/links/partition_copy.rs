@@ -1,7 +1,7 @@
 //! The progress of one linked partition, in one leader epoch.
 //!
 //! Each attempt begins by fetching the partition's last batches again. New ones are appended only if those are unchanged, so
-//! the log stays a prefix of the source's. A failure ends the attempt, and the next one looks at the facts anew.
+//! the log stays a prefix of the source's. A failure ends the attempt, and the next one repeats the comparison.
 
 use std::{sync::Arc, time::Duration};
 

@@ -130,7 +130,7 @@ impl<E: Env> Partition<E> {
             return Err(ErrorCode::NotLeaderOrFollower);
         };
         let mut stage = || {
-            // A filler of the source may begin before this log's end, so gaps are filled anew.
+            // The source's empty batches for offset gaps may begin before this log's end, so we write our own.
             let mut own = batches(&bytes).filter(|(_, batch)| !is_filler(batch)).peekable();
             if source.follow_loss {
                 log.abort_copied(

@@ -54,8 +54,8 @@ pub fn add_security(
     security(settings).map(drop)
 }
 
-/// Checks a change to a link's settings. Stored credentials go only to the address that they were given for, or whoever may
-/// change a link could have them sent to a server of their own.
+/// Checks a change to a link's settings. Stored credentials are sent only to the address that they were given for.
+/// Otherwise a user who can alter a link could redirect them to another server.
 ///
 /// # Errors
 /// The change gives a link with credentials another source, but no credentials.
