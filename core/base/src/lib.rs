@@ -9,6 +9,7 @@ pub mod errors;
 pub mod limits;
 pub mod planted;
 pub mod properties;
+pub mod providers;
 pub mod quota;
 pub mod record;
 pub mod secret;

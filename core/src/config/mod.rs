@@ -9,7 +9,6 @@ pub mod kafka;
 pub mod keys;
 mod listener;
 mod protection;
-mod providers;
 mod running;
 mod slips;
 mod sources;
@@ -22,8 +21,8 @@ pub use file::{ConfigFile, FILE_MAX_BYTES};
 pub use keys::{HONOURED, OTTLA_BROKER, OTTLA_TOPIC, TOPIC_NOT_HONOURED};
 pub use listener::{Override, printable};
 use ottla_base::properties;
+pub use ottla_base::providers::resolve_providers;
 pub use properties::{decode_text, parse_properties, print_property};
-pub use providers::resolve_providers;
 pub use running::{changes_at_run_time, check_running};
 pub use sources::{Read, VARIABLE_PREFIX};
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::providers::{self, Providers};
+
 use super::{
     BrokerConfig, OTTLA_BROKER, ZOOKEEPER, decode_text, has_effect, kafka, parse_properties,
-    providers::{self, Providers},
     slips::slip,
     unknown::{NO_SUCH, is_meant_to_protect, unknown},
 };

@@ -30,6 +30,10 @@ use ottla_net::{
                 OffsetCommitRequest, OffsetCommitResponse,
                 request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
             },
+            offset_delete::{
+                OffsetDeleteRequest, OffsetDeleteResponse,
+                request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic},
+            },
             offset_fetch::{OffsetFetchRequest, OffsetFetchResponse},
         },
     },
@@ -213,6 +217,30 @@ impl<E: Env> Client<E> {
             self.ask_coordinator(group, UpTo(ApiKey::DeleteGroups, 2), &request).await?;
         let result = response.results.first().ok_or(ClientError::Decode)?;
         check(result.error_code, None)
+    }
+
+    /// Deletes a group's committed offsets for some partitions.
+    ///
+    /// # Errors
+    /// The group does not exist, or a member still subscribes to one of the topics.
+    pub async fn delete_offsets(&self, group: &str, partitions: &[(String, i32)]) -> Result<(), ClientError> {
+        let topic = |same: &[(String, i32)]| OffsetDeleteRequestTopic {
+            name: same[0].0.as_str().into(),
+            partitions: same
+                .iter()
+                .map(|(_, index)| OffsetDeleteRequestPartition { partition_index: *index })
+                .collect(),
+        };
+        let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(topic).collect();
+        let request = OffsetDeleteRequest { group_id: group.into(), topics };
+        let response: OffsetDeleteResponse =
+            self.ask_coordinator(group, UpTo(ApiKey::OffsetDelete, 0), &request).await?;
+        check(response.error_code, None)?;
+        response
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .try_for_each(|partition| check(partition.error_code, None))
     }
 
     /// Returns a group's committed offsets, for monitoring. To resume consuming from them, use

@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::{Call, Outcome, views};
 use crate::{
-    access::Permission,
+    access::permission_on,
     error::{Code, Error, Result, refuse},
     model::subject,
     rest::route::Shape,
@@ -30,7 +30,7 @@ fn representative<'a>(
             "schema not found: check that its records were written with this registry and context"
         )
     };
-    let denied = Some(Permission::on(Operation::Describe, &hidden.subject));
+    let denied = Some(permission_on(Operation::Describe, &hidden.subject));
     Err(Error {
         denied,
         ..Code::Denied

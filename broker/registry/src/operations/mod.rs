@@ -17,7 +17,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     Level,
-    access::{Permission, User},
+    access::{User, permission_on},
     error::{Code, Error, Result},
     model::{subject, to_json},
     rest::{
@@ -100,12 +100,12 @@ impl Call<'_> {
     }
 
     fn sees(&self, subject: &str) -> bool {
-        self.user.is_none_or(|user| user.may(&Permission::on(Operation::Describe, subject)))
+        self.user.is_none_or(|user| user.may(&permission_on(Operation::Describe, subject)))
     }
 
     fn require(&self, operation: Operation, scope: &str) -> Result<()> {
         let Some(user) = self.user else { return Ok(()) };
-        let permission = Permission::on(operation, scope);
+        let permission = permission_on(operation, scope);
         if user.may(&permission) {
             return Ok(());
         }

@@ -9,7 +9,7 @@ use ottla_base::{
 use parking_lot::RwLock;
 use rustls::{
     ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion,
-    client::{Resumption, UnbufferedClientConnection},
+    client::{Resumption, UnbufferedClientConnection, danger::ServerCertVerifier},
     crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::{NoServerSessionStorage, UnbufferedServerConnection},
@@ -24,7 +24,7 @@ use super::{
     session::{Session, Side},
     stores::Source,
     transport::Transport,
-    verify::Verifier,
+    verify::{AnyServer, Verifier},
 };
 use crate::Properties;
 
@@ -51,6 +51,7 @@ pub struct Expiry {
 /// Keys, trusted certificates and options for one side of TLS connections.
 pub struct Tls {
     role: Role,
+    verifies_server: bool,
     properties: Properties,
     loaded: RwLock<Arc<Loaded>>,
 }
@@ -83,8 +84,23 @@ impl Tls {
     /// # Errors
     /// A sentence that begins with the setting to correct.
     pub fn load(role: Role, properties: &Properties, files: ReadFile<'_>) -> Result<Tls, String> {
-        let loaded = Loaded::new(role, properties, sources(properties, files)?)?;
-        Ok(Tls { role, properties: properties.clone(), loaded: Arc::new(loaded).into() })
+        Tls::new(role, true, properties, files)
+    }
+
+    /// Like [`load`](Self::load), for a client that encrypts but accepts any server, as PostgreSQL's `sslmode=require` does.
+    /// No Kafka setting selects this.
+    pub fn load_unverified(properties: &Properties, files: ReadFile<'_>) -> Result<Tls, String> {
+        Tls::new(Role::Client, false, properties, files)
+    }
+
+    fn new(
+        role: Role,
+        verifies_server: bool,
+        properties: &Properties,
+        files: ReadFile<'_>,
+    ) -> Result<Tls, String> {
+        let loaded = Loaded::new(role, verifies_server, properties, sources(properties, files)?)?;
+        Ok(Tls { role, verifies_server, properties: properties.clone(), loaded: Arc::new(loaded).into() })
     }
 
     /// Reads the files again, and returns whether they have changed. New connections use the new contents.
@@ -96,7 +112,7 @@ impl Tls {
         if self.loaded.read().sources == sources {
             return Ok(false);
         }
-        let loaded = Loaded::new(self.role, &self.properties, sources)?;
+        let loaded = Loaded::new(self.role, self.verifies_server, &self.properties, sources)?;
         *self.loaded.write() = Arc::new(loaded);
         Ok(true)
     }
@@ -147,7 +163,12 @@ fn sources(properties: &Properties, files: ReadFile<'_>) -> Result<[Option<Sourc
 }
 
 impl Loaded {
-    fn new(role: Role, properties: &Properties, sources: [Option<Source>; 2]) -> Result<Loaded, String> {
+    fn new(
+        role: Role,
+        verifies_server: bool,
+        properties: &Properties,
+        sources: [Option<Source>; 2],
+    ) -> Result<Loaded, String> {
         let provider = provider(properties)?;
         let [keys, trust] = &sources;
         let own = keys.as_ref().map(|source| certified_key(source, properties, &provider)).transpose()?;
@@ -164,7 +185,13 @@ impl Loaded {
             .collect();
         let config = match role {
             Role::Server => Config::Server(server(properties, &provider, own, trusted)?),
-            Role::Client => Config::Client(client(properties, &provider, own, trusted)?),
+            Role::Client => {
+                let verifier = match verifies_server {
+                    true => server_verifier(properties, &provider, trusted)?,
+                    false => Arc::new(AnyServer(provider.signature_verification_algorithms)),
+                };
+                Config::Client(client(properties, &provider, own, verifier)?)
+            }
         };
         Ok(Loaded { sources, config, expiries })
     }
@@ -200,21 +227,29 @@ fn server(
     Ok(config)
 }
 
-fn client(
+fn server_verifier(
     properties: &Properties,
     provider: &Arc<CryptoProvider>,
-    own: Option<CertifiedKey>,
     trusted: Trusted,
-) -> Result<ClientConfig, String> {
+) -> Result<Arc<dyn ServerCertVerifier>, String> {
     let mut verifier =
         Verifier::new(trusted.unwrap_or_else(|| rustls_native_certs::load_native_certs().certs), provider)?;
     verifier.checks_host =
         !matches!(properties.given("ssl.endpoint.identification.algorithm"), Some("" | "none"));
+    Ok(Arc::new(verifier))
+}
+
+fn client(
+    properties: &Properties,
+    provider: &Arc<CryptoProvider>,
+    own: Option<CertifiedKey>,
+    verifier: Arc<dyn ServerCertVerifier>,
+) -> Result<ClientConfig, String> {
     let builder = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&versions(properties)?)
         .map_err(|_| NO_SUITE)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier));
+        .with_custom_certificate_verifier(verifier);
     let mut config = match own {
         Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
         None => builder.with_no_client_auth(),

@@ -1,11 +1,11 @@
 //! Values that a settings file takes from elsewhere: `${env:DATA_DIR}`, with `config.providers=env` (KIP-297).
 
 use crate::env::ReadFile;
-use ottla_base::properties::{decode_text, parse_properties};
+use crate::properties::{decode_text, parse_properties};
 use std::collections::BTreeMap;
 
 /// The providers that a settings file names.
-pub(super) struct Providers<'a> {
+pub struct Providers<'a> {
     /// The class of each by its name.
     classes: BTreeMap<&'a str, &'a str>,
     environment: &'a BTreeMap<String, String>,
@@ -13,7 +13,7 @@ pub(super) struct Providers<'a> {
 }
 
 /// Whether a setting is about providers themselves: it has done its work once the file is read.
-pub(super) fn is_about(name: &str) -> bool {
+pub fn is_about(name: &str) -> bool {
     name == "config.providers" || name.starts_with("config.providers.")
 }
 
@@ -35,7 +35,8 @@ pub fn resolve_providers(
 }
 
 impl<'a> Providers<'a> {
-    pub(super) fn new(
+    /// Finds the providers among the settings of a file.
+    pub fn new(
         file: &'a [(String, String)],
         environment: &'a BTreeMap<String, String>,
         files: ReadFile<'a>,
@@ -55,7 +56,7 @@ impl<'a> Providers<'a> {
     ///
     /// # Errors
     /// A sentence: the value does not exist, or the provider is not supported.
-    pub(super) fn resolve(&self, value: &str) -> Result<String, String> {
+    pub fn resolve(&self, value: &str) -> Result<String, String> {
         let (mut resolved, mut rest) = (String::new(), value);
         while let Some((before, behind)) = rest.split_once("${") {
             resolved += before;

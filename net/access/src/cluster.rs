@@ -1,4 +1,4 @@
-//! The users of any Kafka cluster, for a registry that runs apart from the brokers.
+//! The users of any Kafka cluster, for a service that runs apart from the brokers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,6 +33,7 @@ use super::{Authenticated, Permission, User, Users};
 const SESSION_MAX: Duration = Duration::from_secs(5);
 const SESSIONS_MAX: usize = 256;
 const CONCURRENT_LOGINS_MAX: usize = 16;
+const NAME_MAX_BYTES: usize = 1_024;
 const TOPICS_PER_REQUEST: usize = 500;
 
 /// Logs in to the cluster with the password or token of each HTTP user, and asks it for that user's authorized operations.
@@ -40,6 +41,7 @@ pub struct ClusterUsers<E: Env> {
     client: Client<E>,
     sessions: Mutex<LruCache<HeaderValue, Arc<Session<E>>>>,
     logins: Semaphore,
+    action: &'static str,
 }
 
 /// A topic, or the cluster for `None`.
@@ -56,6 +58,7 @@ struct Session<E: Env> {
 struct ClusterUser<E: Env> {
     session: Arc<Session<E>>,
     address: String,
+    action: &'static str,
     /// Each request asks once about each resource that seems forbidden, so that a new ACL applies at once.
     asked: Mutex<BTreeSet<Resource>>,
     to_ask: Mutex<Vec<Resource>>,
@@ -68,7 +71,13 @@ impl<E: Env> ClusterUsers<E> {
             client,
             sessions: LruCache::new(SESSIONS_MAX).into(),
             logins: Semaphore::new(CONCURRENT_LOGINS_MAX),
+            action: "SchemaRegistry",
         }
+    }
+
+    /// Names the service in the audit log. The default is `SchemaRegistry`.
+    pub fn audited_as(self, action: &'static str) -> ClusterUsers<E> {
+        ClusterUsers { action, ..self }
     }
 
     async fn session(&self, head: &Parts) -> Result<Option<Arc<Session<E>>>, ClientError> {
@@ -121,6 +130,7 @@ impl<E: Env> Users for ClusterUsers<E> {
             Arc::new(ClusterUser {
                 session,
                 address: peer.host.clone(),
+                action: self.action,
                 asked: Mutex::default(),
                 to_ask: Mutex::default(),
             }) as _
@@ -162,7 +172,7 @@ impl<E: Env> ClusterUser<E> {
     fn audit(&self, event: &str, resource: &str, detail: &str, error: &str) {
         let (principal, address, error) =
             (&self.session.principal, &self.address, Some(error).filter(|error| !error.is_empty()));
-        tracing::info!(target: "ottla::audit", event, principal, address, listener = "HTTP", action = "SchemaRegistry", resource, detail, error);
+        tracing::info!(target: "ottla::audit", event, principal, address, listener = "HTTP", action = self.action, resource, detail, error);
     }
 }
 
@@ -176,7 +186,7 @@ impl<E: Env> User for ClusterUser<E> {
             .get(&resource)
             .is_some_and(|bits| 0 < *bits && bits & (1 << permission.operation as i32) != 0);
         if !is_allowed
-            && permission.name.len() <= crate::model::subject::SUBJECT_MAX_BYTES
+            && permission.name.len() <= NAME_MAX_BYTES
             && self.asked.lock().insert(resource.clone())
         {
             self.to_ask.lock().push(resource);

@@ -1,5 +1,6 @@
-//! Authentication and authorization. The subjects `T-key` and `T-value` have the ACLs of the topic `T`. Any other subject has
-//! those of a topic with its own name, and a context has those of the cluster.
+//! The users of Ottla's HTTP services. They are the cluster's users, and the cluster's ACLs decide what they may do.
+
+#![forbid(unsafe_code)]
 
 mod cluster;
 
@@ -8,12 +9,11 @@ use std::{fmt, sync::Arc};
 use futures_util::future::BoxFuture;
 use ottla_client::{
     ClientError,
-    acl::{CLUSTER, Operation, ResourceType},
+    acl::{Operation, ResourceType},
 };
 use ottla_http::{Parts, Peer};
 
 pub use self::cluster::ClusterUsers;
-use crate::model::subject;
 
 /// An operation on a topic or on the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,22 +22,6 @@ pub struct Permission {
     pub operation: Operation,
     pub kind: ResourceType,
     pub name: String,
-}
-
-impl Permission {
-    pub(crate) fn on(operation: Operation, scope: &str) -> Permission {
-        let (kind, name) = match subject::split(scope).1 {
-            "" => (ResourceType::Cluster, CLUSTER),
-            name => (
-                ResourceType::Topic,
-                name.strip_suffix("-key")
-                    .or(name.strip_suffix("-value"))
-                    .filter(|topic| !topic.is_empty())
-                    .unwrap_or(name),
-            ),
-        };
-        Permission { operation, kind, name: name.into() }
-    }
 }
 
 impl fmt::Display for Permission {
@@ -49,7 +33,7 @@ impl fmt::Display for Permission {
 /// The result of an authentication: `None` if credentials are missing or wrong, an error if they cannot be checked now.
 pub type Authenticated = Result<Option<Arc<dyn User>>, ClientError>;
 
-/// The users of a registry.
+/// The users of a service.
 pub trait Users: Send + Sync {
     /// Finds the sender of a request.
     fn authenticate<'a>(&'a self, head: &'a Parts, peer: &'a Peer) -> BoxFuture<'a, Authenticated>;
@@ -60,7 +44,7 @@ pub trait User: Send + Sync {
     /// Whether the user has a permission. If that is not known yet, returns false and leaves it to [`learn`](Self::learn).
     fn may(&self, permission: &Permission) -> bool;
 
-    /// Finds out what [`may`](Self::may) did not know. After `true`, the registry evaluates the request again.
+    /// Finds out what [`may`](Self::may) did not know. After `true`, the service evaluates the request again.
     fn learn(&self) -> BoxFuture<'_, Result<bool, ClientError>> {
         Box::pin(async { Ok(false) })
     }
