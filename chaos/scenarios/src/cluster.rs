@@ -64,6 +64,20 @@ pub(crate) async fn insist<T, F: Future<Output = Result<T, ClientError>>>(
     }
 }
 
+/// Repeats a check until it has a result. Its error says what is missing.
+pub(crate) async fn eventually<T>(
+    env: &SimEnv,
+    mut check: impl AsyncFnMut() -> Result<T, String>,
+) -> Result<T, String> {
+    let deadline = env.now() + PATIENCE;
+    loop {
+        match check().await {
+            Err(_) if env.now() < deadline => env.sleep(Duration::from_secs(1)).await,
+            result => return result.map_err(|why| format!("no progress: {why}")),
+        }
+    }
+}
+
 impl Processes {
     pub(crate) fn new(world: &World) -> Processes {
         Processes { world: world.clone(), all: Vec::new() }

@@ -3,7 +3,9 @@
 //! They live apart from `ottla-chaos-run`, which would otherwise depend on every subsystem.
 
 mod cluster;
+mod connect;
 mod copying;
+mod logs;
 mod registry;
 mod security;
 
@@ -27,8 +29,13 @@ pub struct Scenario {
 }
 
 /// All scenarios.
-pub const ALL: &[Scenario] =
-    &[security::SCENARIO, registry::SCENARIO, copying::link::SCENARIO, copying::mirror::SCENARIO];
+pub const ALL: &[Scenario] = &[
+    security::SCENARIO,
+    registry::SCENARIO,
+    copying::link::SCENARIO,
+    copying::mirror::SCENARIO,
+    connect::SCENARIO,
+];
 
 /// The result of one seed.
 #[derive(Debug, PartialEq, Eq)]

@@ -45,6 +45,7 @@ pub struct Deserializer<E: Env = TokioEnv> {
 }
 
 struct Opened<'a> {
+    id: SchemaId,
     codec: Arc<Codec>,
     message: Vec<usize>,
     payload: &'a [u8],
@@ -67,7 +68,7 @@ impl<E: Env> Deserializer<E> {
     }
 
     async fn typed<T: DeserializeOwned>(&self, record: &ConsumerRecord, part: Part) -> Result<Option<T>> {
-        let Some(Opened { codec, message, payload }) = self.open(record, part).await? else {
+        let Some(Opened { codec, message, payload, .. }) = self.open(record, part).await? else {
             return Ok(None);
         };
         serde_json::from_value(codec.to_value(&message, payload)?).map(Some).map_err(Error::data)
@@ -79,6 +80,18 @@ impl<E: Env> Deserializer<E> {
             .await?
             .map(|opened| opened.codec.to_text(&opened.message, opened.payload))
             .transpose()
+    }
+
+    /// Like [`json`](Self::json), after the record's schema and the indexes of its Protobuf message.
+    pub async fn json_with_schema(
+        &self,
+        record: &ConsumerRecord,
+        part: Part,
+    ) -> Result<Option<(SchemaId, Vec<usize>, Vec<u8>)>> {
+        let Some(Opened { id, codec, message, payload }) = self.open(record, part).await? else {
+            return Ok(None);
+        };
+        codec.to_text(&message, payload).map(|json| Some((id, message, json)))
     }
 
     /// Decodes Protobuf to a type that `prost` has generated.
@@ -111,7 +124,7 @@ impl<E: Env> Deserializer<E> {
                 .ok_or_else(|| Error::data("the indexes of its Protobuf message are malformed"))?,
             _ => Vec::new(),
         };
-        Ok(Some(Opened { codec, message, payload: if header.is_some() { bytes } else { rest } }))
+        Ok(Some(Opened { id, codec, message, payload: if header.is_some() { bytes } else { rest } }))
     }
 
     async fn codec(&self, topic: &Str, part: Part, id: SchemaId) -> Result<Arc<Codec>> {

@@ -1,12 +1,13 @@
 //! How a record names its schema: by a prefix of the key or value, or by the same bytes in a header.
 
 use prost::encoding::{decode_varint, encode_varint};
+use prost_reflect::{FileDescriptor, MessageDescriptor};
 use uuid::Uuid;
 
 use crate::{Error, Result};
 
 /// The name of a schema in a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum SchemaId {
     /// The byte 0 and four bytes. It is unique within a context.
@@ -36,6 +37,20 @@ impl SchemaId {
             )
         })
     }
+}
+
+/// The message of a Protobuf file that the indexes in a record name.
+pub fn message_at(file: &FileDescriptor, indexes: &[usize]) -> Option<MessageDescriptor> {
+    file.messages().nth(*indexes.first()?).and_then(|outermost| {
+        indexes[1..].iter().try_fold(outermost, |outer, at| {
+            // Some clients count the entries of maps and others do not. No record is such an entry.
+            outer
+                .child_messages()
+                .nth(*at)
+                .filter(|inner| !inner.is_map_entry())
+                .or_else(|| outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(*at))
+        })
+    })
 }
 
 /// Which message of a Protobuf file follows: a count and the indexes, as zigzag varints. A count of 0 stands for `[0]`.

@@ -7,6 +7,7 @@ mod cluster;
 mod complete;
 mod configuration;
 mod connect;
+mod connectors;
 mod consume;
 mod doctor;
 mod elect;
@@ -106,6 +107,8 @@ enum Command {
     Link(link::LinkArguments),
     /// Copies topics between any Kafka clusters, in place of MirrorMaker 2.
     Mirror(mirror::MirrorArguments),
+    /// Runs connectors for PostgreSQL, files and HTTP in place of Kafka Connect, or manages them.
+    Connect(connectors::ConnectArguments),
     /// Runs a local cluster, or inspects and manages any cluster.
     Cluster(cluster::ClusterArguments),
     /// Shows the metadata quorum's leader, voters and replication progress.
@@ -148,6 +151,7 @@ impl Command {
             Command::Schema(arguments) => Some(&mut arguments.connect),
             Command::Registry(arguments) => Some(&mut arguments.connect),
             Command::Link(arguments) => Some(&mut arguments.connect),
+            Command::Connect(arguments) => Some(&mut arguments.connect),
             Command::Cluster(arguments) => arguments.connect(),
             Command::Quorum(arguments) => Some(&mut arguments.connect),
             Command::Reassign(arguments) => Some(&mut arguments.connect),
@@ -309,6 +313,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Mirror(arguments) => {
             TokioEnv::run(1, async |env| mirror::main(env, arguments, output, log_format).await)
         }
+        Command::Connect(arguments) => connectors::main(arguments, output, log_format),
         Command::Profile(arguments) => profile::main(arguments, command_config, output),
         Command::Generate(arguments) => {
             generate::text(&arguments).and_then(|text| Ok(io::stdout().write_all(&text)?))

@@ -11,12 +11,12 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::{Crash, SimEnv, World};
 
-use super::{
-    Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC,
+use super::{Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC, producers};
+use crate::{
+    Counts, Scenario,
+    cluster::insist,
     logs::{Record, read},
-    producers,
 };
-use crate::{Counts, Scenario, cluster::insist};
 
 pub(crate) const SCENARIO: Scenario = Scenario {
     name: "link",

@@ -8,12 +8,12 @@ use ottla_mirror::{Config, Mirror, flows_into};
 use ottla_sim::{SimEnv, World};
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC,
+use super::{Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC, producers};
+use crate::{
+    Counts, Scenario,
+    cluster::insist,
     logs::{Record, read},
-    producers,
 };
-use crate::{Counts, Scenario, cluster::insist};
 
 pub(crate) const SCENARIO: Scenario = Scenario {
     name: "mirror",

@@ -1,17 +1,15 @@
 //! Scenarios with two clusters: a link, and a mirror. The nodes of the source begin with `s`, and those of the target with `t`.
 
 pub(crate) mod link;
-mod logs;
 pub(crate) mod mirror;
 mod producers;
 
 use std::time::Duration;
 
 use ottla_client::{Client, Security};
-use ottla_core::env::Env;
 use ottla_sim::{SimEnv, World};
 
-use crate::cluster::{PATIENCE, Processes, broker_config, client, insist};
+use crate::cluster::{Processes, broker_config, client, eventually, insist};
 
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 2;
@@ -50,14 +48,7 @@ impl Clusters {
         Ok(Clusters { env, processes, source, target })
     }
 
-    /// Repeats a check until it has a result. Its error says what is missing.
-    async fn eventually<T>(&self, mut check: impl AsyncFnMut() -> Result<T, String>) -> Result<T, String> {
-        let deadline = self.env.now() + PATIENCE;
-        loop {
-            match check().await {
-                Err(_) if self.env.now() < deadline => self.env.sleep(Duration::from_secs(1)).await,
-                result => return result.map_err(|why| format!("no progress: {why}")),
-            }
-        }
+    async fn eventually<T>(&self, check: impl AsyncFnMut() -> Result<T, String>) -> Result<T, String> {
+        eventually(&self.env, check).await
     }
 }

@@ -62,16 +62,7 @@ fn is_too_deep(value: &Dynamic, depth: usize) -> bool {
 
 impl ProtobufCodec {
     fn message(&self, indexes: &[usize]) -> Result<MessageDescriptor> {
-        let found = self.0.messages().nth(indexes[0]).and_then(|outermost| {
-            indexes[1..].iter().try_fold(outermost, |outer, at| {
-                // Some clients count the entries of maps and others do not. No record is such an entry.
-                outer
-                    .child_messages()
-                    .nth(*at)
-                    .filter(|inner| !inner.is_map_entry())
-                    .or_else(|| outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(*at))
-            })
-        });
+        let found = crate::wire::message_at(&self.0, indexes);
         found.ok_or_else(|| Error::data(format_args!("the Protobuf schema has no message at {indexes:?}")))
     }
 

@@ -138,3 +138,18 @@ groups:
         annotations:
           summary: "the mirror from {{ $labels.source }} to {{ $labels.target }} is {{ $value | humanizeDuration }} behind"
           description: "Check the network and the quotas of both clusters, or start another instance."
+      # Connect workers are scraped as the job `ottla-connect`.
+      - alert: OttlaConnectWorkerDown
+        expr: up{job="ottla-connect"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the Connect worker at {{ $labels.instance }} is not responding"
+          description: "Restart it. Other workers take over its tasks meanwhile."
+      - alert: OttlaConnectTaskFailed
+        expr: max by (connector) (ottla_connect_task_failed) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "a task of the connector {{ $labels.connector }} keeps failing"
+          description: "`ottla connect status` names the cause. A PostgreSQL source retains the server's log meanwhile."

@@ -8,15 +8,15 @@ use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Record {
-    pub(super) offset: i64,
-    pub(super) timestamp: i64,
-    pub(super) key: Option<Bytes>,
-    pub(super) value: Option<Bytes>,
+pub(crate) struct Record {
+    pub(crate) offset: i64,
+    pub(crate) timestamp: i64,
+    pub(crate) key: Option<Bytes>,
+    pub(crate) value: Option<Bytes>,
 }
 
 /// The records up to the high watermark. With `read_committed`, it fails while a transaction is open.
-pub(super) async fn read(
+pub(crate) async fn read(
     client: &Client<SimEnv>,
     topic: &str,
     index: i32,

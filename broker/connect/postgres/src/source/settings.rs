@@ -1,0 +1,168 @@
+//! Debezium's settings, as far as they are supported.
+
+use fancy_regex::{Regex, RegexBuilder};
+use ottla_connect::{Config, Result, Setting, Type};
+
+use crate::connection::{SSL_MODES, Server};
+
+/// Without these, other data or other keys would be published than the user has asked for.
+const UNSUPPORTED: [&str; 7] = [
+    "column.mask.",
+    "column.truncate.",
+    "snapshot.select.statement.overrides",
+    "snapshot.include.collection.list",
+    "message.key.columns",
+    "topic.naming.strategy",
+    "topic.delimiter",
+];
+const LISTS: [&str; 3] = ["schema", "table", "column"];
+
+pub(super) fn all() -> Vec<Setting> {
+    let (text, flag) = (
+        |name, documentation| Setting::new(name, Type::String, documentation),
+        |name, documentation| Setting::new(name, Type::Boolean, documentation),
+    );
+    let patterns = |name, documentation| Setting::new(name, Type::List, documentation).pattern();
+    vec![
+        text("database.hostname", "The server's host.").required().importance("HIGH"),
+        Setting::new("database.port", Type::Int, "Its port.").default("5432").at_least(1),
+        text("database.user", "A role with REPLICATION that may read the tables.")
+            .required()
+            .importance("HIGH"),
+        Setting::new("database.password", Type::Password, "Its password.").importance("HIGH"),
+        text("database.dbname", "The database.").required().importance("HIGH"),
+        text("topic.prefix", "Topics are named PREFIX.SCHEMA.TABLE. The offsets are stored under it too.")
+            .required()
+            .importance("HIGH"),
+        Setting::choice(
+            "database.sslmode",
+            &SSL_MODES,
+            "Whether TLS is used and the server verified, as in libpq.",
+        ),
+        text("database.sslrootcert", "A PEM file with the trusted authorities."),
+        text("database.sslcert", "A PEM file with the client's certificate."),
+        text("database.sslkey", "A PEM file with its key."),
+        Setting::new("database.sslpassword", Type::Password, "The password of that key."),
+        Setting::choice("plugin.name", &["pgoutput"], "The server's output plugin."),
+        text("slot.name", "The replication slot. Each connector needs its own.").default("debezium"),
+        text("publication.name", "The publication that lists the tables.").default("dbz_publication"),
+        Setting::choice(
+            "publication.autocreate.mode",
+            &["all_tables", "filtered", "disabled"],
+            "What a missing publication is created for. With filtered, it gains the included tables each time the task starts.",
+        ),
+        Setting::choice(
+            "snapshot.mode",
+            &["initial", "no_data", "never", "when_needed"],
+            "Existing rows are copied at the first start, not at all (no_data, never), or also after the slot was lost.",
+        ),
+        patterns("schema.include.list", "The only schemas to capture."),
+        patterns("schema.exclude.list", "The schemas to leave out."),
+        patterns("table.include.list", "The only tables to capture, as SCHEMA.TABLE."),
+        patterns("table.exclude.list", "The tables to leave out."),
+        patterns(
+            "column.include.list",
+            "The only columns of the rows, as SCHEMA.TABLE.COLUMN. Keys keep theirs.",
+        ),
+        patterns("column.exclude.list", "The columns to leave out of the rows."),
+        Setting::choice(
+            "decimal.handling.mode",
+            &["precise", "double", "string"],
+            "What numeric and money become.",
+        ),
+        Setting::choice(
+            "time.precision.mode",
+            &["adaptive", "adaptive_time_microseconds", "connect"],
+            "Times have the column's precision, or with connect only milliseconds.",
+        ),
+        Setting::choice(
+            "interval.handling.mode",
+            &["numeric", "string"],
+            "An interval becomes approximate microseconds, or ISO 8601.",
+        ),
+        flag(
+            "include.unknown.datatypes",
+            "A column of an unknown type has the bytes of its text, instead of failing the task.",
+        )
+        .default("false"),
+        flag(
+            "tombstones.on.delete",
+            "A tombstone follows each delete, so that compaction can remove the key.",
+        )
+        .default("true"),
+        Setting::new("skipped.operations", Type::List, "The operations to leave out: c, u, d, t, or none.")
+            .default("t"),
+        Setting::new("max.batch.size", Type::Int, "The most changes in a batch.").default("2048").at_least(1),
+    ]
+}
+
+pub(super) fn check(config: &Config) -> Result<(), (&'static str, String)> {
+    // The replication protocol has no way to bind or to quote the name of a slot.
+    let is_plain = |name: &str| {
+        (1..=63).contains(&name.len())
+            && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+    };
+    let is_set = |list: &str, way| config.get(&format!("{list}.{way}.list")).is_some();
+    Err(if !is_plain(config.text("slot.name")) {
+        ("slot.name", "use 1 to 63 lower-case letters, digits and underscores".into())
+    } else if !(1..=63).contains(&config.text("publication.name").len()) {
+        ("publication.name", "use 1 to 63 bytes".into())
+    } else if let Err(why) = ottla_base::types::TopicName::new(config.text("topic.prefix")) {
+        ("topic.prefix", why)
+    } else if config.number::<u16>("database.port").is_err() {
+        ("database.port", "a port is at most 65535".into())
+    } else if config.list("skipped.operations").iter().any(|op| !["c", "u", "d", "t", "none"].contains(op)) {
+        ("skipped.operations", "use c, u, d, t, or none".into())
+    } else if let Some(list) = LISTS.iter().find(|list| is_set(list, "include") && is_set(list, "exclude")) {
+        ("table.exclude.list", format!("set either {list}.include.list or {list}.exclude.list"))
+    } else if let Some((name, _)) =
+        config.iter().find(|(name, _)| UNSUPPORTED.iter().any(|prefix| name.starts_with(prefix)))
+    {
+        ("connector.class", format!("{name} is not supported: use a transform, or Debezium in Kafka Connect"))
+    } else {
+        return Ok(());
+    })
+}
+
+pub(super) fn server(config: &Config) -> Result<Server> {
+    Ok(Server {
+        host: config.text("database.hostname").into(),
+        port: config.number("database.port")?,
+        database: config.text("database.dbname").into(),
+        user: config.text("database.user").into(),
+        password: config.given("database.password").unwrap_or_default().into(),
+        ssl: config.under("database."),
+        settings: [
+            "database.hostname, database.port and database.dbname",
+            "database.user and database.password",
+        ],
+    })
+}
+
+/// The include and exclude lists of schemas, tables and columns. As in Debezium, case does not matter.
+pub(super) struct Filters(Vec<[Vec<Regex>; 2]>);
+
+impl Filters {
+    pub(super) fn new(config: &Config) -> Result<Filters> {
+        let compile = |pattern: &&str| {
+            RegexBuilder::new(&format!("(?i)^(?:{pattern})$")).build().map_err(ottla_connect::Error::task)
+        };
+        let list = |name: String| config.list(&name).iter().map(compile).collect::<Result<Vec<_>>>();
+        LISTS
+            .iter()
+            .map(|name| Ok([list(format!("{name}.include.list"))?, list(format!("{name}.exclude.list"))?]))
+            .collect::<Result<_>>()
+            .map(Filters)
+    }
+
+    /// `path` is a schema and a table, and perhaps a column.
+    pub(super) fn allow(&self, path: &[&str]) -> bool {
+        self.0.iter().zip(1..=path.len()).all(|([include, exclude], length)| {
+            let name = path[..length].join(".");
+            let matches = |list: &[Regex], on_error| {
+                list.iter().any(|pattern| pattern.is_match(&name).unwrap_or(on_error))
+            };
+            (include.is_empty() || matches(include, false)) && !matches(exclude, true)
+        })
+    }
+}

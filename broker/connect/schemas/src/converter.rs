@@ -1,0 +1,204 @@
+//! One converter for all three formats: it registers schemas, and looks them up by the ids in records.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use ottla_client::{Env, consumer::ConsumerRecord};
+use ottla_connect::{
+    Config, Error, Result, Setting, Type, async_trait,
+    converters::RemoteConverter,
+    data::{Bytes, Data, Schema, SchemaCache},
+    json::{Decimals, Dialect},
+};
+use ottla_schema::SchemaType;
+use ottla_serde::{Definition, Deserializer, Part, RegistryClient, Serializer};
+
+use crate::{avro, json_schema, names::with_identifiers, protobuf};
+
+const CACHED_MAX: usize = 1_000;
+
+pub(crate) fn settings() -> Vec<Setting> {
+    vec![
+        Setting::new("schema.registry.url", Type::List, "The URLs of the registry.")
+            .default("http://127.0.0.1:8081")
+            .importance("HIGH"),
+        Setting::new("basic.auth.user.info", Type::Password, "USER:PASSWORD for it."),
+        Setting::new(
+            "auto.register.schemas",
+            Type::Boolean,
+            "If false, a record's schema must be registered already.",
+        )
+        .default("true"),
+        Setting::new(
+            "use.latest.version",
+            Type::Boolean,
+            "Records are written with the subject's latest schema, and need none of their own.",
+        )
+        .default("false"),
+    ]
+}
+
+/// The form of JSON that `ottla-serde` has for a format.
+pub(crate) fn dialect(format: SchemaType) -> Dialect {
+    let mut dialect = Dialect::default();
+    dialect.has_latin1_bytes = format == SchemaType::Avro;
+    dialect.decimals = if format == SchemaType::Json { Decimals::Base64 } else { Decimals::Text };
+    dialect
+}
+
+/// The text of a schema in a format, and the schema by which values are written for it.
+pub(crate) fn define(format: SchemaType, schema: &Schema) -> Result<(String, Schema)> {
+    // A null value is a tombstone, so the outermost type is never optional.
+    let own = Schema {
+        is_optional: false,
+        ..if format == SchemaType::Json { schema.clone() } else { with_identifiers(schema) }
+    };
+    let text = match format {
+        SchemaType::Avro => avro::write(&own),
+        SchemaType::Protobuf => protobuf::write(&own),
+        _ => json_schema::write(&own),
+    };
+    Ok((text?, own))
+}
+
+/// `message` has the indexes of a Protobuf message.
+pub(crate) fn translate(schema: &ottla_schema::Schema, message: &[usize]) -> Option<Schema> {
+    match (schema.as_avro(), schema.kind()) {
+        (Some(types), _) => Some(avro::read(types)),
+        (None, SchemaType::Json) => json_schema::read(&schema.text().parse().ok()?, 0),
+        (None, _) => {
+            Some(protobuf::read(&ottla_serde::wire::message_at(&schema.descriptor().ok()?, message)?))
+        }
+    }
+}
+
+/// Only data that does not fit, and a schema that is refused or unknown, are the fault of a record.
+fn judged(e: ottla_serde::Error) -> Error {
+    match e {
+        ottla_serde::Error::Data(_)
+        | ottla_serde::Error::Schema(_)
+        | ottla_serde::Error::Registry(40403 | 40901 | 409 | 42201, _) => Error::record(e),
+        ottla_serde::Error::Unreachable(_) => Error::task(format_args!("{e}: check schema.registry.url")),
+        e => Error::task(e),
+    }
+}
+
+/// The serializer for each topic, and the schema for values.
+type Writers = BTreeMap<String, (Serializer, Option<Arc<Schema>>)>;
+type Readers = BTreeMap<(String, ottla_serde::wire::SchemaId, Vec<usize>), (SchemaType, Option<Arc<Schema>>)>;
+
+pub(crate) struct RegistryConverter<E: Env> {
+    format: SchemaType,
+    part: Part,
+    registers: bool,
+    uses_latest: bool,
+    registry: RegistryClient<E>,
+    deserializer: Deserializer<E>,
+    /// A number for each schema, under which `writers` has it. Records without a schema have 0.
+    numbers: SchemaCache<usize>,
+    last_number: usize,
+    writers: BTreeMap<usize, Writers>,
+    readers: Readers,
+}
+
+impl<E: Env> RegistryConverter<E> {
+    pub(crate) fn new(env: &E, format: SchemaType, config: &Config) -> Result<RegistryConverter<E>> {
+        let part = if config.is("converter.type", "key") { Part::Key } else { Part::Value };
+        if let Some((name, _)) = config.iter().find(|(name, class)| {
+            name.ends_with("subject.name.strategy") && !class.ends_with("TopicNameStrategy")
+        }) {
+            return Err(Error::task(format_args!("{name}: only TopicNameStrategy is supported")));
+        }
+        let registry = RegistryClient::new(env.clone(), config.iter()).map_err(Error::task)?;
+        Ok(RegistryConverter {
+            format,
+            part,
+            registers: config.flag("auto.register.schemas"),
+            uses_latest: config.flag("use.latest.version"),
+            deserializer: Deserializer::new(registry.clone()),
+            registry,
+            numbers: SchemaCache::default(),
+            last_number: 0,
+            writers: BTreeMap::new(),
+            readers: BTreeMap::new(),
+        })
+    }
+
+    async fn writer(
+        &self,
+        topic: &str,
+        schema: Option<&Arc<Schema>>,
+    ) -> Result<(Serializer, Option<Arc<Schema>>)> {
+        let (registry, subject) = (&self.registry, self.part.subject(topic));
+        let version = match schema.map(|schema| define(self.format, schema)).transpose()? {
+            defined if self.uses_latest => {
+                (registry.latest(&subject).await.map_err(judged)?, defined.map(|(_, own)| own))
+            }
+            None => {
+                return Err(Error::record(
+                    "it has no schema: register one for the topic and set use.latest.version=true, or use JsonConverter",
+                ));
+            }
+            Some((text, own)) if self.registers => (
+                registry.register(&subject, &Definition::new(self.format, &text)).await.map_err(judged)?,
+                Some(own),
+            ),
+            Some((text, own)) => (
+                registry.look_up(&subject, &Definition::new(self.format, &text)).await.map_err(judged)?,
+                Some(own),
+            ),
+        };
+        if version.0.definition.schema_type != self.format {
+            return Err(Error::task(format_args!(
+                "the subject {subject} has another format than this converter"
+            )));
+        }
+        Ok((Serializer::of(registry, &version.0).await.map_err(judged)?, version.1.map(Arc::new)))
+    }
+}
+
+#[async_trait]
+impl<E: Env> RemoteConverter for RegistryConverter<E> {
+    async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>> {
+        if data.is_null() {
+            return Ok(None);
+        }
+        let next = || {
+            self.last_number += 1;
+            Ok(self.last_number)
+        };
+        let number =
+            data.schema.as_ref().map_or(Ok(&0), |schema| self.numbers.get_or(schema, next)).copied()?;
+        if self.writers.get(&number).is_none_or(|writers| !writers.contains_key(topic)) {
+            if CACHED_MAX <= self.writers.values().map(BTreeMap::len).sum() {
+                self.writers.clear();
+            }
+            let writer = self.writer(topic, data.schema.as_ref()).await?;
+            self.writers.entry(number).or_default().insert(topic.into(), writer);
+        }
+        let ((serializer, schema), mut json) = (&self.writers[&number][topic], Vec::new());
+        dialect(self.format).write(schema.as_deref(), &data.value, &mut json)?;
+        serializer.serialize_text(&json).map(Some).map_err(judged)
+    }
+
+    async fn decode(&mut self, record: &ConsumerRecord) -> Result<Data> {
+        let Some((id, message, json)) =
+            self.deserializer.json_with_schema(record, self.part).await.map_err(judged)?
+        else {
+            return Ok(Data::default());
+        };
+        let key = (record.topic.to_string(), id, message);
+        if !self.readers.contains_key(&key) {
+            if CACHED_MAX <= self.readers.len() {
+                self.readers.clear();
+            }
+            let version = self.registry.by_id(id, &self.part.subject(&record.topic)).await.map_err(judged)?;
+            let schema = self.registry.resolve(&version).await.map_err(judged)?;
+            self.readers.insert(key.clone(), (schema.kind(), translate(&schema, &key.2).map(Arc::new)));
+        }
+        let (format, schema) = self.readers[&key].clone();
+        Ok(Data {
+            value: dialect(format).read(schema.as_deref(), str::from_utf8(&json).map_err(Error::record)?)?,
+            schema,
+        })
+    }
+}

@@ -1,0 +1,63 @@
+//! Each format accepts the translated schema and its values, and gives back what it can keep of the schema.
+
+use std::sync::Arc;
+
+use ottla_connect::data::{Field, Kind, Schema, TIMESTAMP, Value};
+use ottla_schema::SchemaType;
+use ottla_serde::Serializer;
+
+use crate::converter::{define, dialect, translate};
+
+fn example() -> (Schema, Value) {
+    let row = Arc::new(
+        Schema::new(Kind::Struct(vec![Field::new("id", Schema::new(Kind::Int16))]))
+            .named("a-b.Value")
+            .optional(),
+    );
+    let fields = [
+        (Field::new("before", row.clone()), Value::Null),
+        (Field::new("after", row), Value::Struct(vec![Value::Int(-2)])),
+        (Field::new("price", Schema::decimal(2).optional()), Value::decimal("-123.40", 2).unwrap()),
+        (Field::new("at", Schema::logical(Kind::Int64, TIMESTAMP)), Value::Int(1_357_095_845_678)),
+        (Field::new("raw", Schema::new(Kind::Bytes)), Value::Bytes(vec![0, 255].into())),
+        (
+            Field::new("tags", Schema::new(Kind::Array(Schema::new(Kind::String).into()))),
+            Value::Array(vec![Value::text("x")]),
+        ),
+        (
+            Field::new(
+                "sizes",
+                Schema::new(Kind::Map(Schema::new(Kind::String).into(), Schema::new(Kind::Float32).into())),
+            ),
+            Value::Map(vec![(Value::text("k"), Value::Float(1.5))]),
+        ),
+    ];
+    let (fields, values) = fields.into_iter().unzip();
+    (Schema::new(Kind::Struct(fields)).named("a-b.Envelope"), Value::Struct(values))
+}
+
+#[test]
+fn every_format_encodes_what_it_defines() {
+    let (schema, value) = example();
+    for format in [SchemaType::Avro, SchemaType::Json, SchemaType::Protobuf] {
+        let ((text, own), mut json) = (define(format, &schema).unwrap(), Vec::new());
+        let parsed = ottla_schema::Schema::parse(format, &text, &[]).unwrap();
+        parsed.validate().unwrap();
+        dialect(format).write(Some(&own), &value, &mut json).unwrap();
+        assert!(5 < Serializer::new(1, &parsed).unwrap().serialize_text(&json).unwrap().len());
+        let back = translate(&parsed, &[0]).unwrap();
+        if format == SchemaType::Protobuf {
+            let kinds: Vec<_> = back.fields().iter().map(|field| field.schema.kind.name()).collect();
+            assert_eq!(kinds, ["struct", "struct", "string", "int64", "bytes", "array", "map"]);
+        } else {
+            assert_eq!(back, schema, "{text}");
+        }
+    }
+}
+
+#[test]
+fn recursion_and_unions_become_json_text() {
+    let text = r#"{"type":"record","name":"N","fields":[{"name":"next","type":["null","N"]},{"name":"any","type":["int","string"]}]}"#;
+    let schema = translate(&ottla_schema::Schema::parse(SchemaType::Avro, text, &[]).unwrap(), &[]).unwrap();
+    assert!(schema.fields().iter().all(|field| *field.schema == crate::json_text()));
+}

@@ -1,0 +1,208 @@
+//! What the author of a connector implements, and what the worker gives to it.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use futures_util::{FutureExt, TryFutureExt, future::BoxFuture};
+use serde_json::Value as Json;
+
+use crate::{Config, Result, Setting, data::Record};
+
+/// A task that reads from another system.
+///
+/// The worker may drop a task at any `await`. After an error it creates a new one, from the committed offsets.
+#[async_trait]
+pub trait Source: Send {
+    /// Adds the next records to `batch`, and sets the offsets from which a new task would continue after them. If there are
+    /// none, it should wait for them, but for at most about a second.
+    async fn poll(&mut self, batch: &mut SourceBatch) -> Result<()>;
+
+    /// All batches so far are committed, so the other system may forget them.
+    async fn committed(&mut self) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// The result of one poll. Its records and offsets are committed in one transaction, or not at all.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct SourceBatch {
+    /// The records. Those with the same topic and key keep their order.
+    pub records: Vec<Record>,
+    /// The next poll would return at once, so the worker may add it to the same transaction.
+    pub has_more: bool,
+    /// A task could not continue from here, so the transaction has to stay open.
+    pub is_unfinished: bool,
+    /// By the JSON text of the partition.
+    pub(crate) offsets: BTreeMap<String, Json>,
+}
+
+impl SourceBatch {
+    /// Sets the offset of a part of the source, such as a file. Both are JSON objects of the connector's choice.
+    pub fn set_offset(&mut self, partition: &Json, offset: Json) {
+        self.offsets.insert(partition.to_string(), offset);
+    }
+}
+
+/// A topic and the index of one of its partitions.
+pub type Partition = (String, i32);
+
+/// A task that writes to another system.
+///
+/// The worker may drop a task at any `await`. After an error it creates a new one, which gets the failed batch again.
+#[async_trait]
+pub trait Sink: Send {
+    /// Stores a batch durably. The worker commits the batch's offsets afterwards, so a crash can repeat it.
+    async fn put(&mut self, batch: SinkBatch<'_>) -> Result<()>;
+
+    /// Is called before the first records of a partition that was assigned to this task. A sink that stores
+    /// [`SinkBatch::ends`] atomically with the records returns the stored offset, and so gets each record exactly once. It must
+    /// also refuse a batch if another task has changed that offset since.
+    async fn resume(&mut self, _partition: &Partition) -> Result<Option<i64>> {
+        Ok(None)
+    }
+}
+
+/// Records for a sink.
+#[non_exhaustive]
+pub struct SinkBatch<'a> {
+    /// The records, in the order of their partitions. There are none if transforms have dropped all.
+    pub records: &'a [Record],
+    /// The next offset of each partition in the batch.
+    pub ends: &'a BTreeMap<Partition, i64>,
+    /// Takes the records that the other system refuses.
+    pub rejections: &'a mut dyn Rejections,
+}
+
+/// Applies the connector's `errors.tolerance`.
+#[async_trait]
+pub trait Rejections: Send {
+    /// Reports that the record at `index` of the batch cannot be stored. After `Ok` it is skipped or in the dead-letter topic,
+    /// and the sink goes on. An error has to be returned from [`Sink::put`].
+    async fn reject(&mut self, index: usize, why: String) -> Result<()>;
+}
+
+pub(crate) type Warn = Arc<dyn Fn(&str, Option<String>) + Send + Sync>;
+
+/// What a task is started with.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Context {
+    /// The name of the connector.
+    pub name: String,
+    /// The connector's configuration.
+    pub config: Config,
+    /// The index of this task. The tasks of a source divide its partitions by it.
+    pub task: usize,
+    /// How many tasks the connector has.
+    pub tasks: usize,
+    pub(crate) offsets: BTreeMap<String, Json>,
+    pub(crate) warn: Warn,
+}
+
+impl Context {
+    /// The committed offset of a part of the source.
+    pub fn offset(&self, partition: &Json) -> Option<&Json> {
+        self.offsets.get(&partition.to_string())
+    }
+
+    /// Shows a warning in the task's status. It replaces an earlier one about the same subject, and `None` removes that.
+    pub fn warn(&self, subject: &str, warning: Option<String>) {
+        (self.warn)(subject, warning);
+    }
+}
+
+pub(crate) type Start<T> = Box<dyn Fn(Context) -> BoxFuture<'static, Result<Box<T>>> + Send + Sync>;
+type Check = Box<dyn Fn(&Config) -> Result<(), (&'static str, String)> + Send + Sync>;
+
+pub(crate) enum Role {
+    Source(Start<dyn Source>),
+    Sink(Start<dyn Sink>),
+}
+
+/// A class of connectors: its settings, and how its tasks are started.
+pub struct Connector {
+    pub(crate) class: String,
+    pub(crate) settings: Vec<Setting>,
+    pub(crate) role: Role,
+    pub(crate) tasks_max: usize,
+    pub(crate) check: Check,
+    pub(crate) check_offset: fn(&Json, &Json) -> Result<(), String>,
+    pub(crate) transaction_timeout: Option<Duration>,
+    pub(crate) defines_transactions: bool,
+    pub(crate) offsets_setting: Option<&'static str>,
+}
+
+impl Connector {
+    /// A source with one task.
+    pub fn source<S: Source + 'static, F: Future<Output = Result<S>> + Send + 'static>(
+        class: &str,
+        settings: Vec<Setting>,
+        start: impl Fn(Context) -> F + Send + Sync + 'static,
+    ) -> Connector {
+        let start =
+            move |context| start(context).map_ok(|source| Box::new(source) as Box<dyn Source>).boxed();
+        Connector::new(class, settings, Role::Source(Box::new(start)), 1)
+    }
+
+    /// A sink with `tasks.max` tasks, which share the partitions of its topics.
+    pub fn sink<S: Sink + 'static, F: Future<Output = Result<S>> + Send + 'static>(
+        class: &str,
+        settings: Vec<Setting>,
+        start: impl Fn(Context) -> F + Send + Sync + 'static,
+    ) -> Connector {
+        let start = move |context| start(context).map_ok(|sink| Box::new(sink) as Box<dyn Sink>).boxed();
+        Connector::new(class, settings, Role::Sink(Box::new(start)), usize::MAX)
+    }
+
+    fn new(class: &str, settings: Vec<Setting>, role: Role, tasks_max: usize) -> Connector {
+        Connector {
+            class: class.into(),
+            settings,
+            role,
+            tasks_max,
+            check: Box::new(|_| Ok(())),
+            check_offset: |_, _| Ok(()),
+            transaction_timeout: None,
+            defines_transactions: false,
+            offsets_setting: None,
+        }
+    }
+
+    /// Sets how many tasks the connector can use. It gets that many, or `tasks.max` if that is less.
+    pub fn with_tasks(self, tasks_max: usize) -> Connector {
+        Connector { tasks_max: tasks_max.max(1), ..self }
+    }
+
+    /// Adds a check of a configuration whose settings are each valid. Its error names a setting and the problem.
+    pub fn with_check(
+        self,
+        check: impl Fn(&Config) -> Result<(), (&'static str, String)> + Send + Sync + 'static,
+    ) -> Connector {
+        Connector { check: Box::new(check), ..self }
+    }
+
+    /// Adds a check of a partition and its offset, for those that an operator sets through the REST API.
+    pub fn with_offset_check(self, check_offset: fn(&Json, &Json) -> Result<(), String>) -> Connector {
+        Connector { check_offset, ..self }
+    }
+
+    /// Says that the source uses [`SourceBatch::is_unfinished`], and needs transactions that last this long. It should
+    /// heed `transaction.boundary=connector`.
+    pub fn with_long_transactions(self, timeout: Duration) -> Connector {
+        Connector { transaction_timeout: Some(timeout), defines_transactions: true, ..self }
+    }
+
+    /// Names the setting with which a sink stores its own offsets. While it has a value, the REST API refuses to change them.
+    pub fn with_own_offsets(self, setting: &'static str) -> Connector {
+        Connector { offsets_setting: Some(setting), ..self }
+    }
+
+    pub(crate) fn is_source(&self) -> bool {
+        matches!(self.role, Role::Source(_))
+    }
+
+    pub(crate) fn kind(&self) -> &'static str {
+        if self.is_source() { "source" } else { "sink" }
+    }
+}

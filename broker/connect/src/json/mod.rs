@@ -1,0 +1,37 @@
+//! Values and schemas as JSON. Converters differ only in how they write bytes and decimals, which a [`Dialect`] says.
+
+mod read;
+mod schema;
+mod write;
+
+pub(crate) use self::{
+    read::members,
+    schema::{read_schema, write_schema},
+};
+
+/// How a decimal is written. All forms but `Base64` are accepted when it is read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Decimals {
+    /// The unscaled number's bytes.
+    #[default]
+    Base64,
+    /// A JSON number.
+    Number,
+    /// The digits in a string.
+    Text,
+}
+
+/// The conventions of one use of JSON. The default is that of Kafka's `JsonConverter`, with nulls kept.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Dialect {
+    /// How a decimal is written.
+    pub decimals: Decimals,
+    /// Bytes are a string with one character for each, as in Avro, instead of Base64.
+    pub has_latin1_bytes: bool,
+    /// The default of a schema stands in for null.
+    pub replaces_null: bool,
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,138 @@
+//! Reads JSON by a schema. Numbers stay text until their type is known, so a decimal keeps all its digits.
+
+use std::{borrow::Cow, fmt};
+
+use base64::prelude::*;
+use serde::{Deserialize, Deserializer, de};
+use serde_json::value::RawValue;
+
+use super::{Decimals, Dialect};
+use crate::{
+    Error, Result,
+    data::{Kind, Schema, Value},
+    error::shown,
+};
+
+#[derive(Deserialize)]
+struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
+
+struct Members;
+
+impl<'de> de::Visitor<'de> for Members {
+    type Value = Vec<(Cow<'de, str>, &'de str)>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: de::MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
+        let mut all = Vec::new();
+        while let Some((Name(name), raw)) = entries.next_entry::<_, &RawValue>()? {
+            all.push((name, raw.get()));
+        }
+        Ok(all)
+    }
+}
+
+/// The names of an object in their order, each with the text of its value.
+pub(crate) fn members(text: &str) -> serde_json::Result<Vec<(Cow<'_, str>, &str)>> {
+    let mut input = serde_json::Deserializer::from_str(text);
+    let all = input.deserialize_map(Members)?;
+    input.end().map(|()| all)
+}
+
+impl Dialect {
+    /// Reads a value. Where the schema has a string, other JSON is taken as its text.
+    ///
+    /// # Errors
+    /// The text is not JSON, does not fit the schema, or has a field that the schema would lose.
+    pub fn read(self, schema: Option<&Schema>, text: &str) -> Result<Value> {
+        let Some(schema) = schema else {
+            return serde_json::from_str(text)
+                .map_err(|e| Error::record(format_args!("it is not valid JSON ({e})")));
+        };
+        let text = text.trim();
+        let misfit =
+            || Error::record(format_args!("expected {}, but found {}", schema.kind.name(), shown(text)));
+        let string = || serde_json::from_str::<Name<'_>>(text).ok().map(|name| name.0);
+        let list = |text| serde_json::from_str::<Vec<&RawValue>>(text).map_err(|_| misfit());
+        if text == "null" {
+            return match &schema.default {
+                Some(default) if self.replaces_null => Ok(default.clone()),
+                _ if schema.is_optional => Ok(Value::Null),
+                _ => Err(misfit()),
+            };
+        }
+        let value = match &schema.kind {
+            Kind::Boolean => text.parse().ok().map(Value::Bool),
+            Kind::Int8 | Kind::Int16 | Kind::Int32 | Kind::Int64 => text
+                .strip_suffix(".0")
+                .unwrap_or(text)
+                .parse()
+                .ok()
+                .filter(|number| schema.kind.holds(*number))
+                .map(Value::Int),
+            Kind::Float32 => {
+                text.trim_matches('"').parse::<f32>().ok().map(|number| Value::Float(number.into()))
+            }
+            Kind::Float64 => text.trim_matches('"').parse().ok().map(Value::Float),
+            Kind::String => Some(Value::text(string().as_deref().unwrap_or(text))),
+            Kind::Bytes => match (string(), schema.scale()) {
+                (None, scale) => scale.and_then(|scale| Value::decimal(text, scale)),
+                (Some(digits), Some(scale)) if self.decimals == Decimals::Text => {
+                    Value::decimal(&digits, scale)
+                }
+                (Some(text), _) if self.has_latin1_bytes => {
+                    text.chars().map(|c| u8::try_from(c).ok()).collect::<Option<_>>().map(Value::Bytes)
+                }
+                (Some(text), _) => {
+                    BASE64_STANDARD.decode(&*text).ok().map(|bytes| Value::Bytes(bytes.into()))
+                }
+            },
+            Kind::Array(of) => Some(Value::Array(
+                list(text)?.iter().map(|item| self.read(Some(of), item.get())).collect::<Result<_>>()?,
+            )),
+            Kind::Map(keys, values) => {
+                let entry =
+                    |key: &str, value| Ok((self.read(Some(keys), key)?, self.read(Some(values), value)?));
+                let entries: Result<_> = match members(text) {
+                    Ok(all) if keys.kind == Kind::String => all
+                        .iter()
+                        .map(|(key, value)| Ok((Value::text(&**key), self.read(Some(values), value)?)))
+                        .collect(),
+                    Ok(all) => all.iter().map(|(key, value)| entry(key, value)).collect(),
+                    Err(_) => list(text)?
+                        .iter()
+                        .map(|pair| match list(pair.get())?[..] {
+                            [key, value] => entry(key.get(), value.get()),
+                            _ => Err(misfit()),
+                        })
+                        .collect(),
+                };
+                Some(Value::Map(entries?))
+            }
+            Kind::Struct(_) => Some(self.read_struct(schema, members(text).map_err(|_| misfit())?)?),
+        };
+        value.ok_or_else(misfit)
+    }
+
+    fn read_struct(self, schema: &Schema, mut members: Vec<(Cow<'_, str>, &str)>) -> Result<Value> {
+        // Members are usually in the order of the fields, so each is then found at the end.
+        members.reverse();
+        let mut values = Vec::with_capacity(schema.fields().len());
+        for field in schema.fields() {
+            let given =
+                members.iter().rposition(|(name, _)| **name == *field.name).map(|at| members.remove(at).1);
+            values.push(match (given, &field.schema.default) {
+                (None, Some(default)) => default.clone(),
+                _ => self
+                    .read(Some(&field.schema), given.unwrap_or("null"))
+                    .map_err(|e| e.within(format_args!("field '{}'", field.name)))?,
+            });
+        }
+        match members.last() {
+            Some((name, _)) => Err(Error::record(format_args!("its schema has no field '{}'", shown(name)))),
+            None => Ok(Value::Struct(values)),
+        }
+    }
+}

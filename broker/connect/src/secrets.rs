@@ -1,0 +1,164 @@
+//! Resolves references such as `${file:/etc/secrets.properties:password}`, and keeps secrets out of responses and logs.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Component, Path},
+};
+
+use ottla_base::{env::ReadFile, providers::Providers};
+
+use crate::{Config, Result, Setting, Type, settings::whole_match};
+
+/// What a response shows instead of a password. In a request it stands for the stored value.
+pub(crate) const HIDDEN: &str = "[hidden]";
+
+/// The worker's `config.providers`. A connector cannot define its own.
+#[derive(Clone)]
+pub(crate) struct Resolver {
+    settings: Vec<(String, String)>,
+    variables: BTreeMap<String, String>,
+    /// From each `allowed.paths`. If there is none, any file may be read.
+    paths: Vec<String>,
+}
+
+/// Each resolved value with its reference, the longest first.
+#[derive(Clone, Default)]
+pub(crate) struct Secrets(Vec<(String, String)>);
+
+impl Secrets {
+    /// Puts the references back in place of their values.
+    pub(crate) fn scrub(&self, text: &str) -> String {
+        self.0.iter().fold(text.into(), |text, (value, reference)| text.replace(value, reference))
+    }
+}
+
+impl Resolver {
+    pub(crate) fn new(worker: &Config) -> Result<Resolver> {
+        let settings: Vec<_> =
+            worker.0.clone().into_iter().filter(|(name, _)| name.starts_with("config.providers")).collect();
+        let given = |suffix: &'static str| settings.iter().filter(move |(name, _)| name.ends_with(suffix));
+        let allowed: Vec<_> = given(".param.allowlist.pattern")
+            .map(|(_, pattern)| whole_match(pattern.trim()))
+            .collect::<Result<_>>()?;
+        let variables = std::env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+            .filter(|(name, _)| {
+                !settings.is_empty() && allowed.iter().all(|pattern| pattern.is_match(name).unwrap_or(false))
+            })
+            .collect();
+        let paths =
+            given(".param.allowed.paths").flat_map(|(name, _)| worker.list(name)).map(String::from).collect();
+        Ok(Resolver { settings, variables, paths })
+    }
+
+    /// An error names the setting and the problem.
+    pub(crate) fn resolve(
+        &self,
+        config: &Config,
+        files: ReadFile<'_>,
+    ) -> Result<(Config, Secrets), (String, String)> {
+        let allowed = |name: &str| {
+            let path = Path::new(name);
+            let is_inside = self.paths.iter().any(|root| path.starts_with(root))
+                && path.components().all(|part| part != Component::ParentDir);
+            if is_inside || self.paths.is_empty() {
+                files(name)
+            } else {
+                Err(io::Error::other("it is not among the provider's allowed.paths"))
+            }
+        };
+        let (providers, mut resolved, mut secrets) =
+            (Providers::new(&self.settings, &self.variables, &allowed), config.clone(), Vec::new());
+        for (name, value) in resolved.0.iter_mut().filter(|(_, value)| value.contains("${")) {
+            for reference in
+                value.split("${").skip(1).filter_map(|rest| Some(format!("${{{}}}", rest.split_once('}')?.0)))
+            {
+                let secret = providers.resolve(&reference).map_err(|why| (name.clone(), why))?;
+                if secret != reference && !secret.trim().is_empty() {
+                    secrets.push((secret.trim().to_owned(), reference));
+                }
+            }
+            *value = providers.resolve(value).map_err(|why| (name.clone(), why))?;
+        }
+        secrets.sort_by_key(|(secret, _)| std::cmp::Reverse(secret.len()));
+        Ok((resolved, Secrets(secrets)))
+    }
+}
+
+/// Whether a response must not show a value. A bare reference reveals nothing.
+pub(crate) fn is_secret(name: &str, value: &str, settings: &[Setting]) -> bool {
+    const WORDS: [&str; 9] = [
+        "password",
+        "passwd",
+        "secret",
+        "token",
+        "jaas.config",
+        "user.info",
+        "authorization",
+        "keystore.key",
+        "api.key",
+    ];
+    let is_reference = value
+        .strip_prefix("${")
+        .and_then(|rest| rest.strip_suffix('}'))
+        .is_some_and(|inside| inside.contains(':') && !inside.contains('}'));
+    let has_login = value
+        .split("://")
+        .skip(1)
+        .any(|rest| rest.split_once('@').is_some_and(|(login, _)| login.contains(':')));
+    let (lower_name, lower_value) = (name.to_lowercase(), value.to_lowercase());
+    !is_reference
+        && !value.is_empty()
+        && (has_login
+            || WORDS
+                .iter()
+                .any(|word| lower_name.contains(word) || lower_value.contains(&format!("{word}=")))
+            || settings.iter().any(|setting| setting.kind == Type::Password && setting.name == name))
+}
+
+/// A configuration as responses show it.
+pub(crate) fn masked(config: &Config, settings: &[Setting]) -> Config {
+    config
+        .iter()
+        .map(|(name, value)| (name, if is_secret(name, value, settings) { HIDDEN } else { value }))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn references_reach_only_allowed_files_and_are_scrubbed() {
+        let worker = [
+            ("config.providers", "f"),
+            ("config.providers.f.class", "FileConfigProvider"),
+            ("config.providers.f.param.allowed.paths", "/keys"),
+        ];
+        let resolver = Resolver::new(&worker.into_iter().collect()).unwrap();
+        let resolve =
+            |value| resolver.resolve(&[("a", value)].into_iter().collect(), &|_| Ok(b"k=hunter2".into()));
+        let (config, secrets) = resolve("${topic}/${f:/keys/db:k}").unwrap();
+        assert_eq!(config.text("a"), "${topic}/hunter2");
+        assert_eq!(secrets.scrub("no host hunter2"), "no host ${f:/keys/db:k}");
+        for outside in ["${f:/keys/../etc/db:k}", "${f:/keys2/db:k}"] {
+            assert!(resolve(outside).err().unwrap().1.contains("allowed.paths"));
+        }
+    }
+
+    #[test]
+    fn passwords_are_recognized_by_name_and_in_urls() {
+        for (name, value) in [
+            ("database.password", "x"),
+            ("url", "postgres://u:p@h/db"),
+            ("url", "http://h/?Token=1"),
+            ("a.password", "${f:a}b${f:c}"),
+        ] {
+            assert!(is_secret(name, value, &[]), "{name}={value}");
+        }
+        for (name, value) in [("database.password", "${f:/a:b}"), ("url", "http://h:80/a")] {
+            assert!(!is_secret(name, value, &[]), "{name}={value}");
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! The three internal topics, in the record formats of Kafka Connect.
+
+pub(crate) mod configs;
+pub(crate) mod offsets;
+mod reader;
+pub(crate) mod status;
+pub(crate) mod topics;

@@ -1,0 +1,130 @@
+//! The states of connectors and tasks, and the topics that each connector has used.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use ottla_base::env::Env;
+use ottla_client::{
+    Client,
+    consumer::ConsumerRecord,
+    producer::{Producer, ProducerConfig, ProducerRecord},
+    table::View,
+};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+use super::reader::Reader;
+use crate::Result;
+
+/// A connector, or with an index one of its tasks.
+pub(crate) type Unit = (String, Option<usize>);
+
+pub(crate) const RUNNING: &str = "RUNNING";
+pub(crate) const FAILED: &str = "FAILED";
+pub(crate) const PAUSED: &str = "PAUSED";
+pub(crate) const UNASSIGNED: &str = "UNASSIGNED";
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Status {
+    pub(crate) state: String,
+    pub(crate) trace: Option<String>,
+    pub(crate) worker_id: String,
+    pub(crate) generation: i32,
+    pub(crate) version: Option<String>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Statuses {
+    pub(crate) units: BTreeMap<Unit, Status>,
+    /// Pairs of a connector and a topic.
+    pub(crate) topics: BTreeSet<(String, String)>,
+}
+
+impl View for Statuses {
+    fn apply(&mut self, record: &ConsumerRecord) {
+        let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default());
+        if let Some((topic, connector)) =
+            key.strip_prefix("status-topic-").and_then(|rest| rest.split_once(":connector-"))
+        {
+            let pair = (connector.into(), topic.into());
+            _ = if record.value.is_some() { self.topics.insert(pair) } else { self.topics.remove(&pair) };
+        }
+        let task = key
+            .strip_prefix("status-task-")
+            .and_then(|rest| rest.rsplit_once('-'))
+            .and_then(|(name, index)| Some((name, Some(index.parse().ok()?))));
+        if let Some((name, index)) = task.or(key.strip_prefix("status-connector-").map(|name| (name, None))) {
+            match record.value.as_deref().and_then(|value| serde_json::from_slice(value).ok()) {
+                Some(status) => self.units.insert((name.into(), index), status),
+                None => self.units.remove(&(name.into(), index)),
+            };
+        }
+    }
+}
+
+/// A key with its new value, or with `None` to remove it.
+pub(crate) type Change = (String, Option<Json>);
+
+pub(crate) fn unit_change((name, index): &Unit, status: Option<&Status>) -> Change {
+    let key = index
+        .map_or_else(|| format!("status-connector-{name}"), |index| format!("status-task-{name}-{index}"));
+    (key, status.map(|status| json!(status)))
+}
+
+/// `found` has the task that has used the topic, and when.
+pub(crate) fn topic_change((connector, topic): &(String, String), found: Option<(usize, i64)>) -> Change {
+    let value = |(task, at)| json!({"topic": {"name": topic, "connector": connector, "task": task, "discoverTimestamp": at}});
+    (format!("status-topic-{topic}:connector-{connector}"), found.map(value))
+}
+
+pub(crate) struct StatusStore<E: Env> {
+    topic: String,
+    producer: Producer<E>,
+    reader: tokio::sync::Mutex<Reader<Statuses, E>>,
+    /// As of the last refresh. It is available while another one waits for the cluster.
+    pub(crate) last: Mutex<Statuses>,
+}
+
+impl<E: Env> StatusStore<E> {
+    pub(crate) fn new(client: &Client<E>, topic: &str) -> StatusStore<E> {
+        // A newer status replaces one that fails.
+        let config = ProducerConfig {
+            delivery_timeout: Duration::from_secs(5),
+            linger: Duration::ZERO,
+            ..Default::default()
+        };
+        StatusStore {
+            topic: topic.into(),
+            producer: Producer::create(client.clone(), config).expect("the configuration is valid"),
+            reader: Reader::new(client, topic).into(),
+            last: Mutex::default(),
+        }
+    }
+
+    pub(crate) async fn refresh(&self) -> Result<()> {
+        let mut reader = self.reader.lock().await;
+        reader.refresh().await?;
+        self.last.lock().clone_from(&reader.view);
+        Ok(())
+    }
+
+    pub(crate) async fn write(&self, changes: Vec<Change>) -> Result<()> {
+        let mut receipts = Vec::new();
+        for (key, value) in changes {
+            let value = value.map(|value| value.to_string().into());
+            receipts.push(
+                self.producer
+                    .post(ProducerRecord { value, ..ProducerRecord::tombstone(&self.topic, key) })
+                    .await,
+            );
+        }
+        for receipt in receipts {
+            receipt.await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,167 @@
+//! Runs one task, and starts it again after each failure.
+
+mod pipeline;
+mod report;
+mod sink;
+mod source;
+mod tolerance;
+mod topic_creation;
+
+use std::{sync::Arc, time::Duration};
+
+use ottla_base::{
+    env::{Env, until},
+    types::Mono,
+};
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::{report::Report, sink::group_of, source::producer_client};
+use crate::{
+    Config, Context, Error, Result, Worker, WorkerConfig,
+    connector::Role,
+    store::{configs::Target, offsets::Offsets},
+    validation::{CLASS, common_settings},
+};
+
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// A task that gets no records counts as recovered after this time.
+const RECOVERED_AFTER: Duration = Duration::from_secs(3);
+
+/// One task of one version of a connector.
+pub(crate) struct Spec {
+    pub(crate) name: String,
+    pub(crate) task: usize,
+    pub(crate) tasks: usize,
+    pub(crate) version: i64,
+    pub(crate) config: Arc<Config>,
+}
+
+/// One attempt to run a task.
+struct Attempt<'a, E: Env> {
+    worker: &'a Worker<E>,
+    spec: &'a Spec,
+    report: &'a Arc<Report>,
+    stop: &'a CancellationToken,
+    /// With defaults, and with references resolved.
+    config: Config,
+}
+
+impl<E: Env> Attempt<'_, E> {
+    fn context(&self, offsets: Offsets) -> Context {
+        let (report, Spec { name, task, tasks, .. }) = (self.report.clone(), self.spec);
+        Context {
+            name: name.clone(),
+            config: self.config.clone(),
+            task: *task,
+            tasks: *tasks,
+            offsets,
+            warn: Arc::new(move |subject, warning| report.warn(subject, warning)),
+        }
+    }
+
+    /// Notes a turn without an error, of a task that has been ready for records since `ready_at`.
+    fn succeeded(&self, records: usize, ready_at: Mono) {
+        if 0 < records || RECOVERED_AFTER <= self.worker.env.now().since(ready_at) {
+            self.report.progressed(records);
+        }
+    }
+}
+
+/// How long a task that is stopped may go on.
+pub(crate) fn grace(config: &WorkerConfig) -> Duration {
+    config.all.millis("task.shutdown.graceful.timeout.ms").expect("the setting has been validated")
+}
+
+async fn attempt<E: Env>(
+    worker: &Worker<E>,
+    spec: &Spec,
+    report: &Arc<Report>,
+    stop: &CancellationToken,
+) -> Result<()> {
+    let missing = || {
+        format!(
+            "this worker has no connector {}: it runs only {}, and Java connectors need Kafka Connect",
+            spec.config.text(CLASS),
+            worker.plugins.connectors.names().join(", ")
+        )
+    };
+    let connector = worker.connector(&spec.config).ok_or_else(missing)?;
+    let (config, secrets) = worker
+        .config
+        .resolver
+        .resolve(&spec.config, &|path| worker.env.read_config_file(path))
+        .map_err(|(name, why)| format!("{name}: {why}"))?;
+    report.begin(secrets);
+    let config = config.checked(&common_settings(connector.is_source()))?.checked(&connector.settings)?;
+    (connector.check)(&config).map_err(|(name, why)| format!("{name}: {why}"))?;
+    let ignored = worker.config.ignored_overrides(&config).join(", ");
+    report.warn(
+        "overrides",
+        (!ignored.is_empty()).then(|| format!("these settings have no effect: {ignored}")),
+    );
+    let attempt = Attempt { worker, spec, report, stop, config };
+    match &connector.role {
+        Role::Source(start) => Box::pin(source::run(&attempt, start, connector.transaction_timeout)).await,
+        Role::Sink(start) => Box::pin(sink::run(&attempt, start)).await,
+    }
+}
+
+/// Whether the connector has been changed, paused or deleted. That fences its producers, which is no failure.
+async fn is_obsolete<E: Env>(worker: &Worker<E>, spec: &Spec) -> bool {
+    until(worker.env.sleep(FIRST_PAUSE), worker.configs.refresh()).await;
+    worker.changed.notify_one();
+    worker.configs.read(|configs| {
+        configs
+            .get(&spec.name)
+            .is_none_or(|(_, entry)| (entry.version, entry.target) != (spec.version, Target::Started))
+    })
+}
+
+/// Runs a task until `stop` is cancelled.
+pub(crate) async fn supervise<E: Env>(
+    worker: &Worker<E>,
+    spec: &Spec,
+    report: &Arc<Report>,
+    stop: &CancellationToken,
+) {
+    let (env, number) = (&worker.env, |name| spec.config.optional::<i64>(name).ok().flatten());
+    let pause_max =
+        Duration::from_millis(number("errors.retry.delay.max.ms").unwrap_or(60_000).max(100) as u64);
+    let tolerated = Duration::from_millis(number("errors.retry.timeout").unwrap_or(0).cast_unsigned());
+    let (mut failures, mut first_failure) = (0u32, env.now());
+    while !stop.is_cancelled() {
+        let overdue = async {
+            stop.cancelled().await;
+            env.sleep(grace(&worker.config)).await;
+        };
+        // A connector that panics in a build that unwinds must not look as if it still ran.
+        let run = futures_util::FutureExt::catch_unwind(std::panic::AssertUnwindSafe(attempt(
+            worker, spec, report, stop,
+        )));
+        let e = match until(overdue, run).await {
+            None | Some(Ok(Ok(()))) => return,
+            Some(Ok(Err(e))) => e,
+            Some(Err(_)) => Error::task("the connector has panicked: see the worker's log"),
+        };
+        if stop.is_cancelled() || is_obsolete(worker, spec).await {
+            until(env.sleep(FIRST_PAUSE), stop.cancelled()).await;
+            continue;
+        }
+        if !report.is_failing() {
+            (failures, first_failure) = (0, env.now());
+        }
+        let pause = pause_max.min(FIRST_PAUSE * 2u32.pow(failures.min(20)));
+        failures = failures.saturating_add(1);
+        let time = |later: Duration| {
+            jiff::Timestamp::from_second(env.wall().0 / 1_000 + later.as_secs() as i64).unwrap_or_default()
+        };
+        let when = format!(
+            "Attempt {failures} failed at {}. The next one is at {}.",
+            time(Duration::ZERO),
+            time(pause)
+        );
+        let why = report.failed(&e.to_string(), &when, env.now().since(first_failure) < tolerated);
+        tracing::warn!("task {}-{}: {why}", spec.name, spec.task);
+        until(env.sleep(pause), stop.cancelled()).await;
+    }
+}

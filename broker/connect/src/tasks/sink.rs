@@ -1,0 +1,321 @@
+//! Runs a sink as a member of its connector's consumer group.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use fancy_regex::Regex;
+use ottla_base::{
+    env::{Env, until},
+    planted,
+    types::Mono,
+};
+use ottla_client::{
+    Client,
+    assignor::Assignor,
+    consumer::{ConsumerConfig, ConsumerRecord, Position},
+    group::{Change, Commits, GroupConfig, GroupConsumer},
+    producer::{Producer, ProducerConfig, ProducerRecord, Receipt},
+};
+use parking_lot::Mutex;
+
+use super::{
+    Attempt, grace,
+    pipeline::{Fault, Pipeline},
+    producer_client,
+};
+use crate::{
+    Config, Error, Partition, Rejections, Result, Sink, SinkBatch, Worker, connector::Start,
+    settings::whole_match, validation::CLASS,
+};
+
+const COMMIT_EVERY: Duration = Duration::from_secs(1);
+const LIST_TOPICS_EVERY: Duration = Duration::from_secs(5);
+/// How long a consumer may fail before the task's status says so.
+const GRACE: Duration = Duration::from_secs(5);
+
+/// The client of a sink's consumer, its settings, and its group.
+pub(crate) fn group_of<E: Env>(
+    worker: &Worker<E>,
+    name: &str,
+    task: usize,
+    config: &Config,
+) -> Result<(Client<E>, Config, String)> {
+    let settings = worker.config.client_settings("consumer", config);
+    let group = config
+        .get("consumer.override.group.id")
+        .and(settings.get("group.id"))
+        .map_or_else(|| format!("connect-{name}"), String::from);
+    Ok((
+        worker.config.task_client(&worker.env, format!("connector-consumer-{name}-{task}"), &settings)?,
+        settings,
+        group,
+    ))
+}
+
+fn group_config(worker: &Config, settings: &Config, base: GroupConfig) -> Result<GroupConfig> {
+    let session_timeout = settings
+        .optional("session.timeout.ms")?
+        .map_or(worker.millis("session.timeout.ms")?, Duration::from_millis);
+    Ok(GroupConfig {
+        assignor: Assignor::CooperativeSticky,
+        session_timeout,
+        rebalance_timeout: settings
+            .optional("max.poll.interval.ms")?
+            .map_or(base.rebalance_timeout, Duration::from_millis),
+        heartbeat_interval: Duration::from_secs(1),
+        // Each poll comes after the sink has stored the records of the one before.
+        auto_commit: Some(COMMIT_EVERY),
+        from: if settings.is("auto.offset.reset", "latest") { Position::Latest } else { Position::Earliest },
+        fetch: ConsumerConfig {
+            max_bytes: settings.optional("fetch.max.bytes")?.unwrap_or(4 << 20),
+            partition_max_bytes: settings.optional("max.partition.fetch.bytes")?.unwrap_or(1 << 20),
+            ..base.fetch
+        },
+        ..base
+    })
+}
+
+pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink>) -> Result<()> {
+    let (worker, spec, config) = (attempt.worker, attempt.spec, &attempt.config);
+    let (client, settings, group) = group_of(worker, &spec.name, spec.task, config)?;
+    let (letters, _) = producer_client(worker, &spec.name, spec.task, config)?;
+    let prepare = async {
+        attempt.create_dead_letter_topic(&letters).await?;
+        start(attempt.context(BTreeMap::new())).await
+    };
+    let Some(sink) = attempt.stop.run_until_cancelled(Box::pin(prepare)).await.transpose()? else {
+        return Ok(());
+    };
+    let assigned = Arc::<Mutex<BTreeSet<Partition>>>::default();
+    let noted = assigned.clone();
+    let listener = move |change: Change<'_>| {
+        if let Change::Assigned(partitions) = change {
+            noted.lock().extend(
+                partitions
+                    .iter()
+                    .flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.clone(), *index))),
+            );
+        }
+    };
+    let group =
+        group_config(&worker.config.all, &settings, GroupConfig::new(&group, &config.list("topics")))?;
+    let mut consumer = GroupConsumer::new(client.clone(), group, Box::new(listener));
+    if !settings.is("isolation.level", "read_uncommitted") {
+        consumer.read_committed();
+    }
+    let mut reader = Reader {
+        attempt,
+        client,
+        consumer,
+        assigned,
+        sink,
+        pipeline: Pipeline::new(attempt)?,
+        letters: Producer::create(
+            letters,
+            ProducerConfig { delivery_timeout: Duration::from_secs(30), ..Default::default() },
+        )?,
+        pattern: config.get("topics.regex").map(whole_match).transpose()?,
+        subscribed: Vec::new(),
+        stored: Commits::new(),
+    };
+    attempt.report.started();
+    let outcome = reader.copy(settings.optional("max.poll.records")?.unwrap_or(2_000).max(1)).await;
+    until(worker.env.sleep(grace(&worker.config)), Box::pin(reader.leave())).await;
+    outcome
+}
+
+struct Reader<'a, E: Env> {
+    attempt: &'a Attempt<'a, E>,
+    client: Client<E>,
+    consumer: GroupConsumer<E>,
+    /// The partitions for which the sink has not been asked to resume yet.
+    assigned: Arc<Mutex<BTreeSet<Partition>>>,
+    sink: Box<dyn Sink>,
+    pipeline: Pipeline,
+    letters: Producer<E>,
+    pattern: Option<Regex>,
+    subscribed: Vec<String>,
+    /// Up to where the sink has stored each partition since it was assigned.
+    stored: Commits,
+}
+
+impl<E: Env> Reader<'_, E> {
+    async fn copy(&mut self, records_max: usize) -> Result<()> {
+        let (attempt, env) = (self.attempt, &self.attempt.worker.env);
+        let (mut ready_at, mut healthy_at, mut list_at) = (Mono::NEVER, env.now(), env.now());
+        loop {
+            if self.pattern.is_some() && list_at <= env.now() {
+                self.subscribe().await?;
+                list_at = env.now() + LIST_TOPICS_EVERY;
+            }
+            let Some(polled) = attempt.stop.run_until_cancelled(self.consumer.poll_up_to(records_max)).await
+            else {
+                return Ok(());
+            };
+            let mut records = polled?;
+            let problem =
+                self.consumer.last_retriable_error().map(|e| format!("the topics cannot be read: {e}"));
+            if problem.is_none() {
+                healthy_at = env.now();
+            }
+            attempt.report.warn("consumer", problem.filter(|_| GRACE <= env.now().since(healthy_at)));
+            self.resume(&mut records).await?;
+            if self.consumer.is_in() {
+                ready_at = ready_at.min(env.now());
+            }
+            self.put(&records).await?;
+            attempt.succeeded(records.len(), ready_at);
+        }
+    }
+
+    /// The broker could match the pattern too, but only with the newer group protocol.
+    async fn subscribe(&mut self) -> Result<()> {
+        let all = self.client.retry_for(GRACE, || self.client.describe_topics(None)).await?;
+        let worker = &self.attempt.worker.config;
+        // The configuration topic has passwords.
+        let is_own =
+            |name: &str| ["config", "offset", "status"].iter().any(|kind| worker.topic(kind) == name);
+        let names = all
+            .topics
+            .iter()
+            .filter(|topic| !topic.is_internal)
+            .filter_map(|topic| topic.name.as_deref())
+            .filter(|name| !is_own(name));
+        let mut names: Vec<&str> = names
+            .filter(|name| self.pattern.iter().all(|pattern| pattern.is_match(*name).unwrap_or(false)))
+            .collect();
+        names.sort_unstable();
+        self.attempt
+            .report
+            .warn("topics", names.is_empty().then(|| "no topic matches topics.regex yet".into()));
+        if names != self.subscribed {
+            self.consumer.subscribe(&names);
+            self.subscribed = names.into_iter().map(String::from).collect();
+        }
+        Ok(())
+    }
+
+    /// Continues newly assigned partitions where the sink says that it has stopped.
+    async fn resume(&mut self, records: &mut Vec<ConsumerRecord>) -> Result<()> {
+        let new: Vec<_> = {
+            // A partition can be moved only once it has a position.
+            let mut assigned = self.assigned.lock();
+            self.stored.retain(|partition, _| !assigned.contains(partition));
+            assigned
+                .extract_if(.., |(topic, index)| self.consumer.position(topic, *index).is_some())
+                .collect()
+        };
+        for partition in new {
+            let stored = self.sink.resume(&partition).await?;
+            planted!("connect/sink-ignores-its-offsets": stored = None);
+            if let Some(offset) = stored {
+                records.retain(|record| (&*record.topic, record.partition) != (&partition.0, partition.1));
+                self.consumer.seek(&partition.0, partition.1, Position::Offset(offset)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The records before one that fails the task are stored, so that its status names the first that is missing.
+    async fn put(&mut self, consumed: &[ConsumerRecord]) -> Result<()> {
+        let mut rejecter = Rejecter {
+            attempt: self.attempt,
+            letters: &self.letters,
+            originals: Vec::with_capacity(consumed.len()),
+        };
+        let (mut records, mut receipts, mut outcome, mut done) =
+            (Vec::with_capacity(consumed.len()), Vec::new(), Ok(()), 0);
+        for original in consumed {
+            match self.pipeline.decode(original).await.and_then(|record| self.pipeline.transform(record)) {
+                Ok(None) => {}
+                Ok(Some(record)) => {
+                    records.push(record);
+                    rejecter.originals.push(original);
+                }
+                Err(fault) => match rejecter.post(fault, original).await {
+                    Ok(receipt) => receipts.extend(receipt),
+                    Err(e) => outcome = Err(e),
+                },
+            }
+            if outcome.is_err() {
+                break;
+            }
+            done += 1;
+        }
+        for receipt in receipts {
+            receipt.await.map_err(undelivered)?;
+        }
+        let runs = || consumed[..done].chunk_by(|a, b| (&a.topic, a.partition) == (&b.topic, b.partition));
+        let ends: Commits = runs().filter_map(|run| Some(run.last()?.done())).collect();
+        if !ends.is_empty() {
+            self.attempt.report.used(runs().map(|run| &run[0].topic));
+            let put = self.sink.put(SinkBatch { records: &records, ends: &ends, rejections: &mut rejecter });
+            until(self.consumer.stay(), put).await.expect("only the sink ends the wait")?;
+            self.stored.extend(ends);
+        }
+        outcome
+    }
+
+    /// The consumer's own positions may be beyond a batch that has failed.
+    async fn leave(mut self) {
+        let (assignment, assigned) = (self.consumer.assignment(), self.assigned.lock().clone());
+        self.stored.retain(|partition, _| {
+            !assigned.contains(partition)
+                && assignment.get(&partition.0).is_some_and(|own| own.contains(&partition.1))
+        });
+        // If these fail, the next task repeats some records, or starts later.
+        _ = self.consumer.commit_offsets(&self.stored).await;
+        _ = self.consumer.leave_uncommitted().await;
+    }
+}
+
+fn undelivered(e: ottla_client::ClientError) -> Error {
+    Error::task(format_args!("a dead letter cannot be written: {e}"))
+}
+
+struct Rejecter<'a, E: Env> {
+    attempt: &'a Attempt<'a, E>,
+    letters: &'a Producer<E>,
+    /// What each record of the batch was converted from.
+    originals: Vec<&'a ConsumerRecord>,
+}
+
+impl<E: Env> Rejecter<'_, E> {
+    async fn post(&self, fault: Fault, original: &ConsumerRecord) -> Result<Option<Receipt>> {
+        let ConsumerRecord { topic, partition, offset, timestamp, key, value, headers, .. } =
+            original.clone();
+        let copy = ProducerRecord {
+            topic: topic.to_string(),
+            partition: Some(partition),
+            timestamp: Some(timestamp).filter(|time| 0 <= *time),
+            key,
+            value,
+            headers,
+        };
+        let Some(letter) = self.attempt.tolerate(fault, copy, Some(offset))? else { return Ok(None) };
+        Ok(Some(self.letters.post(letter).await))
+    }
+}
+
+#[async_trait]
+impl<E: Env> Rejections for Rejecter<'_, E> {
+    async fn reject(&mut self, index: usize, why: String) -> Result<()> {
+        let original = self
+            .originals
+            .get(index)
+            .ok_or_else(|| Error::task("the sink has rejected a record that is not in its batch"))?;
+        let fault = Fault {
+            stage: "TASK_PUT",
+            class: self.attempt.config.text(CLASS).into(),
+            error: Error::Record(why),
+        };
+        match self.post(fault, original).await? {
+            Some(receipt) => receipt.await.map(drop).map_err(undelivered),
+            None => Ok(()),
+        }
+    }
+}

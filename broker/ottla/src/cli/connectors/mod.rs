@@ -1,0 +1,142 @@
+//! `ottla connect`: runs a worker, or manages the connectors of Ottla's workers or Kafka's.
+
+mod api;
+mod change;
+mod show;
+mod worker;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use ottla_client::TokioEnv;
+
+use self::{api::Api, change::Settings};
+use super::{Connect, Failure, Output};
+
+const DEFAULT_URL: &str = "http://127.0.0.1:8083";
+
+#[derive(Args)]
+pub(super) struct ConnectArguments {
+    #[command(flatten)]
+    pub(super) connect: Connect,
+    /// The URL of a worker (default: connect.url of the profile, or http://127.0.0.1:8083). A worker without `listeners` serves it.
+    #[arg(long, global = true, env = "OTTLA_CONNECT", hide_env_values = true)]
+    url: Option<String>,
+    /// The worker's properties file, such as Kafka's connect-distributed.properties.
+    #[arg(value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// A setting of the worker, as name=value. Overrides the file.
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    settings: Vec<String>,
+    /// Checks the worker's settings, without connecting.
+    #[arg(long)]
+    check: bool,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Creates a connector, and waits briefly for its tasks to start.
+    Create(Settings),
+    /// Changes settings of a connector. NAME= without a value removes one.
+    Update(Settings),
+    /// Lists the connectors and their states.
+    List,
+    /// Shows the tasks of a connector, or of all, with their problems. Exits with an error if one has failed.
+    Status {
+        /// The connector.
+        name: Option<String>,
+    },
+    /// Shows the settings of a connector, without its passwords.
+    Config(Name),
+    /// Pauses the tasks of a connector.
+    Pause(Name),
+    /// Resumes a connector that is paused or stopped.
+    Resume(Name),
+    /// Removes the tasks of a connector, so that its offsets can be changed.
+    Stop(Name),
+    /// Restarts the tasks of a connector now.
+    Restart {
+        /// The connector.
+        name: String,
+        /// Only this task.
+        #[arg(long)]
+        task: Option<u32>,
+        /// Only the tasks that have failed.
+        #[arg(long, conflicts_with = "task")]
+        failed: bool,
+    },
+    /// Deletes a connector. Its offsets stay, and so does a replication slot.
+    Delete(Name),
+    /// Shows the offsets of a connector, or changes those of a stopped one.
+    Offsets {
+        /// The connector.
+        name: String,
+        /// Removes all offsets, so that the connector starts from the beginning.
+        #[arg(long)]
+        reset: bool,
+        /// Sets the offsets in this file, which has the form of `-o json`.
+        #[arg(long, value_name = "FILE", conflicts_with = "reset")]
+        from: Option<PathBuf>,
+    },
+    /// Lists the classes of connectors, converters and transforms, or the settings of one.
+    Plugins {
+        /// The class.
+        class: Option<String>,
+    },
+}
+
+#[derive(Args)]
+struct Name {
+    /// The connector.
+    name: String,
+}
+
+async fn manage(api: &Api, command: Command, output: Output) -> Result<(), Failure> {
+    match command {
+        Command::Create(settings) => change::create(api, settings, output).await,
+        Command::Update(settings) => change::update(api, settings, output).await,
+        Command::List => show::list(api, output).await,
+        Command::Status { name } => show::status(api, name.as_deref(), output).await,
+        Command::Config(Name { name }) => show::config(api, &name, output).await,
+        Command::Pause(Name { name }) => change::act(api, &name, ("PUT", "/pause"), "paused", output).await,
+        Command::Resume(Name { name }) => {
+            change::act(api, &name, ("PUT", "/resume"), "resumed", output).await
+        }
+        Command::Stop(Name { name }) => change::act(api, &name, ("PUT", "/stop"), "stopped", output).await,
+        Command::Delete(Name { name }) => change::act(api, &name, ("DELETE", ""), "deleted", output).await,
+        Command::Restart { name, task, failed } => {
+            let path = task.map_or_else(
+                || format!("/restart?includeTasks=true&onlyFailed={failed}"),
+                |task| format!("/tasks/{task}/restart"),
+            );
+            change::act(api, &name, ("POST", &path), "restarted", output).await
+        }
+        Command::Offsets { name, reset: true, .. } => {
+            change::act(api, &name, ("DELETE", "/offsets"), "reset the offsets of", output).await
+        }
+        Command::Offsets { name, from: Some(file), .. } => {
+            change::set_offsets(api, &name, &file, output).await
+        }
+        Command::Offsets { name, .. } => show::offsets(api, &name, output).await,
+        Command::Plugins { class } => show::plugins(api, class.as_deref(), output).await,
+    }
+}
+
+pub(super) fn main(
+    mut arguments: ConnectArguments,
+    output: Output,
+    log_format: Output,
+) -> Result<(), Failure> {
+    arguments.url.take_if(|url| url.is_empty());
+    match arguments.command.take() {
+        None => worker::main(&arguments, log_format),
+        Some(_) if arguments.file.is_some() || !arguments.settings.is_empty() || arguments.check => {
+            Err("a file, --set and --check are for running a worker, without a command".into())
+        }
+        Some(command) => {
+            TokioEnv::run(1, async |env| manage(&Api::new(env, &arguments)?, command, output).await)
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! The commands that show connectors and plugins.
+
+use std::io::{Write, stdout};
+
+use serde_json::Value as Json;
+
+use super::api::{Api, path};
+use crate::cli::{Failure, Output, counted, printable, table};
+
+/// The most lines of a trace that are shown. Those of Kafka Connect are stack traces.
+const TRACE_LINES: usize = 24;
+
+fn text(value: &Json) -> String {
+    match value {
+        Json::Null => String::new(),
+        Json::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+fn items(list: &Json) -> impl Iterator<Item = &Json> {
+    list.as_array().into_iter().flatten()
+}
+
+fn members(object: &Json) -> impl Iterator<Item = (&String, &Json)> {
+    object.as_object().into_iter().flatten()
+}
+
+/// Prints the response itself, or the rows that stand for it.
+fn print<const N: usize>(
+    output: Output,
+    response: &Json,
+    head: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) -> Result<(), Failure> {
+    Ok(if output == Output::Json { writeln!(stdout(), "{response}") } else { table::print(head, rows) }?)
+}
+
+pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
+    let all = api.get("/connectors?expand=status&expand=info").await?;
+    let row = |(name, about): (&String, &Json)| {
+        let (status, class) = (&about["status"], text(&about["info"]["config"]["connector.class"]));
+        let count = |state: &str| items(&status["tasks"]).filter(|task| task["state"] == state).count();
+        let state = if 0 < count("FAILED") { "FAILED".into() } else { text(&status["connector"]["state"]) };
+        [
+            name.clone(),
+            text(&status["type"]),
+            class.rsplit('.').next().unwrap_or_default().into(),
+            state,
+            format!("{}/{}", count("RUNNING"), items(&status["tasks"]).count()),
+        ]
+    };
+    print(output, &all, ["CONNECTOR", "TYPE", "CLASS", "STATE", "TASKS"], members(&all).map(row))
+}
+
+pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Result<(), Failure> {
+    let response =
+        api.get(&name.map_or("/connectors?expand=status".into(), |name| path(name, "/status"))).await?;
+    let statuses: Vec<&Json> = if name.is_some() {
+        vec![&response]
+    } else {
+        members(&response).map(|(_, about)| &about["status"]).collect()
+    };
+    // A connector has a row only if it has no tasks, or a problem of its own.
+    let units = statuses.iter().flat_map(|status| {
+        let own = Some(&status["connector"])
+            .filter(|own| items(&status["tasks"]).next().is_none() || own["state"] == "FAILED");
+        own.into_iter().chain(items(&status["tasks"])).map(|unit| (text(&status["name"]), unit))
+    });
+    let units: Vec<_> = units.collect();
+    let rows = units.iter().map(|(name, unit)| {
+        [name.clone(), text(&unit["id"]), text(&unit["state"]), text(&unit["worker_id"])]
+    });
+    print(output, &response, ["CONNECTOR", "TASK", "STATE", "WORKER"], rows)?;
+    for (name, unit) in units.iter().filter(|_| output == Output::Text) {
+        for line in text(&unit["trace"]).lines().take(TRACE_LINES) {
+            writeln!(stdout(), "{}-{}: {}", printable(name), text(&unit["id"]), printable(line.trim()))?;
+        }
+    }
+    match units.iter().filter(|(_, unit)| unit["state"] == "FAILED").count() {
+        0 => Ok(()),
+        failed => Err(format!("{} failed", counted(failed, "task")).into()),
+    }
+}
+
+pub(super) async fn config(api: &Api, name: &str, output: Output) -> Result<(), Failure> {
+    let config = api.get(&path(name, "/config")).await?;
+    print(
+        output,
+        &config,
+        ["SETTING", "VALUE"],
+        members(&config).map(|(name, value)| [name.clone(), text(value)]),
+    )
+}
+
+pub(super) async fn offsets(api: &Api, name: &str, output: Output) -> Result<(), Failure> {
+    let offsets = api.get(&path(name, "/offsets")).await?;
+    print(
+        output,
+        &offsets,
+        ["PARTITION", "OFFSET"],
+        items(&offsets["offsets"]).map(|one| [text(&one["partition"]), text(&one["offset"])]),
+    )
+}
+
+pub(super) async fn plugins(api: &Api, class: Option<&str>, output: Output) -> Result<(), Failure> {
+    let Some(class) = class else {
+        let all = api.get("/connector-plugins?connectorsOnly=false").await?;
+        return print(
+            output,
+            &all,
+            ["TYPE", "CLASS"],
+            items(&all).map(|plugin| [text(&plugin["type"]), text(&plugin["class"])]),
+        );
+    };
+    let settings = api.get(&format!("/connector-plugins/{}/config", ottla_serde::escaped(class))).await?;
+    let default = |setting: &Json| {
+        if setting["required"] == true { "(required)".into() } else { text(&setting["default_value"]) }
+    };
+    print(
+        output,
+        &settings,
+        ["SETTING", "DEFAULT", "DESCRIPTION"],
+        items(&settings)
+            .map(|setting| [text(&setting["name"]), default(setting), text(&setting["documentation"])]),
+    )
+}

@@ -1,0 +1,94 @@
+//! Runs a worker with all built-in connectors.
+
+use std::{
+    collections::BTreeMap,
+    io::{Write, stdout},
+};
+
+use futures_util::future::select;
+use ottla_client::TokioEnv;
+use ottla_connect::{Plugins, Worker, WorkerConfig};
+use tokio_util::sync::CancellationToken;
+
+use super::ConnectArguments;
+use crate::cli::{
+    Failure, Output,
+    log::{Log, To},
+    private_file,
+    serve::raise_descriptor_limit,
+    terminal::interruption,
+};
+
+const SERVERS: &str = "bootstrap.servers";
+/// The most threads for tasks.
+const CORES_MAX: usize = 8;
+
+/// A file that names its cluster gets no credentials from the default profile. `-b` overrides its addresses.
+fn settings(arguments: &ConnectArguments) -> Result<BTreeMap<String, String>, Failure> {
+    let read = |file: &std::path::Path| {
+        private_file::read_properties(file).map_err(|why| {
+            if file.exists() { why } else { format!("{why}. See `ottla connect --help` for the commands") }
+        })
+    };
+    let (mut own, connect) =
+        (arguments.file.as_deref().map(read).transpose()?.unwrap_or_default(), &arguments.connect);
+    for setting in &arguments.settings {
+        let (name, value) = setting.split_once('=').ok_or("--set: write NAME=VALUE")?;
+        own.insert(name.trim().into(), value.into());
+    }
+    let names_cluster = own.contains_key(SERVERS) && !connect.has_given_address;
+    let mut all = connect.properties.clone();
+    all.retain(|name, _| {
+        (!names_cluster || connect.has_given_properties)
+            && ["security.", "ssl.", "sasl."].iter().any(|prefix| name.starts_with(prefix))
+    });
+    all.extend(arguments.url.as_deref().map(|url| ("listeners".into(), super::api::with_scheme(url))));
+    all.extend(own);
+    all.extend((!names_cluster).then(|| (SERVERS.into(), connect.bootstrap.clone())));
+    Ok(all)
+}
+
+async fn run(
+    env: &TokioEnv,
+    arguments: &ConnectArguments,
+    log: &Log,
+    change_levels: impl Fn(&str) + Send + Sync + 'static,
+) -> Result<(), Failure> {
+    let settings = settings(arguments)?;
+    let config = WorkerConfig::new(env, &settings)?;
+    config.ignored().iter().for_each(|name| tracing::warn!("the setting {name} has no effect"));
+    if let Some(root) = config.file_roots().iter().find(|root| !root.is_dir()) {
+        return Err(format!("ottla.connect.file.roots: {} is not a directory", root.display()).into());
+    }
+    let mut plugins = Plugins::standard(env, &config);
+    plugins.add_connector(ottla_connect_postgres::source(env));
+    plugins.add_connector(ottla_connect_postgres::sink(env));
+    ottla_connect_schemas::register(&mut plugins, env);
+    let (worker, stopping) = (Worker::new(env, config, plugins), CancellationToken::new());
+    worker.check()?;
+    if arguments.check {
+        return Ok(writeln!(stdout(), "the settings are valid")?);
+    }
+    worker.on_log_levels(change_levels);
+    let (urls, interrupted) = (worker.listen(&stopping).await?, interruption()?);
+    log.say(
+        To::Output,
+        format!("ottla runs connectors for {}, REST API on {}\n", settings[SERVERS], urls.join(", ")),
+    );
+    let stop = async {
+        interrupted.await;
+        stopping.cancel();
+        std::future::pending().await
+    };
+    Ok(select(Box::pin(worker.run(&stopping)), Box::pin(stop)).await.factor_first().0?)
+}
+
+pub(super) fn main(arguments: &ConnectArguments, log_format: Output) -> Result<(), Failure> {
+    let (log, levels) = Log::start(log_format);
+    raise_descriptor_limit();
+    // One more thread serves the REST API and sends the heartbeats.
+    let cores = 1 + std::thread::available_parallelism().map_or(1, usize::from).min(CORES_MAX);
+    let result = TokioEnv::run(cores, async |env| run(&env, arguments, &log, levels.change).await);
+    log.finish();
+    result
+}
