@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures_util::{FutureExt, TryFutureExt, future::BoxFuture};
+use ottla_client::{Bytes, producer::ProducerRecord};
 use serde_json::Value as Json;
 
 use crate::{Config, Result, Setting, data::Record};
@@ -33,11 +34,18 @@ pub struct SourceBatch {
     pub has_more: bool,
     /// A task could not continue from here, so the transaction has to stay open.
     pub is_unfinished: bool,
+    /// What could not be made a record, and why.
+    pub(crate) rejected: Vec<(ProducerRecord, String)>,
     /// By the JSON text of the partition.
     pub(crate) offsets: BTreeMap<String, Json>,
 }
 
 impl SourceBatch {
+    /// Reports data that was meant for `topic`, but is invalid. The connector's `errors.tolerance` applies to it.
+    pub fn reject(&mut self, topic: &str, data: impl Into<Bytes>, why: String) {
+        self.rejected.push((ProducerRecord::new(topic, data), why));
+    }
+
     /// Sets the offset of a part of the source, such as a file. Both are JSON objects of the connector's choice.
     pub fn set_offset(&mut self, partition: &Json, offset: Json) {
         self.offsets.insert(partition.to_string(), offset);
@@ -80,6 +88,9 @@ pub trait Rejections: Send {
     /// Reports that the record at `index` of the batch cannot be stored. After `Ok` it is skipped or in the dead-letter topic,
     /// and the sink goes on. An error has to be returned from [`Sink::put`].
     async fn reject(&mut self, index: usize, why: String) -> Result<()>;
+
+    /// Says that the records before `index` are stored durably, so that they are not repeated if the rest of the batch fails.
+    fn stored_before(&mut self, index: usize);
 }
 
 pub(crate) type Warn = Arc<dyn Fn(&str, Option<String>) + Send + Sync>;

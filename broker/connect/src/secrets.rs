@@ -29,7 +29,19 @@ pub(crate) struct Secrets(Vec<(String, String)>);
 impl Secrets {
     /// Puts the references back in place of their values.
     pub(crate) fn scrub(&self, text: &str) -> String {
-        self.0.iter().fold(text.into(), |text, (value, reference)| text.replace(value, reference))
+        let (mut out, mut rest) = (String::new(), text);
+        while let Some(next) = rest.chars().next() {
+            let (length, shown) = self
+                .0
+                .iter()
+                .find(|(value, _)| rest.starts_with(value))
+                .map_or((next.len_utf8(), &rest[..next.len_utf8()]), |(value, reference)| {
+                    (value.len(), reference)
+                });
+            out += shown;
+            rest = &rest[length..];
+        }
+        out
     }
 }
 
@@ -76,7 +88,11 @@ impl Resolver {
             {
                 let secret = providers.resolve(&reference).map_err(|why| (name.clone(), why))?;
                 if secret != reference && !secret.trim().is_empty() {
-                    secrets.push((secret.trim().to_owned(), reference));
+                    // A list is reported item by item.
+                    let parts = secret.split(',').map(str::trim).filter(|part| 3 <= part.len());
+                    secrets.extend(
+                        parts.chain([secret.trim()]).map(|part| (part.to_owned(), reference.clone())),
+                    );
                 }
             }
             *value = providers.resolve(value).map_err(|why| (name.clone(), why))?;
@@ -84,6 +100,14 @@ impl Resolver {
         secrets.sort_by_key(|(secret, _)| std::cmp::Reverse(secret.len()));
         Ok((resolved, Secrets(secrets)))
     }
+}
+
+/// Whether a value is one reference and nothing else.
+pub(crate) fn is_reference(value: &str) -> bool {
+    value
+        .strip_prefix("${")
+        .and_then(|rest| rest.strip_suffix('}'))
+        .is_some_and(|inside| inside.contains(':') && !inside.contains('}'))
 }
 
 /// Whether a response must not show a value. A bare reference reveals nothing.
@@ -99,16 +123,12 @@ pub(crate) fn is_secret(name: &str, value: &str, settings: &[Setting]) -> bool {
         "keystore.key",
         "api.key",
     ];
-    let is_reference = value
-        .strip_prefix("${")
-        .and_then(|rest| rest.strip_suffix('}'))
-        .is_some_and(|inside| inside.contains(':') && !inside.contains('}'));
     let has_login = value
         .split("://")
         .skip(1)
         .any(|rest| rest.split_once('@').is_some_and(|(login, _)| login.contains(':')));
     let (lower_name, lower_value) = (name.to_lowercase(), value.to_lowercase());
-    !is_reference
+    !is_reference(value)
         && !value.is_empty()
         && (has_login
             || WORDS

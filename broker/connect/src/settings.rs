@@ -159,14 +159,19 @@ impl Setting {
         Some(invalid(&self.name, value, why))
     }
 
-    pub(crate) fn definition(&self) -> Value {
+    /// The definition as the REST API reports it.
+    pub fn definition(&self) -> Value {
+        let documentation = match self.rule {
+            Rule::OneOf(values) => format!("{} Values: {}.", self.documentation, values.join(", ")),
+            _ => self.documentation.into(),
+        };
         json!({
             "name": self.name,
             "type": self.kind.name(),
             "required": self.is_required,
             "default_value": self.default,
             "importance": self.importance,
-            "documentation": self.documentation,
+            "documentation": documentation,
             "group": self.group(),
             "order_in_group": self.display.map_or(-1, |display| display.order),
             "width": self.display.map_or("NONE", |display| display.width),

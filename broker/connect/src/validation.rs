@@ -153,6 +153,28 @@ pub(crate) fn common_settings(is_source: bool) -> Vec<Setting> {
     all
 }
 
+/// The names in a configuration that nothing defines. They are probably misspelt.
+pub(crate) fn unknown_settings<'a>(connector: &Connector, config: &'a Config) -> Vec<&'a str> {
+    const PREFIXES: [&str; 10] = [
+        "transforms.",
+        "predicates.",
+        "key.converter.",
+        "value.converter.",
+        "header.converter.",
+        "topic.creation.",
+        "producer.override.",
+        "consumer.override.",
+        "admin.override.",
+        "ssl.",
+    ];
+    let common = common_settings(connector.is_source());
+    let is_known = |name: &str| {
+        common.iter().chain(&connector.settings).any(|setting| setting.name == name)
+            || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    };
+    config.iter().map(|(name, _)| name).filter(|name| !is_known(name)).collect()
+}
+
 /// The class and the settings of the converter for `key`, `value` or `header`. A connector that names no class changes the
 /// settings of the worker's.
 pub(crate) fn converter_of(worker: &WorkerConfig, config: &Config, part: &str) -> (String, Config) {
@@ -182,10 +204,18 @@ impl<'a> Verdict<'a> {
         let resolved = worker.resolver.resolve(given, files);
         let (config, secrets) = resolved.clone().unwrap_or_else(|_| (given.clone(), Default::default()));
         let mut verdict = Verdict { plugins, config, settings: Vec::new() };
+        // Their values become the names of other settings, which responses show.
+        let literal = ["name", CLASS, "transforms", "predicates"]
+            .into_iter()
+            .filter(|name| verdict.config.given(name) != given.given(name));
+        let referring: Vec<_> = literal.collect();
+        verdict.config.0.extend(referring.iter().map(|name| ((*name).into(), given.text(name).into())));
         verdict.define("", &common_settings(connector.is_source()));
         verdict.define("", &connector.settings);
         verdict.define_plugins();
         verdict.check_common(connector);
+        verdict.check_topics(worker);
+        referring.iter().for_each(|name| verdict.refuse(name, format!("{name} cannot have a reference")));
         if let Err((name, why)) = resolved {
             verdict.refuse(&name, format!("{name}: {why}"));
         }
@@ -271,13 +301,6 @@ impl<'a> Verdict<'a> {
                 "a connector uses the worker's cluster: run another worker for another one",
             );
         }
-        for name in ["topics", DEAD_LETTERS, "offsets.storage.topic"] {
-            config
-                .list(name)
-                .into_iter()
-                .filter_map(|topic| TopicName::new(topic).err())
-                .for_each(|why| self.refuse_value(name, why));
-        }
         if config.is("transaction.boundary", "connector") && !connector.defines_transactions {
             let why = "The connector does not support connector-defined transaction boundaries with the given configuration. Please reconfigure it to use a different transaction boundary definition.";
             self.refuse("transaction.boundary", why.into());
@@ -300,6 +323,22 @@ impl<'a> Verdict<'a> {
             && regex.and_then(|regex| whole_match(regex).ok()?.is_match(dead_letters).ok()) == Some(true)
         {
             self.refuse_value("topics.regex", format_args!("it matches the DLQ topic '{dead_letters}'"));
+        }
+    }
+
+    /// The configuration topic has passwords, and its records create connectors.
+    fn check_topics(&mut self, worker: &WorkerConfig) {
+        let config = self.config.clone();
+        for name in ["topics", DEAD_LETTERS, "offsets.storage.topic"] {
+            for topic in config.list(name) {
+                if let Err(why) = TopicName::new(topic) {
+                    self.refuse_value(name, why);
+                } else if worker.is_internal(topic)
+                    && (name, topic) != ("offsets.storage.topic", worker.topic("offset"))
+                {
+                    self.refuse_value(name, "it is an internal topic of the workers");
+                }
+            }
         }
     }
 

@@ -14,7 +14,7 @@ use crate::env::ReadFile;
 /// The prefix of the environment's variables.
 pub const VARIABLE_PREFIX: &str = "OTTLA_";
 /// The variables of the command line's clients, which are not settings of a broker.
-const OF_CLIENTS: [&str; 3] = ["OTTLA_BOOTSTRAP", "OTTLA_COMMAND_CONFIG", "OTTLA_REGISTRY"];
+const OF_CLIENTS: [&str; 4] = ["OTTLA_BOOTSTRAP", "OTTLA_COMMAND_CONFIG", "OTTLA_CONNECT", "OTTLA_REGISTRY"];
 
 /// The variable of a setting.
 fn variable(name: &str) -> String {

@@ -17,38 +17,50 @@ pub(crate) fn read(mut lines: Lines<'_>, options: &Options, sink: &mut dyn Sink)
         if text.is_empty() {
             continue;
         }
-        let json: &RawValue = serde_json::from_str(text).map_err(|e| {
+        match parse(line, text, options) {
+            Ok((key, timestamp)) => sink.record(Record {
+                line,
+                key: key.as_deref().map(str::as_bytes),
+                value: options.unless_null(text.as_bytes()),
+                timestamp,
+                ..Record::default()
+            })?,
+            Err(e) => sink.invalid(line, text.as_bytes(), e)?,
+        }
+    }
+    Ok(())
+}
+
+/// Validates a line, and returns its key and its timestamp.
+fn parse<'a>(
+    line: u64,
+    text: &'a str,
+    options: &Options,
+) -> Result<(Option<Cow<'a, str>>, Option<i64>), Error> {
+    let json: &RawValue = serde_json::from_str(text).map_err(|e| {
             let advice = "Write one value per line, as `jq -c .` does, or `jq -c '.[]'` for an array; or use --format lines or whole";
             Error::at(
                 line,
                 format!("{} is not valid JSON at column {}. {advice}", shown(text.as_bytes()), e.column()),
             )
         })?;
-        if options.format.is_none() && text.starts_with('[') {
-            let why = "this is a JSON array: split it with `jq -c '.[]'`, or use --format jsonl to store it as one record";
-            return Err(Error::at(line, why));
-        }
-        let named = |name: &Option<String>, flag: &str| {
-            let Some(name) = name else { return Ok(None) };
-            let missing =
-                || Error::at(line, format!("{} has no field '{name}' ({flag})", shown(text.as_bytes())));
-            field(json, name).map(scalar).ok_or_else(missing)
-        };
-        let key = named(&options.key_field, "--key-field")?;
-        let time = named(&options.timestamp_field, "--timestamp-field")?;
-        let time = options
-            .timestamp_field
-            .as_ref()
-            .map(|_| options.time_format.parse(time.as_deref().unwrap_or("null")));
-        sink.record(Record {
-            line,
-            key: key.as_deref().map(str::as_bytes),
-            value: options.unless_null(text.as_bytes()),
-            timestamp: time.transpose().map_err(|why| Error::at(line, why))?,
-            ..Record::default()
-        })?;
+    if options.format.is_none() && text.starts_with('[') {
+        let why = "this is a JSON array: split it with `jq -c '.[]'`, or use --format jsonl to store it as one record";
+        return Err(Error::at(line, why));
     }
-    Ok(())
+    let named = |name: &Option<String>, flag: &str| {
+        let Some(name) = name else { return Ok(None) };
+        let missing =
+            || Error::at(line, format!("{} has no field '{name}' ({flag})", shown(text.as_bytes())));
+        field(json, name).map(scalar).ok_or_else(missing)
+    };
+    let key = named(&options.key_field, "--key-field")?;
+    let time = named(&options.timestamp_field, "--timestamp-field")?;
+    let time = options
+        .timestamp_field
+        .as_ref()
+        .map(|_| options.time_format.parse(time.as_deref().unwrap_or("null")));
+    Ok((key, time.transpose().map_err(|why| Error::at(line, why))?))
 }
 
 /// Finds a field by its name, or else by a path with dots.

@@ -146,6 +146,14 @@ pub trait Sink {
     /// Reading is to stop with this error.
     fn record(&mut self, record: Record<'_>) -> Result<(), Error>;
 
+    /// Takes a row or a line that is invalid, although those after it can be read.
+    ///
+    /// # Errors
+    /// Reading is to stop, as it does by default.
+    fn invalid(&mut self, _line: u64, _text: &[u8], error: Error) -> Result<(), Error> {
+        Err(error)
+    }
+
     /// Takes a sentence about something that was assumed or left out.
     fn note(&mut self, note: String);
 

@@ -62,6 +62,23 @@ impl Server {
         }
     }
 
+    /// Replaces the names of Kafka's settings in a message about TLS.
+    fn in_own_terms(&self, message: &str) -> String {
+        let prefix = if self.settings[0].starts_with("database.") { "database." } else { "" };
+        let names = [
+            ("truststore.location", "sslrootcert"),
+            ("truststore.certificates", "sslrootcert"),
+            ("keystore.certificate.chain", "sslcert"),
+            ("keystore.location", "sslcert"),
+            ("keystore.key", "sslkey"),
+            ("key.password", "sslpassword"),
+            ("endpoint.identification.algorithm", "sslmode"),
+        ];
+        names.iter().fold(message.into(), |message, (kafka, own)| {
+            message.replace(&format!("ssl.{kafka}"), &format!("{prefix}{own}"))
+        })
+    }
+
     /// Returns a connection on which the startup message comes next.
     pub(crate) async fn open<E: Env>(&self, env: &E) -> Result<Transport<<E::Network as Network>::Stream>> {
         let stream = env
@@ -80,12 +97,15 @@ impl Server {
         stream.recv(&mut bytes, 1).await.map_err(|e| self.unreachable(e))?;
         match &bytes[..] {
             b"S" => {
-                let transport =
-                    self.tls(env)?.wrap(stream, &[], &self.host, env.wall()).map_err(Error::task)?;
+                let transport = self
+                    .tls(env)
+                    .map_err(|why| self.in_own_terms(&why))?
+                    .wrap(stream, &[], &self.host, env.wall())
+                    .map_err(Error::task)?;
                 let explain = |e: io::Error| {
                     format!(
-                        "TLS to PostgreSQL has failed: {}. Check sslmode and sslrootcert",
-                        tls::explain(&e).unwrap_or_else(|| e.to_string())
+                        "TLS to PostgreSQL has failed: {}",
+                        self.in_own_terms(&tls::explain(&e).unwrap_or_else(|| e.to_string()))
                     )
                 };
                 transport.handshake(|_| future::ready(())).await.map_err(explain)?;

@@ -71,12 +71,24 @@ pub(crate) fn translate(schema: &ottla_schema::Schema, message: &[usize]) -> Opt
     }
 }
 
-/// Only data that does not fit, and a schema that is refused or unknown, are the fault of a record.
+/// Only data that does not fit, and a schema that is invalid or unknown, are the fault of a record. After an incompatible change,
+/// all later records would be skipped.
 fn judged(e: ottla_serde::Error) -> Error {
-    match e {
+    match &e {
+        ottla_serde::Error::Registry(40901 | 409, why) => Error::task(format_args!(
+            "the registry refuses the records' new schema: to allow the change, run `ottla schema config SUBJECT --compatibility none`. {}",
+            ottla_schema::abridged(why, 500)
+        )),
+        // The value may be a whole row.
+        ottla_serde::Error::Data(why)
+            if let Some(((field, _), (_, reason))) =
+                why.split_once(": ").zip(why.rsplit_once(" does not fit: ")) =>
+        {
+            Error::record(format_args!("{field} does not fit its schema: {reason}"))
+        }
         ottla_serde::Error::Data(_)
         | ottla_serde::Error::Schema(_)
-        | ottla_serde::Error::Registry(40403 | 40901 | 409 | 42201, _) => Error::record(e),
+        | ottla_serde::Error::Registry(40403 | 42201, _) => Error::record(e),
         ottla_serde::Error::Unreachable(_) => Error::task(format_args!("{e}: check schema.registry.url")),
         e => Error::task(e),
     }

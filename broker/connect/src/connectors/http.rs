@@ -143,8 +143,11 @@ impl<E: Env> HttpSink<E> {
         } else {
             [&*items.join(&b'\n'), b"\n"].concat()
         };
-        let (config, host, body) =
-            (&self.context.config, self.endpoint.url().host().unwrap_or_default(), bytes::Bytes::from(body));
+        let (config, host, body) = (
+            &self.context.config,
+            self.endpoint.url().authority().map_or("", |authority| authority.as_str()),
+            bytes::Bytes::from(body),
+        );
         let (mut retries, mut pause) =
             (config.number::<u32>("max.retries")?, config.millis("retry.backoff.ms")?);
         loop {
@@ -170,9 +173,10 @@ impl<E: Env> HttpSink<E> {
                         response.status()
                     )));
                 }
-                Err(why) => format!(
-                    "a request to {host} has failed: {why}: check the service and {URL}, or raise http.request.timeout.ms"
-                ),
+                Err(why) if why.starts_with("no response") => {
+                    format!("{host} has sent {why}: check the service, or raise http.request.timeout.ms")
+                }
+                Err(why) => format!("a request to {host} has failed: {why}: check the service and {URL}"),
             };
             retries = retries.checked_sub(1).ok_or_else(|| why.clone())?;
             self.context.warn("retry", Some(why));
@@ -204,6 +208,7 @@ impl<E: Env> Sink for HttpSink<E> {
             .collect();
         while let Some(range) = pending.pop() {
             let some = &items[range.clone()];
+            batch.rejections.stored_before(some[0].0);
             let fits = some.len() == 1
                 || some.iter().map(|(_, item)| item.len() + 1).sum::<usize>() < self.bytes_max;
             match (if fits { self.send(some).await? } else { Some(String::new()) }, some) {

@@ -1,6 +1,6 @@
 //! Reads JSON by a schema. Numbers stay text until their type is known, so a decimal keeps all its digits.
 
-use std::{borrow::Cow, fmt};
+use std::{borrow::Cow, cell::Cell, fmt};
 
 use base64::prelude::*;
 use serde::{Deserialize, Deserializer, de};
@@ -12,6 +12,8 @@ use crate::{
     data::{Kind, Schema, Value},
     error::shown,
 };
+
+const IMPLIED_MAX: usize = 250_000;
 
 #[derive(Deserialize)]
 struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
@@ -47,6 +49,48 @@ impl Dialect {
     /// # Errors
     /// The text is not JSON, does not fit the schema, or has a field that the schema would lose.
     pub fn read(self, schema: Option<&Schema>, text: &str) -> Result<Value> {
+        self.read_within(schema, text, IMPLIED_MAX)
+    }
+
+    /// The same with a limit on the values that the text only implies.
+    pub(super) fn read_within(
+        self,
+        schema: Option<&Schema>,
+        text: &str,
+        implied_max: usize,
+    ) -> Result<Value> {
+        Reader { dialect: self, budget: implied_max.into() }.read(schema, text)
+    }
+}
+
+/// Missing fields and defaults let a small record stand for any amount of data, so they are counted.
+struct Reader {
+    dialect: Dialect,
+    budget: Cell<usize>,
+}
+
+impl Reader {
+    fn imply(&self, value: &Value) -> Result<Value> {
+        self.charge(value).map(|()| value.clone())
+    }
+
+    fn charge(&self, value: &Value) -> Result<()> {
+        self.budget.set(
+            self.budget
+                .get()
+                .checked_sub(1)
+                .ok_or_else(|| Error::record("it leaves too many values to defaults"))?,
+        );
+        match value {
+            Value::Array(items) | Value::Struct(items) => items.iter().try_for_each(|item| self.charge(item)),
+            Value::Map(entries) => {
+                entries.iter().try_for_each(|(key, value)| self.charge(key).and_then(|()| self.charge(value)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn read(&self, schema: Option<&Schema>, text: &str) -> Result<Value> {
         let Some(schema) = schema else {
             return serde_json::from_str(text)
                 .map_err(|e| Error::record(format_args!("it is not valid JSON ({e})")));
@@ -58,7 +102,7 @@ impl Dialect {
         let list = |text| serde_json::from_str::<Vec<&RawValue>>(text).map_err(|_| misfit());
         if text == "null" {
             return match &schema.default {
-                Some(default) if self.replaces_null => Ok(default.clone()),
+                Some(default) if self.dialect.replaces_null => self.imply(default),
                 _ if schema.is_optional => Ok(Value::Null),
                 _ => Err(misfit()),
             };
@@ -79,10 +123,10 @@ impl Dialect {
             Kind::String => Some(Value::text(string().as_deref().unwrap_or(text))),
             Kind::Bytes => match (string(), schema.scale()) {
                 (None, scale) => scale.and_then(|scale| Value::decimal(text, scale)),
-                (Some(digits), Some(scale)) if self.decimals == Decimals::Text => {
+                (Some(digits), Some(scale)) if self.dialect.decimals == Decimals::Text => {
                     Value::decimal(&digits, scale)
                 }
-                (Some(text), _) if self.has_latin1_bytes => {
+                (Some(text), _) if self.dialect.has_latin1_bytes => {
                     text.chars().map(|c| u8::try_from(c).ok()).collect::<Option<_>>().map(Value::Bytes)
                 }
                 (Some(text), _) => {
@@ -116,7 +160,7 @@ impl Dialect {
         value.ok_or_else(misfit)
     }
 
-    fn read_struct(self, schema: &Schema, mut members: Vec<(Cow<'_, str>, &str)>) -> Result<Value> {
+    fn read_struct(&self, schema: &Schema, mut members: Vec<(Cow<'_, str>, &str)>) -> Result<Value> {
         // Members are usually in the order of the fields, so each is then found at the end.
         members.reverse();
         let mut values = Vec::with_capacity(schema.fields().len());
@@ -124,7 +168,8 @@ impl Dialect {
             let given =
                 members.iter().rposition(|(name, _)| **name == *field.name).map(|at| members.remove(at).1);
             values.push(match (given, &field.schema.default) {
-                (None, Some(default)) => default.clone(),
+                (None, Some(default)) => self.imply(default)?,
+                (None, None) if field.schema.is_optional => self.imply(&Value::Null)?,
                 _ => self
                     .read(Some(&field.schema), given.unwrap_or("null"))
                     .map_err(|e| e.within(format_args!("field '{}'", field.name)))?,

@@ -15,6 +15,8 @@ use crate::{
 };
 
 const DEPTH_MAX: usize = 64;
+/// How many values one default may take from others.
+const IMPLIED_MAX: usize = 32;
 
 /// The members have Kafka's order, because the bytes of a key decide its partition.
 pub(crate) fn write_schema(
@@ -116,7 +118,7 @@ fn read_field(text: &str, depth: usize) -> Result<Field, Box<dyn std::error::Err
         schema.parameters.push((name.into(), serde_json::from_str(value)?));
     }
     if raw("default") != "null" {
-        schema.default = Some(Dialect::default().read(Some(&schema), raw("default"))?);
+        schema.default = Some(Dialect::default().read_within(Some(&schema), raw("default"), IMPLIED_MAX)?);
     }
     Ok(Field::new(string("field")?.unwrap_or_default(), schema))
 }

@@ -75,3 +75,14 @@ fn a_value_that_does_not_fit_is_refused() {
         assert_eq!(Dialect::default().read(Some(&schema), text), Err(crate::Error::record(why)));
     }
 }
+
+#[test]
+fn nested_defaults_cannot_multiply() {
+    let level = |inner| {
+        format!(
+            r#"{{"type":"array","field":"f","default":[{{}},{{}},{{}}],"items":{{"type":"struct","fields":[{inner}]}}}}"#
+        )
+    };
+    let schema = (0..8).fold(String::new(), |inner, _| level(inner));
+    assert!(read_schema(&schema).unwrap_err().to_string().contains("too many values"));
+}

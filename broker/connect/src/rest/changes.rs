@@ -69,11 +69,11 @@ impl<E: Env> Api<E> {
             Some("stopped") => Target::Stopped,
             Some(_) => return Err(Refusal::new(400, "initial_state must be running, paused or stopped")),
         };
-        self.store(name.unwrap_or_default().trim(), &config, Mode::Create(target)).await
+        self.store(call, name.unwrap_or_default().trim(), &config, Mode::Create(target)).await
     }
 
     pub(super) async fn configure(&self, name: &str, call: &Call<'_>, is_patch: bool) -> Reply {
-        self.store(name, &call.body()?, if is_patch { Mode::Patch } else { Mode::Replace }).await
+        self.store(call, name, &call.body()?, if is_patch { Mode::Patch } else { Mode::Replace }).await
     }
 
     /// The configuration that a request asks for, if it is valid.
@@ -105,7 +105,7 @@ impl<E: Env> Api<E> {
         }
     }
 
-    async fn store(&self, name: &str, settings: &Settings, mode: Mode) -> Reply {
+    async fn store(&self, call: &Call<'_>, name: &str, settings: &Settings, mode: Mode) -> Reply {
         let owners = self.worker.owners().await?;
         let decide = |configs: &Configs| {
             let (stored, entry) = configs.get(name).map(|(config, entry)| (&**config, entry)).unzip();
@@ -144,7 +144,9 @@ impl<E: Env> Api<E> {
         }
         info["tasks"] = json!([]);
         let mut response = json_response(201, &info);
-        let location = format!("/connectors/{}", utf8_percent_encode(name, IN_PATH));
+        let scheme = if self.worker.config.listeners.tls.is_some() { "https" } else { "http" };
+        let base = call.header(header::HOST).map(|host| format!("{scheme}://{host}")).unwrap_or_default();
+        let location = format!("{base}/connectors/{}", utf8_percent_encode(name, IN_PATH));
         response.headers_mut().insert(header::LOCATION, location.parse().expect("the name is escaped"));
         Ok(response)
     }

@@ -146,10 +146,13 @@ impl<E: Env> Api<E> {
             (_, ["connectors", name, "stop"]) => self.set_target(name, Target::Stopped).await,
             (_, ["connectors", name, "topics"]) => self.topics(name).await,
             (_, ["connectors", name, "topics", "reset"]) => self.reset_topics(name).await,
-            ("GET", ["connectors", name, "offsets"]) => self.offsets(name).await,
-            (_, ["connectors", name, "offsets"]) => {
-                self.alter_offsets(name, (method == "PATCH").then_some(&call)).await
+            ("GET", ["connectors", name, "offsets"]) => {
+                self.offsets(name).await.map_err(|refusal| self.scrubbed(name, refusal))
             }
+            (_, ["connectors", name, "offsets"]) => self
+                .alter_offsets(name, (method == "PATCH").then_some(&call))
+                .await
+                .map_err(|refusal| self.scrubbed(name, refusal)),
             (_, ["connector-plugins"]) => self.plugins(&call),
             (_, ["connector-plugins", class, "config"]) => self.definitions(class, &call),
             (_, ["connector-plugins", class, ..]) => self.validate(class, &call),

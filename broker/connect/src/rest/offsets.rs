@@ -73,6 +73,14 @@ impl<E: Env> Api<E> {
             .map_err(|(name, why)| Error::task(format_args!("{name}: {why}")))
     }
 
+    /// An error of a connector's clients may quote its settings.
+    pub(super) fn scrubbed(&self, name: &str, refusal: Refusal) -> Refusal {
+        match self.find(name).and_then(|(config, _)| self.resolved(&config).ok()) {
+            Some((_, secrets)) => Refusal::new(refusal.status, secrets.scrub(&refusal.message)),
+            None => refusal,
+        }
+    }
+
     async fn source_offsets(&self, name: &str, config: &Config) -> crate::Result<Offsets> {
         let mut offsets = Offsets::new();
         for store in self.worker.offset_stores(config).await? {

@@ -14,7 +14,7 @@ pub(super) type Reply = Result<Response, Refusal>;
 #[derive(Clone)]
 pub(super) struct Refusal {
     pub(super) status: u16,
-    message: String,
+    pub(super) message: String,
 }
 
 impl Refusal {

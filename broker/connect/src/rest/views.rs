@@ -31,7 +31,15 @@ impl<E: Env> Api<E> {
     }
 
     fn shown(&self, config: &Config) -> Json {
-        json!(masked(config, self.worker.connector(config).map_or(&[], |connector| &connector.settings)).0)
+        // A connector whose class has changed may still have the passwords of the old one.
+        let all = self.worker.plugins.connectors.0.values().flat_map(|connector| &connector.settings);
+        json!(
+            masked(
+                config,
+                &all.filter(|setting| setting.kind == crate::Type::Password).cloned().collect::<Vec<_>>()
+            )
+            .0
+        )
     }
 
     /// What the `task-` records have. Kafka Connect's own connectors follow this naming.

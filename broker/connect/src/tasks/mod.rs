@@ -19,8 +19,9 @@ pub(crate) use self::{report::Report, sink::group_of, source::producer_client};
 use crate::{
     Config, Context, Error, Result, Worker, WorkerConfig,
     connector::Role,
+    secrets::is_reference,
     store::{configs::Target, offsets::Offsets},
-    validation::{CLASS, common_settings},
+    validation::{CLASS, common_settings, unknown_settings},
 };
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -94,10 +95,22 @@ async fn attempt<E: Env>(
     report.begin(secrets);
     let config = config.checked(&common_settings(connector.is_source()))?.checked(&connector.settings)?;
     (connector.check)(&config).map_err(|(name, why)| format!("{name}: {why}"))?;
-    let ignored = worker.config.ignored_overrides(&config).join(", ");
+    let ignored = [unknown_settings(connector, &spec.config), worker.config.ignored_overrides(&config)]
+        .concat()
+        .join(", ");
     report.warn(
         "overrides",
         (!ignored.is_empty()).then(|| format!("these settings have no effect: {ignored}")),
+    );
+    let unresolved =
+        spec.config.iter().find(|(name, value)| config.given(name) == Some(value) && is_reference(value));
+    report.warn(
+        "references",
+        unresolved.map(|(name, _)| {
+            format!(
+                "{name} is used as it is written, because the worker's config.providers lacks its provider"
+            )
+        }),
     );
     let attempt = Attempt { worker, spec, report, stop, config };
     match &connector.role {

@@ -5,10 +5,12 @@ use std::{
     sync::Arc,
 };
 
+use ottla_client::consumer::ConsumerRecord;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::{
+    Partition,
     data::Str,
     secrets::Secrets,
     store::status::{FAILED, RUNNING, UNASSIGNED},
@@ -33,6 +35,8 @@ struct State {
     /// Those used since the publisher last asked.
     topics: BTreeSet<Str>,
     counters: Counters,
+    /// The bad records of the batch that a sink has not stored yet, whose dead letters are written.
+    lettered: BTreeSet<(Partition, i64)>,
 }
 
 impl State {
@@ -42,13 +46,15 @@ impl State {
 }
 
 pub(crate) struct Report {
+    /// The task, for the log.
+    label: String,
     state: Mutex<State>,
     changed: Arc<Notify>,
 }
 
 impl Report {
-    pub(crate) fn new(changed: Arc<Notify>) -> Report {
-        Report { state: Mutex::default(), changed }
+    pub(crate) fn new(label: String, changed: Arc<Notify>) -> Report {
+        Report { label, state: Mutex::default(), changed }
     }
 
     pub(crate) fn set_state(&self, name: &'static str) {
@@ -103,6 +109,9 @@ impl Report {
     pub(super) fn progressed(&self, records: usize) {
         let mut state = self.state.lock();
         state.counters.records += records as u64;
+        if 0 < records {
+            state.lettered.clear();
+        }
         if state.failure.take().is_some() {
             state.name = Some(RUNNING);
             self.changed.notify_one();
@@ -129,6 +138,15 @@ impl Report {
         state.warnings.insert(String::new(), warning);
     }
 
+    /// Whether an attempt that has failed since has dealt with a bad record already.
+    pub(super) fn is_lettered(&self, record: &ConsumerRecord) -> bool {
+        self.state.lock().lettered.contains(&record.done())
+    }
+
+    pub(super) fn lettered(&self, record: &ConsumerRecord) {
+        self.state.lock().lettered.insert(record.done());
+    }
+
     pub(super) fn used<'a>(&self, topics: impl Iterator<Item = &'a Str>) {
         let mut state = self.state.lock();
         for topic in topics {
@@ -144,7 +162,7 @@ impl Report {
         let (warning, earlier) =
             (warning.map(|warning| state.fit_for_display(&warning)), state.warnings.remove(subject));
         if warning != earlier {
-            warning.iter().for_each(|warning| tracing::warn!("{warning}"));
+            warning.iter().for_each(|warning| tracing::warn!("task {}: {warning}", self.label));
             self.changed.notify_one();
         }
         if let Some(warning) = warning.filter(|_| state.warnings.len() < WARNINGS_MAX) {

@@ -152,6 +152,13 @@ impl<E: Env> Reader<'_, E> {
                 self.subscribe().await?;
                 list_at = env.now() + LIST_TOPICS_EVERY;
             }
+            if self.pattern.is_some() && self.subscribed.is_empty() {
+                let Some(()) = attempt.stop.run_until_cancelled(env.sleep_until(list_at)).await else {
+                    return Ok(());
+                };
+                attempt.report.progressed(0);
+                continue;
+            }
             let Some(polled) = attempt.stop.run_until_cancelled(self.consumer.poll_up_to(records_max)).await
             else {
                 return Ok(());
@@ -177,8 +184,7 @@ impl<E: Env> Reader<'_, E> {
         let all = self.client.retry_for(GRACE, || self.client.describe_topics(None)).await?;
         let worker = &self.attempt.worker.config;
         // The configuration topic has passwords.
-        let is_own =
-            |name: &str| ["config", "offset", "status"].iter().any(|kind| worker.topic(kind) == name);
+        let is_own = |name: &str| worker.is_internal(name);
         let names = all
             .topics
             .iter()
@@ -226,6 +232,7 @@ impl<E: Env> Reader<'_, E> {
             attempt: self.attempt,
             letters: &self.letters,
             originals: Vec::with_capacity(consumed.len()),
+            stored: 0,
         };
         let (mut records, mut receipts, mut outcome, mut done) =
             (Vec::with_capacity(consumed.len()), Vec::new(), Ok(()), 0);
@@ -237,7 +244,7 @@ impl<E: Env> Reader<'_, E> {
                     rejecter.originals.push(original);
                 }
                 Err(fault) => match rejecter.post(fault, original).await {
-                    Ok(receipt) => receipts.extend(receipt),
+                    Ok(receipt) => receipts.push((receipt, original)),
                     Err(e) => outcome = Err(e),
                 },
             }
@@ -246,15 +253,19 @@ impl<E: Env> Reader<'_, E> {
             }
             done += 1;
         }
-        for receipt in receipts {
-            receipt.await.map_err(undelivered)?;
+        for (receipt, original) in receipts {
+            rejecter.settle(receipt, original).await?;
         }
         let runs = || consumed[..done].chunk_by(|a, b| (&a.topic, a.partition) == (&b.topic, b.partition));
         let ends: Commits = runs().filter_map(|run| Some(run.last()?.done())).collect();
         if !ends.is_empty() {
             self.attempt.report.used(runs().map(|run| &run[0].topic));
             let put = self.sink.put(SinkBatch { records: &records, ends: &ends, rejections: &mut rejecter });
-            until(self.consumer.stay(), put).await.expect("only the sink ends the wait")?;
+            if let Err(e) = until(self.consumer.stay(), put).await.expect("only the sink ends the wait") {
+                self.stored
+                    .extend(rejecter.originals.iter().take(rejecter.stored).map(|record| record.done()));
+                return Err(e);
+            }
             self.stored.extend(ends);
         }
         outcome
@@ -273,19 +284,28 @@ impl<E: Env> Reader<'_, E> {
     }
 }
 
-fn undelivered(e: ottla_client::ClientError) -> Error {
-    Error::task(format_args!("a dead letter cannot be written: {e}"))
-}
-
 struct Rejecter<'a, E: Env> {
     attempt: &'a Attempt<'a, E>,
     letters: &'a Producer<E>,
     /// What each record of the batch was converted from.
     originals: Vec<&'a ConsumerRecord>,
+    /// How many of them the sink has stored already.
+    stored: usize,
 }
 
 impl<E: Env> Rejecter<'_, E> {
+    async fn settle(&self, receipt: Option<Receipt>, original: &ConsumerRecord) -> Result<()> {
+        if let Some(receipt) = receipt {
+            receipt.await.map_err(|e| format!("a dead letter cannot be written: {e}"))?;
+        }
+        self.attempt.report.lettered(original);
+        Ok(())
+    }
+
     async fn post(&self, fault: Fault, original: &ConsumerRecord) -> Result<Option<Receipt>> {
+        if self.attempt.report.is_lettered(original) {
+            return Ok(None);
+        }
         let ConsumerRecord { topic, partition, offset, timestamp, key, value, headers, .. } =
             original.clone();
         let copy = ProducerRecord {
@@ -303,6 +323,10 @@ impl<E: Env> Rejecter<'_, E> {
 
 #[async_trait]
 impl<E: Env> Rejections for Rejecter<'_, E> {
+    fn stored_before(&mut self, index: usize) {
+        self.stored = index;
+    }
+
     async fn reject(&mut self, index: usize, why: String) -> Result<()> {
         let original = self
             .originals
@@ -313,9 +337,6 @@ impl<E: Env> Rejections for Rejecter<'_, E> {
             class: self.attempt.config.text(CLASS).into(),
             error: Error::Record(why),
         };
-        match self.post(fault, original).await? {
-            Some(receipt) => receipt.await.map(drop).map_err(undelivered),
-            None => Ok(()),
-        }
+        self.settle(self.post(fault, original).await?, original).await
     }
 }

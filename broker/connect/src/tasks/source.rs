@@ -27,6 +27,7 @@ use crate::{
         configs::{Target, fencing_change},
         offsets::{OffsetStore, Offsets},
     },
+    validation::CLASS,
 };
 
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -212,13 +213,25 @@ impl<E: Env> Writer<'_, E> {
                 return Ok(());
             };
             polled?;
-            if self.opened_at.is_none() && !(batch.records.is_empty() && batch.offsets.is_empty()) {
+            if self.opened_at.is_none()
+                && !(batch.records.is_empty() && batch.rejected.is_empty() && batch.offsets.is_empty())
+            {
                 self.producer.begin()?;
                 self.opened_at = Some(env.now());
             }
             records += batch.records.len();
             for record in batch.records.drain(..) {
                 self.send(record).await?;
+            }
+            for (original, why) in batch.rejected.drain(..) {
+                let fault = Fault {
+                    stage: "TASK_POLL",
+                    class: attempt.config.text(CLASS).into(),
+                    error: Error::Record(why),
+                };
+                if let Some(letter) = attempt.tolerate(fault, original, None)? {
+                    self.producer.send(letter).await.map_err(explain)?;
+                }
             }
             match self.opened_at.map(|at| env.now().since(at)) {
                 None => attempt.succeeded(0, ready_at),

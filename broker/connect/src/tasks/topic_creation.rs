@@ -26,9 +26,7 @@ impl KnownTopics {
     ) -> Result<()> {
         let worker = &attempt.worker.config;
         TopicName::new(topic)?;
-        if ["config", "offset", "status"].iter().any(|kind| worker.topic(kind) == &**topic)
-            || attempt.config.text("offsets.storage.topic") == &**topic
-        {
+        if worker.is_internal(topic) || attempt.config.text("offsets.storage.topic") == &**topic {
             return Err(Error::task(format_args!(
                 "a source cannot write to the internal topic {topic}: choose another name"
             )));

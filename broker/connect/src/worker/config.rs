@@ -183,6 +183,10 @@ impl WorkerConfig {
         self.all.text(&format!("{kind}.storage.topic"))
     }
 
+    pub(crate) fn is_internal(&self, topic: &str) -> bool {
+        ["config", "offset", "status"].iter().any(|kind| self.topic(kind) == topic)
+    }
+
     pub(crate) fn client<E: Env>(&self, env: &E) -> Client<E> {
         Client::secured(env.clone(), self.client.clone(), self.security.clone())
     }

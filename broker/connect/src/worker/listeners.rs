@@ -29,7 +29,7 @@ struct Address {
 #[derive(Clone)]
 pub(crate) struct Listeners {
     addresses: Vec<Address>,
-    pub(super) tls: Option<Arc<Tls>>,
+    pub(crate) tls: Option<Arc<Tls>>,
     /// Users log in with their credentials for the cluster.
     pub(crate) logs_in: bool,
 }

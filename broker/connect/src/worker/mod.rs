@@ -118,7 +118,7 @@ impl<E: Env> Worker<E> {
         self.check()?;
         let (mut scheduler, mut member) = (Scheduler::new(self.clone()), membership::member(self));
         let work = async {
-            while !self.note("start", self.prepare().await) {
+            while !self.note("preparing the internal topics", self.prepare().await) {
                 self.env.sleep(RETRY_AFTER).await;
             }
             scheduler.ignore_earlier_requests();

@@ -136,8 +136,10 @@ impl<E: Env> Scheduler<E> {
             if reports.contains_key(&unit) {
                 continue;
             }
-            let (report, [stop, ended]) =
-                (Arc::new(Report::new(worker.reported.clone())), [(); 2].map(|()| CancellationToken::new()));
+            let (report, [stop, ended]) = (
+                Arc::new(Report::new(format!("{}-{}", spec.name, spec.task), worker.reported.clone())),
+                [(); 2].map(|()| CancellationToken::new()),
+            );
             let (running, guard) = (
                 Running { version: spec.version, target, stop: stop.clone(), ended: ended.clone() },
                 ended.drop_guard(),

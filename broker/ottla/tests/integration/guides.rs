@@ -40,6 +40,7 @@ fn commands_print_what_the_guides_show() {
             (broker(&data, &[format!("schema.registry.listeners={registry}")]), commands(&page));
         // `cargo chaos` is the program that was built with this test.
         let mut script = String::from("exec 2>&1; cargo() { \"$@\"; }\n");
+        script += "trap 'for job in $(jobs -rp); do kill $job; done' EXIT\n";
         script.extend(commands.iter().map(|(command, _)| format!("{command}\necho '{END}'\n")));
         let programs = Path::new(program()).parent().unwrap().display();
         let mut shell = Command::new("bash");
@@ -48,6 +49,7 @@ fn commands_print_what_the_guides_show() {
         shell
             .env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap()))
             .env("OTTLA_REGISTRY", registry)
+            .env("OTTLA_CONNECT", format!("http://127.0.0.1:{}", ottla_harness::port()))
             .env("OTTLA_BOOTSTRAP", format!("127.0.0.1:{at}"));
         for ((command, shown), output) in commands.iter().zip(run(&mut shell, "").split(END)) {
             let mut printed = output.lines();

@@ -7,6 +7,7 @@ mod clusters;
 mod commands;
 mod compaction;
 mod conformance;
+mod connect;
 mod copies;
 mod damaged;
 mod directories;

@@ -44,7 +44,7 @@ fn every_metric_of_the_dashboard_and_the_alerts_is_served() {
     );
     ottla(at, &["produce", "t"], "one\ntwo\n");
     ottla(at, &["consume", "t", "-n", "1", "-g", "a \"group\"\\"], "");
-    // The same goes for links and mirrors.
+    // The same goes for links, mirrors and connectors.
     let (other_dir, file, of_mirror) =
         (tempfile::tempdir().expect("a directory"), tempfile::NamedTempFile::new().expect("a file"), port());
     let (_source, source_at) = broker(&other_dir, &[]);
@@ -69,7 +69,9 @@ fn every_metric_of_the_dashboard_and_the_alerts_is_served() {
             .expect("it starts"),
     );
     ottla_harness::wait_for("the mirror", || std::net::TcpStream::connect(("127.0.0.1", of_mirror)).ok());
-    let served = get(operators, "localhost", "/metrics").1 + &get(of_mirror, "localhost", "/metrics").1;
+    let site = crate::connect::Site::start();
+    site.run("connect create out connector.class=FileStreamSink topics=t file=out");
+    let served = [operators, of_mirror, site.http].map(|port| get(port, "localhost", "/metrics").1).concat();
     let is_group =
         |line: &&str| line.starts_with(r#"ottla_group_lag_seconds{consumergroup="a \"group\"\\",topic="t""#);
     assert!(served.lines().any(|line| is_group(&line)), "{served}");

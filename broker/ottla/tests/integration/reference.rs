@@ -14,6 +14,7 @@ use ottla_core::config::{
     keys::{Key, Scope},
 };
 use ottla_harness::{broker, get, manual::assert_generated, ottla, port, program, run};
+use serde_json::Value as Json;
 
 const FIRST_KEYS: [&str; 10] = [
     "node.id",
@@ -201,4 +202,63 @@ fn apis() {
         }
     }
     assert_generated("apis.md", &format!("{page}\n## Not supported\n\n{}.\n", missing.join(", ")));
+}
+
+#[test]
+fn connectors() {
+    let site = crate::connect::Site::start();
+    let ask = |class: &str| {
+        serde_json::from_str::<Vec<Json>>(&site.run(&format!("connect plugins {class} -o json"))).unwrap()
+    };
+    let table = |settings: &[Json]| {
+        let row = |setting: &Json| {
+            let text = |name: &str| setting[name].as_str().unwrap_or_default().replace('|', "\\|");
+            let default = match text("default_value") {
+                _ if setting["required"] == true => "required".into(),
+                default if default.is_empty() => default,
+                default => format!("`{default}`"),
+            };
+            format!("| `{}` | {default} | {} |\n", text("name"), text("documentation"))
+        };
+        let head = if settings.is_empty() {
+            "No settings.\n"
+        } else {
+            "| setting | default | description |\n|---|---|---|\n"
+        };
+        head.to_owned() + &settings.iter().map(row).collect::<String>()
+    };
+    let worker: Vec<_> =
+        ottla_connect::WorkerConfig::settings().iter().map(ottla_connect::Setting::definition).collect();
+    let mut page = format!(
+        "# Connector settings\n\nThe settings of [Connect](../guides/connect.md). `ottla connect plugins CLASS` prints those of one plugin.\n\n\
+         ## Worker\n\nA worker also reads the settings of a Kafka client, and those of the converters below as defaults.\n\n{}",
+        table(&worker)
+    );
+    // Only the settings that the worker reads for a connector have a group.
+    let [source, sink] = ["FileStreamSource", "FileStreamSink"]
+        .map(|class| Vec::from_iter(ask(class).into_iter().filter(|setting| setting["group"].is_string())));
+    for (title, own, other, is_shared) in [
+        ("All connectors", &source, &sink, true),
+        ("All sources", &source, &sink, false),
+        ("All sinks", &sink, &source, false),
+    ] {
+        page += &format!(
+            "\n## {title}\n\n{}",
+            table(&Vec::from_iter(
+                own.iter().filter(|setting| other.contains(setting) == is_shared).cloned()
+            ))
+        );
+    }
+    for plugin in ask("") {
+        let (class, kind) = (plugin["class"].as_str().unwrap(), plugin["type"].as_str().unwrap());
+        if !class.ends_with("$Key") {
+            let settings = Vec::from_iter(
+                ask(class).into_iter().filter(|setting| !source.contains(setting) && !sink.contains(setting)),
+            );
+            let for_keys = if class.ends_with("$Value") { ", or `$Key` for keys" } else { "" };
+            let name = class.rsplit('.').next().unwrap().trim_end_matches("$Value");
+            page += &format!("\n## {name}\n\nThe {kind} `{class}`{for_keys}.\n\n{}", table(&settings));
+        }
+    }
+    assert_generated("connectors.md", &page);
 }

@@ -47,7 +47,8 @@ pub(crate) fn read(
             let why = format!(
                 "line {first} has {width} fields, but {text} has {count}: correct the row, or check --delimiter"
             );
-            return Err(Error::at(line, why));
+            sink.invalid(line, rows.text(), Error::at(line, why))?;
+            continue;
         }
         let is_canonical = separator == canonical
             && row.len() == width
@@ -59,7 +60,10 @@ pub(crate) fn read(
         }
         value.clear();
         if options.to_json {
-            columns.write_json(&row, options, &mut value).map_err(|why| Error::at(line, why))?;
+            if let Err(why) = columns.write_json(&row, options, &mut value) {
+                sink.invalid(line, rows.text(), Error::at(line, why))?;
+                continue;
+            }
         } else if !is_canonical {
             write_row(&row, canonical, &mut value);
         }
@@ -69,11 +73,15 @@ pub(crate) fn read(
             sink.note(format!("line {line} has an empty key: --null '' gives such rows no key"));
         }
         let time = columns.timestamp.map(|at| options.time_format.parse(&String::from_utf8_lossy(&row[at])));
+        if let Some(Err(why)) = time {
+            sink.invalid(line, rows.text(), Error::at(line, why))?;
+            continue;
+        }
         sink.record(Record {
             line,
             key: columns.key.and_then(|at| options.unless_null(&row[at])),
             value: Some(if value.is_empty() { rows.text() } else { &value }),
-            timestamp: time.transpose().map_err(|why| Error::at(line, why))?,
+            timestamp: time.and_then(Result::ok),
             ..Record::default()
         })?;
     }

@@ -147,6 +147,9 @@ impl Change {
             context.warn("truncate", Some(warning.into()));
             return Ok(None);
         }
+        if is_event && value.schema.is_none() {
+            context.warn("schemas", Some("the change events have no schemas, so decimals and times are stored as they are encoded: enable schemas in both connectors".into()));
+        }
         let table = table_name(format, record, source.as_ref())?;
         if op == Some("t") {
             return Ok(Some(Change { table, action: Action::Truncate, fields: Vec::new(), key: Vec::new() }));

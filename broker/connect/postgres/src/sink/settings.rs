@@ -77,11 +77,8 @@ pub(super) fn server(config: &Config) -> Result<Server, (&'static str, String)> 
     } else if ssl.get("currentSchema").is_some() {
         return Err(invalid("currentSchema is not supported: name the schema in table.name.format"));
     }
-    let user = config
-        .get("connection.username")
-        .or(config.get("connection.user"))
-        .or(ssl.get("user"))
-        .map_or_else(|| decode(user), String::from);
+    let user =
+        config.get("connection.username").or(ssl.get("user")).map_or_else(|| decode(user), String::from);
     Ok(Server {
         host: host.trim_matches(['[', ']']).into(),
         port: port.parse().map_err(|_| invalid("its port is not a number"))?,

@@ -13,8 +13,9 @@ use crate::{
 
 /// With the modifier -1 a cast has no length, so a value that is too long is refused instead of cut.
 const COLUMNS: &str = "
-    SELECT attname::text, pg_catalog.format_type(atttypid, -1), attgenerated <> ''
-    FROM pg_catalog.pg_attribute WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped";
+    SELECT attname::text, pg_catalog.format_type(atttypid, -1), attgenerated <> '', relnamespace::regnamespace::text ~ '^(pg_|information_schema$)'
+    FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_class ON oid = attrelid
+    WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped";
 /// Concurrent `CREATE TABLE IF NOT EXISTS` can fail, so the tasks take turns. The number spells `ottla`.
 pub(super) const TAKE_TURNS: &str = "SELECT pg_catalog.pg_advisory_xact_lock(478694632545)";
 const TABLES_MAX: usize = 10_000;
@@ -76,6 +77,9 @@ impl Tables {
 
     async fn load(&mut self, session: &Session, table: &str) -> Result<bool> {
         let rows = session.query(COLUMNS, &[&table]).await?;
+        if rows.iter().any(|row| row.get(3)) {
+            return Err(Error::record(format_args!("{table} is a system table: change table.name.format")));
+        }
         self.known.insert(
             table.into(),
             rows.iter().map(|row| (row.get(0), (!row.get::<_, bool>(2)).then(|| row.get(1)))).collect(),

@@ -13,12 +13,13 @@ use super::{
 use crate::{connection::Session, quoted, types::Mapping};
 
 /// The columns of a table, each with its place in the key. The key is the index of the replica identity, the primary key, or
-/// another unique index of required columns.
+/// another unique index of required columns. A column with a default does not count as required in events, so that adding one
+/// is a compatible change of their schema.
 const COLUMNS: &str = "
-    SELECT attname::text, atttypid, atttypmod, attnotnull, array_position(key.columns, attnum), attgenerated <> ''
+    SELECT attname::text, atttypid, atttypmod, attnotnull AND NOT atthasdef, array_position(key.columns, attnum), attgenerated <> ''
     FROM pg_attribute LEFT JOIN (
         SELECT (indkey::int2[])[0:indnkeyatts - 1] AS columns FROM pg_index
-        WHERE indrelid = $1 AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
+        WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL
             AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = $1 AND attnum = ANY (indkey) AND NOT attnotnull)
         ORDER BY indisreplident DESC, indisprimary DESC, indexrelid LIMIT 1
     ) key ON true
@@ -30,7 +31,7 @@ const TYPE: &str = "
 /// Servers before version 15 have neither row filters nor column lists.
 const PUBLISHED: &str = "
     SELECT c.oid, schemaname::text, tablename::text, relreplident::text, relkind = 'p', to_jsonb(p) ->> 'rowfilter', to_jsonb(p) ->> 'attnames',
-        relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (indisreplident OR indisprimary AND relreplident = 'd'))
+        relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (indisreplident OR indisprimary AND indimmediate AND relreplident = 'd'))
     FROM pg_publication_tables p JOIN pg_namespace n ON nspname = schemaname JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
     WHERE pubname = $1 ORDER BY 2, 3";
 
@@ -211,13 +212,20 @@ impl Catalog {
             conditions.join(" AND ")
         );
         let select = async {
-            self.session.client.simple_query(&sql).await.or_else(|e| {
-                if e.code().is_some_and(|code| code.code().starts_with("42")) {
-                    Ok(Vec::new())
-                } else {
-                    Err(e)
-                }
-            })
+            let is_renamed = |e: &tokio_postgres::Error| {
+                e.code().is_some_and(|code| ["42P01", "42703"].contains(&code.code()))
+            };
+            let warning = || {
+                format!(
+                    "a large value of {}.{} is missing in an event, because the table has changed since",
+                    table.schema, table.name
+                )
+            };
+            match self.session.client.simple_query(&sql).await {
+                Err(e) if is_renamed(&e) => self.context.warn("large value", Some(warning())),
+                result => return result,
+            }
+            Ok(Vec::new())
         };
         for message in self.session.wait(select).await? {
             let SimpleQueryMessage::Row(row) = message else { continue };

@@ -82,6 +82,8 @@ enum Phase {
         is_stored: bool,
     },
     Stream(Box<Stream>),
+    /// The reason for a loss of changes is offered as an offset. The task fails once that is committed.
+    Lost(String),
 }
 
 struct PostgresSource<E> {
@@ -121,6 +123,7 @@ impl<E: Env> PostgresSource<E> {
             capture.catalog.describe(capture.catalog.relation(table).await?).await?;
         }
         let phase = match start {
+            Start::Lost(why) => Phase::Lost(why),
             Start::Resume(position) => Phase::Between { position, is_stored: true },
             Start::Fresh { has_slot }
                 if ["initial", "when_needed"].iter().any(|mode| config.is("snapshot.mode", mode)) =>
@@ -167,6 +170,11 @@ impl<E: Env> Source for PostgresSource<E> {
                 None
             }
             Phase::Stream(stream) => stream.poll(capture, batch, now).await?,
+            Phase::Lost(why) => {
+                self.env.sleep(WAIT / 50).await;
+                batch.set_offset(&self.partition, json!({"lost": why}));
+                None
+            }
         };
         offset.iter().for_each(|position| batch.set_offset(&self.partition, json!(position)));
         Ok(())
@@ -175,6 +183,7 @@ impl<E: Env> Source for PostgresSource<E> {
     async fn committed(&mut self) -> Result<()> {
         match &mut self.phase {
             Phase::Snapshot(_) => {}
+            Phase::Lost(why) => return Err(format!("{why}, so changes may be lost").into()),
             Phase::Between { is_stored, .. } => *is_stored = true,
             Phase::Stream(stream) => stream.confirm(&mut self.capture).await?,
         }

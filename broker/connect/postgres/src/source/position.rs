@@ -20,12 +20,15 @@ pub(super) enum Stored {
     Own(Position),
     /// Debezium may have confirmed more than its offset says, and the last transaction may be repeated.
     Debezium(Position),
+    /// An earlier task has found that changes are lost, for this reason. The server may no longer show it.
+    Lost(String),
 }
 
 impl Stored {
     pub(super) fn read(offset: &Json) -> Result<Stored, String> {
         match offset {
             Json::Null => Ok(Stored::Nothing),
+            _ if let Some(why) = offset["lost"].as_str() => Ok(Stored::Lost(why.into())),
             _ if let Ok(position) = Position::deserialize(offset) => Ok(Stored::Own(position)),
             _ if !offset["lsn"].is_u64() => {
                 Err("an offset of this connector is {\"lsn_resume\": NUMBER}".into())

@@ -21,6 +21,8 @@ const TABLES: &str = "
 
 pub(super) enum Start {
     Resume(Position),
+    /// Changes are lost, and the offset has to say so before anything else happens.
+    Lost(String),
     /// There is no usable offset. The slot may be left from an attempt that has failed during its snapshot.
     Fresh {
         has_slot: bool,
@@ -39,7 +41,9 @@ impl Catalog {
             .pop()
             .map(|row| row.get::<_, bool>(0));
         let advice = |e: Error| {
-            Error::task(format_args!("{e}. A superuser can also create the publication {name} beforehand"))
+            Error::task(format_args!(
+                "{e}. Only a superuser can publish all tables, and only their owner some: create the publication {name} beforehand"
+            ))
         };
         match is_for_all {
             None if mode("disabled") => {
@@ -127,7 +131,10 @@ impl Catalog {
             }
         }
         let confirmed = slot.map(|slot| slot.get::<_, Option<i64>>(2).unwrap_or(0) as u64);
+        let (is_recorded, may_snapshot) =
+            (matches!(stored, Stored::Lost(_)), config.is("snapshot.mode", "when_needed"));
         let loss = match (stored, confirmed) {
+            (Stored::Lost(why), _) => why,
             (Stored::Nothing, _) => return Ok(Start::Fresh { has_slot: confirmed.is_some() }),
             (_, None) => format!("the replication slot {name} was dropped"),
             (Stored::Own(position), Some(confirmed)) if position.lsn < confirmed => format!(
@@ -135,14 +142,20 @@ impl Catalog {
                 Lsn(confirmed),
                 Lsn(position.lsn)
             ),
-            (Stored::Own(position), _) if log_end < position.lsn => format!(
-                "the server's log ends at {}, before the offset {}: it is another server, or was restored",
-                Lsn(log_end),
-                Lsn(position.lsn)
-            ),
+            // The log will grow past the offset.
+            (Stored::Own(position), _) if log_end < position.lsn => {
+                return Ok(Start::Lost(format!(
+                    "the server's log ended at {}, before the offset {}: it is another server, or was restored",
+                    Lsn(log_end),
+                    Lsn(position.lsn)
+                )));
+            }
             (Stored::Own(position) | Stored::Debezium(position), _) => return Ok(Start::Resume(position)),
         };
-        if !config.is("snapshot.mode", "when_needed") {
+        if may_snapshot && !is_recorded {
+            // A new slot would hide the loss from a task that starts after a failed snapshot.
+            return Ok(Start::Lost(loss));
+        } else if !may_snapshot {
             let connector = &self.context.name;
             return Err(Error::task(format_args!(
                 "{loss}, so changes may be lost. For a new snapshot, run `ottla connect stop {connector}`, `ottla connect offsets {connector} --reset` and `ottla connect resume {connector}`"

@@ -64,11 +64,13 @@ impl Stream {
             self.confirmed.1 = now;
             capture.wire.confirm(self.confirmed.0, true).await?;
         }
-        let (mut messages, mut has_waited) = (0, false);
-        while messages < capture.batch_max {
+        let keeps_transactions = capture.catalog.context.config.is("transaction.boundary", "connector");
+        let (mut messages, mut has_waited, mut is_at_boundary) = (0, false, false);
+        while messages < capture.batch_max && !is_at_boundary {
             match capture.wire.next()? {
                 Some(Message::Output { lsn, data }) => {
-                    self.apply(capture, lsn, parse(data)?, &mut batch.records).await?
+                    self.apply(capture, lsn, parse(data)?, &mut batch.records).await?;
+                    is_at_boundary = keeps_transactions && self.open.is_none();
                 }
                 Some(Message::KeepAlive { lsn, wants_reply }) => {
                     if self.open.is_none() {
@@ -97,13 +99,13 @@ impl Stream {
             messages += 1;
         }
         // A short wait lets the transaction take what the server is about to send.
-        batch.has_more = capture.batch_max <= messages
+        batch.has_more = is_at_boundary
+            || capture.batch_max <= messages
             || !batch.records.is_empty() && capture.wire.receive(Duration::from_millis(2)).await?;
         if 0 < messages {
             self.heard_at = now;
         }
-        batch.is_unfinished =
-            self.open.is_some() && capture.catalog.context.config.is("transaction.boundary", "connector");
+        batch.is_unfinished = self.open.is_some() && keeps_transactions;
         let is_due = !batch.records.is_empty()
             || self.position != self.offered.0 && REPORT_EVERY <= now.since(self.offered.1);
         Ok(is_due.then(|| self.offered = (self.position, now)).map(|()| self.position))

@@ -6,7 +6,7 @@ use ottla_input::{Format, Options, time::TimeFormat};
 
 use super::{
     source::Output,
-    tail::{Ending, Tail},
+    tail::{CHECKED_BYTES, Ending, Tail},
 };
 use crate::{
     Config, Error, Result, Setting, Type,
@@ -15,8 +15,7 @@ use crate::{
 };
 
 const LINE_MAX_BYTES: usize = 8 << 20;
-/// For how many looks a file must not grow before a last line without an ending counts as complete.
-const QUIET_LOOKS: usize = 8;
+pub(super) const COMPLETE: &str = "file.complete";
 /// The flags of `ottla produce` that the readers' messages name, and the settings that stand for them.
 const FLAGS: [(&str, &str); 11] = [
     ("--key-field", "key.field"),
@@ -108,19 +107,30 @@ pub(super) fn read(tail: &Tail<'_>, output: &mut Output) -> Result<Ending> {
     }
 }
 
+fn warn_if_unfinished(tail: &Tail<'_>, output: &Output, is_unfinished: bool) {
+    let warning = || {
+        format!(
+            "the last line of {} has no line break yet: if the file is complete, set {COMPLETE}=true",
+            tail.name
+        )
+    };
+    output.context.warn("unfinished", (is_unfinished && tail.is_quiet()).then(warning));
+}
+
 /// A line counts once it has its ending, as in Kafka Connect.
 fn read_lines(tail: &Tail<'_>, output: &mut Output) -> Result<Ending> {
     let (topic, schema) =
         (Str::from(output.context.config.text("topic")), Arc::new(Schema::new(Kind::String)));
-    let (mut pending, mut block, mut quiet) = (Vec::new(), vec![0; 256 << 10], 0);
+    let (mut pending, mut block, is_complete) =
+        (Vec::new(), vec![0; 256 << 10], output.context.config.flag(COMPLETE));
     loop {
         let position = output.offset.position + pending.len() as u64;
         let count = tail.read_at(&mut block, position)?;
         pending.extend_from_slice(&block[..count]);
-        quiet = if count == 0 { quiet + 1 } else { 0 };
+
         let ending = if count == 0 { tail.wait(output, position)? } else { None };
         // Nothing will complete the last line of a file that was rotated.
-        let end = if ending.is_some() {
+        let end = if matches!(ending, Some(Ending::Rotated)) || is_complete && count == 0 {
             pending.len()
         } else {
             memchr::memrchr(b'\n', &pending).map_or(0, |at| at + 1)
@@ -135,19 +145,11 @@ fn read_lines(tail: &Tail<'_>, output: &mut Output) -> Result<Ending> {
             let text = text.strip_suffix('\n').unwrap_or(text);
             let text = text.strip_suffix('\r').unwrap_or(text).trim_start_matches('\u{feff}');
             output.offset.position += line.len() as u64;
-            output.push(
-                tail.file(),
-                Record::new(topic.clone(), Data::new(&schema, Value::text(text))),
-                line.len(),
-            )?;
+            output.batch.records.push(Record::new(topic.clone(), Data::new(&schema, Value::text(text))));
+            output.added(tail.file(), line.len())?;
         }
         pending.drain(..end);
-        output.context.warn(
-            "unfinished",
-            (QUIET_LOOKS <= quiet && !pending.is_empty()).then(|| {
-                format!("the last line of {} is not read until it ends with a line break", tail.name)
-            }),
-        );
+        warn_if_unfinished(tail, output, count == 0 && !pending.is_empty());
         if LINE_MAX_BYTES < pending.len() {
             return Err(Error::task(format_args!(
                 "{}: the line at byte {} is longer than {LINE_MAX_BYTES} bytes",
@@ -164,7 +166,10 @@ struct Pass<'a> {
     tail: &'a Tail<'a>,
     output: &'a mut Output,
     position: u64,
-    last_byte: u8,
+    /// How much of the file the reader may have.
+    end: u64,
+    /// The last line counts even without its ending.
+    is_whole: bool,
     /// The records so far, with those that were skipped.
     records: u64,
     topic: Str,
@@ -178,16 +183,19 @@ struct Pass<'a> {
 struct Shared<'a, 'b>(&'b RefCell<Pass<'a>>);
 
 /// A pass normally waits at the end of the file. It ends if the reader needs to see that end: to choose the layout of a short
-/// table, or to take a last line without an ending. The next pass begins when the file has grown.
+/// table, or to finish a file that is whole. The next pass begins when the file has grown.
 fn read_parsed(tail: &Tail<'_>, output: &mut Output) -> Result<Ending> {
     let (options, topic) = (options(&output.context.config)?, Str::from(output.context.config.text("topic")));
+    let (is_complete, mut was_rotated) = (output.context.config.flag(COMPLETE), false);
     loop {
-        let key = Schema::new(Kind::String).into();
+        let (key, is_whole) =
+            (Schema::new(Kind::String).into(), is_complete || was_rotated || tail.is_compressed()?);
         let pass = RefCell::new(Pass {
             tail,
             output,
             position: 0,
-            last_byte: 0,
+            end: 0,
+            is_whole,
             records: 0,
             topic: topic.clone(),
             key,
@@ -196,42 +204,57 @@ fn read_parsed(tail: &Tail<'_>, output: &mut Output) -> Result<Ending> {
             ending: None,
         });
         let outcome = ottla_input::read(&mut Shared(&pass), tail.name, &options, &mut Shared(&pass));
-        let Pass { position, last_byte, mut ending, .. } = pass.into_inner();
-        if ending.is_none() {
+        let mut pass = pass.into_inner();
+        if pass.ending.is_none() {
             outcome.map_err(|e| format!("{}: {}", tail.name, with_settings(&e.0)))?;
         }
-        while ending.is_none() && tail.len()? <= position {
-            ending = tail.wait(output, position)?;
+        while pass.ending.is_none() && !pass.has_grown()? {
+            pass.wait()?;
         }
-        let mut next = [0];
-        match ending {
+        match pass.ending {
+            // Nothing will complete the last line of a file that was rotated.
+            Some(Ending::Rotated) if !is_whole && pass.position < tail.len()? => was_rotated = true,
             Some(ending) => return Ok(ending),
-            None if (b' '..=b'~').contains(&last_byte)
-                && tail.read_at(&mut next, position)? == 1
-                && (b' '..=b'~').contains(&next[0]) =>
-            {
-                output.context.warn("unfinished", Some(format!("the line of {} before byte {position} was read before it was complete: write whole lines", tail.name)));
-            }
             None => {}
         }
     }
 }
 
 impl Pass<'_> {
+    /// Whether there is more to read. A writer may be in the middle of the last line, so the reader does not get that.
+    fn has_grown(&mut self) -> Result<bool> {
+        if self.end <= self.position {
+            self.end =
+                if self.is_whole { self.tail.len()? } else { self.tail.end_of_lines(self.position)? };
+        }
+        Ok(self.position < self.end)
+    }
+
+    fn wait(&mut self) -> Result<()> {
+        if self.output.offset.records.is_some_and(|sent| self.records < sent) {
+            self.ending = Some(Ending::Shrunk);
+            return Ok(());
+        }
+        let length = self.tail.len()?;
+        self.ending = self.tail.wait(self.output, length.max(self.position))?;
+        let is_stuck = length == self.tail.len()? && !self.has_grown()? && self.position < length;
+        warn_if_unfinished(self.tail, self.output, is_stuck);
+        Ok(())
+    }
+
     fn read(&mut self, buffer: &mut [u8]) -> Result<usize> {
-        let mut quiet = 0;
         while self.ending.is_none() {
-            let count = self.tail.read_at(buffer, self.position)?;
-            if let Some(last) = buffer[..count].last() {
-                (self.position, self.last_byte) = (self.position + count as u64, *last);
-                return Ok(count);
-            } else if self.last_byte == b'\n' && self.records == 0
-                || self.last_byte != b'\n' && QUIET_LOOKS <= quiet
-            {
+            if self.has_grown()? {
+                let wanted = buffer.len().min((self.end - self.position) as usize);
+                let count = self.tail.read_at(&mut buffer[..wanted], self.position)?;
+                self.position += count as u64;
+                // An end in the middle of a line would make a record of its first half.
+                self.ending = (count < wanted).then_some(Ending::Shrunk);
+                return if count < wanted { Err(Error::task("the file has shrunk")) } else { Ok(count) };
+            } else if self.is_whole || self.records == 0 {
                 break;
             }
-            self.ending = self.tail.wait(self.output, self.position)?;
-            quiet += 1;
+            self.wait()?;
         }
         Ok(0)
     }
@@ -253,27 +276,57 @@ impl Pass<'_> {
         Schema::new(Kind::Struct(fields.collect())).into()
     }
 
-    fn record(&mut self, given: ottla_input::Record<'_>) -> Result<()> {
+    /// Counts a row, and returns whether no earlier pass has sent it.
+    fn is_new(&mut self) -> bool {
         self.records += 1;
-        if Some(self.records) <= self.output.offset.records {
-            return Ok(());
+        self.output.offset.records < Some(self.records)
+    }
+
+    /// The checksum covers only rows that were sent, so a later one can be corrected in the file.
+    fn advance(&mut self, line: u64, bytes: usize) -> Result<()> {
+        let offset = &mut self.output.offset;
+        offset.records = Some(self.records);
+        if offset.position < CHECKED_BYTES {
+            offset.position = offset.position.max(self.tail.checked_through(line)?);
         }
+        self.output.added(self.tail.file(), bytes)
+    }
+
+    fn reject(&mut self, line: u64, text: &[u8], why: String) -> Result<()> {
+        if !self.output.context.config.is("errors.tolerance", "all") {
+            return Err(Error::task(format_args!(
+                "{why}. To go on without such rows, set errors.tolerance=all"
+            )));
+        }
+        self.output.batch.reject(
+            &self.topic,
+            text.to_vec(),
+            format!("{}: {}", self.tail.name, with_settings(&why)),
+        );
+        self.advance(line, text.len())
+    }
+
+    fn record(&mut self, given: ottla_input::Record<'_>) -> Result<()> {
         let json = String::from_utf8_lossy(given.value.unwrap_or(b"null"));
         if self.is_table && self.row.is_none() {
             self.row = Some(self.row_schema(&json));
         }
-        let value = Dialect::default()
-            .read(self.row.as_deref(), &json)
-            .map_err(|e| e.within(format_args!("line {}", given.line)))?;
+        let value = match Dialect::default().read(self.row.as_deref(), &json) {
+            Ok(value) => value,
+            Err(e) => return self.reject(given.line, json.as_bytes(), format!("line {}: {e}", given.line)),
+        };
         let mut record = Record::new(self.topic.clone(), Data { schema: self.row.clone(), value });
         record.key = given
             .key
             .map(|key| Data::new(&self.key, Value::text(&*String::from_utf8_lossy(key))))
             .unwrap_or_default();
         record.timestamp = given.timestamp;
-        let offset = &mut self.output.offset;
-        (offset.records, offset.position) = (Some(self.records), offset.position.max(self.position));
-        self.output.push(self.tail.file(), record, json.len())
+        self.output.batch.records.push(record);
+        self.advance(given.line, json.len())
+    }
+
+    fn if_new(&mut self, take: impl FnOnce(&mut Self) -> Result<()>) -> Result<(), ottla_input::Error> {
+        if self.is_new() { take(self).map_err(|e| ottla_input::Error(e.to_string())) } else { Ok(()) }
     }
 }
 
@@ -285,7 +338,16 @@ impl io::Read for Shared<'_, '_> {
 
 impl ottla_input::Sink for Shared<'_, '_> {
     fn record(&mut self, record: ottla_input::Record<'_>) -> Result<(), ottla_input::Error> {
-        self.0.borrow_mut().record(record).map_err(|e| ottla_input::Error(e.to_string()))
+        self.0.borrow_mut().if_new(|pass| pass.record(record))
+    }
+
+    fn invalid(
+        &mut self,
+        line: u64,
+        text: &[u8],
+        error: ottla_input::Error,
+    ) -> Result<(), ottla_input::Error> {
+        self.0.borrow_mut().if_new(|pass| pass.reject(line, text, error.0))
     }
 
     fn note(&mut self, note: String) {

@@ -17,7 +17,7 @@ use super::{
     roots::Roots,
     tail::{Ending, Tail},
 };
-use crate::{Connector, Context, Error, Result, Setting, Source, SourceBatch, Type, data::Record};
+use crate::{Connector, Context, Error, Result, Setting, Source, SourceBatch, Type};
 
 /// How often the thread looks at a file that it has read to its end.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -38,6 +38,12 @@ pub fn file_source(roots: &[PathBuf]) -> Connector {
             &["fail", "reread"],
             "What happens when the file shrinks or is rotated: the task fails, or reads the new file from its start.",
         ),
+        Setting::new(
+            formats::COMPLETE,
+            Type::Boolean,
+            "Nothing is being written to the file, so a last line without a line break counts too.",
+        )
+        .default("false"),
     ];
     settings.extend(formats::settings());
     Connector::source("org.apache.kafka.connect.file.FileStreamSourceConnector", settings, move |context| {
@@ -61,7 +67,7 @@ pub fn file_source(roots: &[PathBuf]) -> Connector {
 /// How far a file has been read.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Offset {
-    /// In bytes. For CSV and JSON Lines it is only a length that the file has had.
+    /// In bytes. For CSV and JSON Lines it counts only as far as the checksum reaches.
     pub(super) position: u64,
     /// How many records of CSV or JSON Lines there were. A new task parses the file from its start, and skips them.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,9 +78,8 @@ pub(super) struct Offset {
 }
 
 struct Chunk {
-    records: Vec<Record>,
+    batch: SourceBatch,
     offset: Option<Offset>,
-    is_full: bool,
 }
 
 struct FileSource {
@@ -90,7 +95,7 @@ pub(super) struct Output {
     /// Where the file continues after the records so far.
     pub(super) offset: Offset,
     sent: Offset,
-    records: Vec<Record>,
+    pub(super) batch: SourceBatch,
     bytes: usize,
     records_max: usize,
     chunks: tokio::sync::mpsc::Sender<Result<Chunk>>,
@@ -112,7 +117,7 @@ impl FileSource {
             context,
             sent: offset.clone(),
             offset,
-            records: Vec::new(),
+            batch: SourceBatch::default(),
             bytes: 0,
             chunks: sender,
             alive,
@@ -134,7 +139,8 @@ impl FileSource {
 impl Source for FileSource {
     async fn poll(&mut self, batch: &mut SourceBatch) -> Result<()> {
         let chunk = self.chunks.recv().await.ok_or_else(|| Error::task("the file's reader has ended"))??;
-        (batch.records, batch.has_more) = (chunk.records, chunk.is_full);
+        (batch.records, batch.rejected, batch.has_more) =
+            (chunk.batch.records, chunk.batch.rejected, chunk.batch.has_more);
         chunk.offset.iter().for_each(|offset| batch.set_offset(&self.partition, json!(offset)));
         Ok(())
     }
@@ -156,29 +162,31 @@ impl Output {
             self.flush(Some(tail.file()), false)?;
             let what = match ending? {
                 Ending::Shrunk => "has shrunk",
-                Ending::Replaced => "was rotated or replaced",
+                Ending::Replaced | Ending::Rotated => "was rotated or replaced",
             };
+            let read = self
+                .offset
+                .records
+                .map_or(format!("{} bytes", self.offset.position), |count| format!("{count} records"));
             if !self.context.config.is("file.replaced", "reread") {
                 return Err(Error::task(format_args!(
-                    "{name} {what} after {} bytes were read: to read it from its start, set file.replaced=reread or reset the connector's offsets",
-                    self.offset.position
+                    "{name} {what} after {read} were read: to read it from its start, set file.replaced=reread or reset the connector's offsets"
                 )));
             }
             self.context.warn(
                 "replaced",
-                Some(format!(
-                    "{name} {what} after {} bytes were read, and is read from its start",
-                    self.offset.position
-                )),
+                Some(format!("{name} {what} after {read} were read, and is read from its start")),
             );
             self.offset = Offset::default();
         }
     }
 
-    pub(super) fn push(&mut self, file: &File, record: Record, bytes: usize) -> Result<()> {
-        self.records.push(record);
+    /// Counts what was added to the batch, and hands it over if it is full.
+    pub(super) fn added(&mut self, file: &File, bytes: usize) -> Result<()> {
         self.bytes += bytes;
-        if self.records.len() < self.records_max && self.bytes < CHUNK_MAX_BYTES {
+        if self.batch.records.len() + self.batch.rejected.len() < self.records_max
+            && self.bytes < CHUNK_MAX_BYTES
+        {
             Ok(())
         } else {
             self.flush(Some(file), true)
@@ -195,7 +203,10 @@ impl Output {
         let offset = (self.offset != self.sent).then(|| self.offset.clone());
         (self.sent, self.bytes) = (self.offset.clone(), 0);
         self.chunks
-            .blocking_send(Ok(Chunk { records: std::mem::take(&mut self.records), offset, is_full }))
+            .blocking_send(Ok(Chunk {
+                batch: SourceBatch { has_more: is_full, ..std::mem::take(&mut self.batch) },
+                offset,
+            }))
             .map_err(|_| Error::task("the task has ended"))
     }
 

@@ -15,7 +15,10 @@ pub(super) const CHECKED_BYTES: u64 = 1_024;
 #[derive(Clone, Copy)]
 pub(super) enum Ending {
     Shrunk,
+    /// It has other contents.
     Replaced,
+    /// Another file has its name, and it has been read to its end.
+    Rotated,
 }
 
 pub(super) struct Tail<'a> {
@@ -49,6 +52,58 @@ impl Tail<'_> {
         self.file.read_at(buffer, position).map_err(|e| self.failure(e))
     }
 
+    /// Whether nothing was written for a few seconds.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.file
+            .metadata()
+            .and_then(|found| found.modified())
+            .is_ok_and(|time| time.elapsed().is_ok_and(|age| 2 <= age.as_secs()))
+    }
+
+    /// Whether it begins like gzip, xz, zstd, bzip2 or LZ4.
+    pub(super) fn is_compressed(&self) -> Result<bool> {
+        let mut start = [0; 4];
+        self.read_at(&mut start, 0)?;
+        Ok(matches!(
+            start,
+            [0x1f, 0x8b, ..]
+                | [0xfd, b'7', b'z', b'X']
+                | [0x28, 0xb5, 0x2f, 0xfd]
+                | [b'B', b'Z', b'h', b'1'..=b'9']
+                | [4, 0x22, 0x4d, 0x18]
+        ))
+    }
+
+    /// The position after the last line ending, or `from` if none follows that.
+    pub(super) fn end_of_lines(&self, from: u64) -> Result<u64> {
+        let (mut block, mut end, mut mark) = ([0; 8 << 10], self.len()?, [0; 2]);
+        self.read_at(&mut mark, 0)?;
+        // In little-endian UTF-16, a zero follows the byte of a line ending.
+        let width = if mark == [0xff, 0xfe] || mark[0] != 0 && mark[1] == 0 && 1 < end { 2 } else { 1 };
+        end -= end % width;
+        while from < end {
+            let start = from.max(end.saturating_sub(block.len() as u64));
+            let count = self.read_at(&mut block[..(end - start) as usize], start)?;
+            let is_ending = |unit: &[u8]| matches!(unit, [b'\n' | b'\r'] | [b'\n' | b'\r', 0]);
+            if let Some(at) = block[..count].chunks(width as usize).rposition(is_ending) {
+                return Ok(start + (at as u64 + 1) * width);
+            }
+            end = start;
+        }
+        Ok(from)
+    }
+
+    /// How many of the bytes that a checksum can cover belong to the first lines.
+    pub(super) fn checked_through(&self, lines: u64) -> Result<u64> {
+        let mut start = [0; CHECKED_BYTES as usize];
+        let count = self.read_at(&mut start, 0)?;
+        Ok(start[..count]
+            .split_inclusive(|byte| *byte == b'\n')
+            .take(lines as usize)
+            .map(|line| line.len() as u64)
+            .sum())
+    }
+
     /// Whether the file no longer begins with what the offset has seen.
     pub(super) fn has_changed(&self, offset: &Offset) -> Result<Option<Ending>> {
         Ok(match offset.checksum {
@@ -66,7 +121,7 @@ impl Tail<'_> {
         output.wait(Some(&self.file))?;
         Ok(match self.len()? {
             length if length < position => Some(Ending::Shrunk),
-            length if length == position && was_rotated => Some(Ending::Replaced),
+            length if length == position && was_rotated => Some(Ending::Rotated),
             _ => self.has_changed(&output.offset)?,
         })
     }

@@ -112,7 +112,7 @@ impl Api {
                 Err(match status.as_u16() {
                     401 => format!("{message}: use --profile or --command-config"),
                     _ if message.contains("in the STOPPED state") => {
-                        "stop the connector first, with `ottla connect stop NAME`".into()
+                        "the connector runs: use `ottla connect stop` first".into()
                     }
                     _ => message.split("\nYou can also find").next().unwrap_or(message).to_owned(),
                 }

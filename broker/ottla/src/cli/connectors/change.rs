@@ -8,6 +8,7 @@ use std::{
 
 use clap::Args;
 use ottla_client::Env;
+use ottla_core::config::parse_properties;
 use serde_json::{Map, Value as Json, json};
 
 use super::{
@@ -32,19 +33,29 @@ pub(super) struct Settings {
     file: Option<PathBuf>,
 }
 
-fn read_json(file: &Path) -> Result<Json, Failure> {
-    Ok(serde_json::from_str(&private_file::read_text(file)?)
-        .map_err(|e| format!("{}: {e}", file.display()))?)
+struct Request {
+    name: String,
+    config: Map<String, Json>,
+    state: Option<Json>,
+}
+
+/// Reads JSON or properties. The file may be a pipe, which can be read only once.
+fn read_file(file: &Path) -> Result<Json, Failure> {
+    let text = private_file::read_text(file)?;
+    let parsed = match text.trim_start().starts_with('{') {
+        true => text.parse().map_err(|e: serde_json::Error| e.to_string()),
+        false => {
+            parse_properties(&text).map(Json::from_iter).map_err(|line| format!("line {line} is malformed"))
+        }
+    };
+    Ok(parsed.map_err(|why| format!("{}: {why}", file.display()))?)
 }
 
 impl Settings {
-    /// A JSON file has the settings, or the body of `POST /connectors`.
-    fn read(self) -> Result<(String, Map<String, Json>), Failure> {
-        let mut given = match &self.file {
-            Some(file) if private_file::read_text(file)?.trim_start().starts_with('{') => read_json(file)?,
-            Some(file) => json!(private_file::read_properties(file)?),
-            None => json!({}),
-        };
+    /// A JSON file has the settings, or the body of `POST /connectors` with its initial state.
+    fn read(self) -> Result<Request, Failure> {
+        let mut given = self.file.as_deref().map_or(Ok(json!({})), read_file)?;
+        let state = given.get("config").and(given.get("initial_state")).cloned();
         let (name, first) = if self.name.as_ref().is_some_and(|name| name.contains('=')) {
             (None, self.name)
         } else {
@@ -60,7 +71,7 @@ impl Settings {
             config.insert(name.trim().into(), value.into());
         }
         config.remove("name");
-        Ok((name, config))
+        Ok(Request { name, config, state })
     }
 }
 
@@ -72,11 +83,12 @@ fn done(name: &str, what: &str, output: Output) -> Result<(), Failure> {
 }
 
 pub(super) async fn create(api: &Api, settings: Settings, output: Output) -> Result<(), Failure> {
-    let (name, config) = settings.read()?;
+    let Request { name, config, state } = settings.read()?;
     if !config.contains_key("connector.class") {
         return Err("set connector.class: `ottla connect plugins` lists the classes".into());
     }
-    api.call("POST", "/connectors", Some(&json!({"name": name, "config": config}))).await?;
+    api.call("POST", "/connectors", Some(&json!({"name": name, "config": config, "initial_state": state})))
+        .await?;
     if output == Output::Text {
         done(&name, "created", output)?;
     }
@@ -85,7 +97,9 @@ pub(super) async fn create(api: &Api, settings: Settings, output: Output) -> Res
             .as_array()
             .is_some_and(|tasks| !tasks.is_empty() && tasks.iter().all(|task| task["state"] != "UNASSIGNED"))
     };
-    let deadline = api.env.now() + START_WITHIN;
+    let is_running =
+        state.as_ref().and_then(Json::as_str).is_none_or(|state| state.eq_ignore_ascii_case("running"));
+    let deadline = api.env.now() + if is_running { START_WITHIN } else { Duration::ZERO };
     while api.env.now() < deadline && !api.get(&path(&name, "/status")).await.is_ok_and(has_started) {
         api.env.sleep(LOOK_EVERY).await;
     }
@@ -95,14 +109,14 @@ pub(super) async fn create(api: &Api, settings: Settings, output: Output) -> Res
 }
 
 pub(super) async fn update(api: &Api, settings: Settings, output: Output) -> Result<(), Failure> {
-    let (name, mut config) = settings.read()?;
+    let Request { name, mut config, .. } = settings.read()?;
     config.values_mut().filter(|value| **value == "").for_each(|value| *value = Json::Null);
     api.call("PATCH", &path(&name, "/config"), Some(&config.into())).await?;
     done(&name, "updated", output)
 }
 
 pub(super) async fn set_offsets(api: &Api, name: &str, file: &Path, output: Output) -> Result<(), Failure> {
-    api.call("PATCH", &path(name, "/offsets"), Some(&read_json(file)?)).await?;
+    api.call("PATCH", &path(name, "/offsets"), Some(&read_file(file)?)).await?;
     done(name, "set the offsets of", output)
 }
 

@@ -3,6 +3,7 @@
 mod authentication;
 mod authorization;
 mod configuration;
+mod connect;
 mod http;
 mod links;
 mod migration;
