@@ -28,8 +28,8 @@ pub struct Scenario {
     main: fn(World) -> Run,
 }
 
-/// All scenarios.
-pub const ALL: &[Scenario] = &[
+/// All scenarios. A constant would be compiled again, with all of their code, in each crate that uses it.
+pub static ALL: &[Scenario] = &[
     security::SCENARIO,
     registry::SCENARIO,
     copying::link::SCENARIO,

@@ -220,7 +220,7 @@ impl<E: Env> Api<E> {
         };
         match removed {
             Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => Ok(()),
-            removed => Ok(removed?),
+            removed => Ok(removed.map_err(|e| Error::from(e).within(format_args!("group {group}")))?),
         }
     }
 }

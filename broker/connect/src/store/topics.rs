@@ -46,7 +46,8 @@ pub(crate) async fn ensure_compacted<E: Env>(
         ("unclean.leader.election.enable", "false"),
     ];
     ensure(client, topic, &defaults.into_iter().chain(settings.iter()).collect()).await?;
-    let configs = client.topic_configs(topic).await?;
+    // Another broker may not know a new topic yet.
+    let configs = client.retry_for(std::time::Duration::from_secs(3), || client.topic_configs(topic)).await?;
     match configs
         .iter()
         .find(|config| config.name == "cleanup.policy")

@@ -7,8 +7,9 @@ mod source;
 mod tolerance;
 mod topic_creation;
 
-use std::{sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
+use futures_util::FutureExt;
 use ottla_base::{
     env::{Env, until},
     types::Mono,
@@ -148,9 +149,7 @@ pub(crate) async fn supervise<E: Env>(
             env.sleep(grace(&worker.config)).await;
         };
         // A connector that panics in a build that unwinds must not look as if it still ran.
-        let run = futures_util::FutureExt::catch_unwind(std::panic::AssertUnwindSafe(attempt(
-            worker, spec, report, stop,
-        )));
+        let run = FutureExt::catch_unwind(AssertUnwindSafe(attempt(worker, spec, report, stop)));
         let e = match until(overdue, run).await {
             None | Some(Ok(Ok(()))) => return,
             Some(Ok(Err(e))) => e,

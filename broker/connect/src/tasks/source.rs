@@ -66,25 +66,6 @@ fn producer_config(settings: &Config) -> Result<ProducerConfig> {
     })
 }
 
-/// Adds the remedy to an error of the producer.
-fn explain(error: TransactionError) -> Error {
-    let remedy = match &error {
-        _ if error.is_fenced() => "another worker has taken the task over, or the transaction has timed out",
-        TransactionError::Abort(ClientError::Broker(code, _))
-        | TransactionError::End(ClientError::Broker(code, _)) => match code {
-            ErrorCode::UnknownTopicOrPartition => {
-                "create the topic, or set topic.creation.default.partitions"
-            }
-            ErrorCode::MessageTooLarge => {
-                "raise the topic's max.message.bytes, and beyond 8 MiB also producer.override.buffer.memory"
-            }
-            _ => return error.into(),
-        },
-        _ => return error.into(),
-    };
-    Error::task(format_args!("{error}: {remedy}"))
-}
-
 /// Fences every other instance of this task, and all tasks of earlier versions of the connector. Returns the producer and
 /// the timeout of its transactions.
 ///
@@ -170,6 +151,7 @@ pub(super) async fn run<E: Env>(
                 pipeline,
                 topics: KnownTopics::default(),
                 opened_at: None,
+                largest: Default::default(),
             },
             offsets,
         ))
@@ -200,6 +182,8 @@ struct Writer<'a, E: Env> {
     topics: KnownTopics,
     /// When the open transaction began.
     opened_at: Option<Mono>,
+    /// The size and the topic of its largest value.
+    largest: (usize, String),
 }
 
 impl<E: Env> Writer<'_, E> {
@@ -230,7 +214,7 @@ impl<E: Env> Writer<'_, E> {
                     error: Error::Record(why),
                 };
                 if let Some(letter) = attempt.tolerate(fault, original, None)? {
-                    self.producer.send(letter).await.map_err(explain)?;
+                    self.producer.send(letter).await.map_err(|e| self.explain(e))?;
                 }
             }
             match self.opened_at.map(|at| env.now().since(at)) {
@@ -266,7 +250,10 @@ impl<E: Env> Writer<'_, E> {
             Err(fault) => self.attempt.tolerate(fault, as_dead_letter(&original), None)?,
         };
         let Some(encoded) = encoded else { return Ok(()) };
-        self.producer.send(encoded).await.map_err(explain)
+        if let Some(value) = encoded.value.as_ref().filter(|value| self.largest.0 < value.len()) {
+            self.largest = (value.len(), encoded.topic.clone());
+        }
+        self.producer.send(encoded).await.map_err(|e| self.explain(e))
     }
 
     async fn convert(&mut self, record: Record) -> Result<Option<ProducerRecord>, Fault> {
@@ -279,9 +266,31 @@ impl<E: Env> Writer<'_, E> {
         self.pipeline.encode(&record).await.map(Some)
     }
 
+    /// Adds the remedy to an error of the producer.
+    fn explain(&self, error: TransactionError) -> Error {
+        let remedy = match &error {
+            _ if error.is_fenced() => {
+                "another worker has taken the task over, or the transaction has timed out"
+            }
+            TransactionError::Abort(ClientError::Broker(code, _))
+            | TransactionError::End(ClientError::Broker(code, _)) => match code {
+                ErrorCode::UnknownTopicOrPartition => {
+                    "create the topic, or set topic.creation.default.partitions"
+                }
+                ErrorCode::MessageTooLarge => &format!(
+                    "a record for {} has {} bytes: raise that topic's max.message.bytes, and beyond 8 MiB also producer.override.buffer.memory",
+                    self.largest.1, self.largest.0
+                ),
+                _ => return error.into(),
+            },
+            _ => return error.into(),
+        };
+        Error::task(format_args!("{error}: {remedy}"))
+    }
+
     async fn commit(&mut self, offsets: Offsets) -> Result<()> {
         planted!("connect/commits-offsets-apart", {
-            self.producer.commit().await.map_err(explain)?;
+            self.producer.commit().await.map_err(|e| self.explain(e))?;
             self.producer.begin()?;
         });
         // Every task that starts waits for open transactions in the offsets topic, so it is written last.
@@ -289,10 +298,10 @@ impl<E: Env> Writer<'_, E> {
             self.producer
                 .send(self.store.record(&self.attempt.spec.name, partition, offset))
                 .await
-                .map_err(explain)?;
+                .map_err(|e| self.explain(e))?;
         }
-        self.producer.commit().await.map_err(explain)?;
-        self.opened_at = None;
+        self.producer.commit().await.map_err(|e| self.explain(e))?;
+        (self.opened_at, self.largest.0) = (None, 0);
         Ok(())
     }
 }

@@ -58,6 +58,15 @@ impl PostgresSink {
 
     async fn prepare(&mut self, index: usize, record: &Record) -> Result<Option<Row>> {
         let Some(change) = Change::of(&self.context, record)? else { return Ok(None) };
+        if let Some(column) = self.tables.rounded_column(&change) {
+            self.context.warn(
+                "rounded",
+                Some(format!(
+                    "the column {column} of {} rounds its values: change its type to double precision",
+                    change.table
+                )),
+            );
+        }
         self.tables.prepare(&self.session, index, change).await
     }
 
@@ -94,7 +103,9 @@ impl Sink for PostgresSink {
         while let Some(some) = pending.pop() {
             match (self.attempt(some).await?, some) {
                 (None, _) => {}
-                (Some(why), [row]) => batch.rejections.reject(row.index, why).await?,
+                (Some(why), [row]) => {
+                    batch.rejections.reject(row.index, format!("table {}: {why}", row.shape.table)).await?
+                }
                 (Some(_), _) => pending.extend([&some[some.len() / 2..], &some[..some.len() / 2]]),
             }
         }

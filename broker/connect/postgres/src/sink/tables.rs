@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use ottla_connect::{Error, Result, data::Str};
+use ottla_connect::{
+    Error, Result,
+    data::{Data, Kind, Str},
+};
 
 use super::change::{Action, Change, identifier};
 use crate::{
@@ -59,6 +62,16 @@ impl Tables {
 
     pub(super) fn type_of(&self, table: &str, column: &str) -> Option<&str> {
         self.known.get(table)?.get(column)?.as_deref()
+    }
+
+    /// A column of the type `real` that gets a double. PostgreSQL reports other values that do not fit, but rounds these.
+    pub(super) fn rounded_column<'a>(&self, change: &'a Change) -> Option<&'a Str> {
+        let is_double = |data: &Data| data.schema.as_ref().is_some_and(|schema| schema.kind == Kind::Float64);
+        change
+            .fields
+            .iter()
+            .find(|(name, data)| is_double(data) && self.type_of(&change.table, name) == Some("real"))
+            .map(|(name, _)| name)
     }
 
     /// The definitions of the columns that the table lacks.

@@ -20,7 +20,10 @@ const COLUMNS: &str = "
     FROM pg_attribute LEFT JOIN (
         SELECT (indkey::int2[])[0:indnkeyatts - 1] AS columns FROM pg_index
         WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL
-            AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = $1 AND attnum = ANY (indkey) AND NOT attnotnull)
+            AND NOT EXISTS (
+                SELECT FROM pg_attribute
+                WHERE attrelid = $1 AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) AND NOT attnotnull
+            )
         ORDER BY indisreplident DESC, indisprimary DESC, indexrelid LIMIT 1
     ) key ON true
     WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
@@ -178,8 +181,9 @@ impl Catalog {
             });
         }
         let table = Table::new(self.context.config.text("topic.prefix"), &schema, &name, columns);
-        let warning =
-            format!("{schema}.{name} has no primary key, so its events have no key and no order: add one");
+        let warning = format!(
+            "{schema}.{name} has no primary key, or a deferrable one, so its events have no key and no order: add an ordinary one"
+        );
         self.context.warn(&format!("key {oid}"), table.key.is_empty().then_some(warning));
         Ok(Some(table))
     }

@@ -17,7 +17,7 @@ use crate::{
 const LINE_MAX_BYTES: usize = 8 << 20;
 pub(super) const COMPLETE: &str = "file.complete";
 /// The flags of `ottla produce` that the readers' messages name, and the settings that stand for them.
-const FLAGS: [(&str, &str); 11] = [
+const FLAGS: [(&str, &str); 12] = [
     ("--key-field", "key.field"),
     ("--timestamp-field", "timestamp.field"),
     ("--timestamp-format", "timestamp.format"),
@@ -28,6 +28,7 @@ const FLAGS: [(&str, &str); 11] = [
     ("--encoding ", "encoding="),
     ("--format ", "format="),
     ("--to-json and ", ""),
+    (" or whole", ""),
     ("--time-zone", "timestamp.zone"),
 ];
 
