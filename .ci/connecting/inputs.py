@@ -1,0 +1,18 @@
+"""What the command line gives to the checks and to the benchmark."""
+
+from __future__ import annotations
+
+import dataclasses
+from pathlib import Path
+
+from serdes import flights
+
+
+@dataclasses.dataclass(frozen=True)
+class Inputs:
+    file: Path | None
+    count: int
+    seed: int = 1
+
+    def flights(self) -> list[flights.Row]:
+        return flights.read(self.file, self.count) if self.file else flights.generate(self.count)
