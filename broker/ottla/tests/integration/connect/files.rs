@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use ottla_harness::wait_for;
+
 use super::Site;
 
 #[test]
@@ -72,10 +74,10 @@ fn a_bad_record_stops_only_its_task_until_it_may_be_a_dead_letter() {
         "text",
         "connector.class=FileStreamSink topics.regex=[t] file=text value.converter=StringConverter",
     );
-    site.expect(
-        "/connectors/strict/status",
-        &["FAILED", "offset 1 of t-0", "errors.tolerance=all", "Attempt 2"],
-    );
+    site.expect("/connectors/strict/status", &["FAILED", "offset 1 of t-0", "errors.tolerance=all"]);
+    wait_for("a second attempt", || {
+        (!site.expect("/connectors/strict/status", &["Attempt"]).contains("Attempt 1 ")).then_some(())
+    });
     assert_eq!(site.lines("text", 3), "{\"a\":1}\nnot json\n{\"a\":2}\n");
     site.run("connect update strict errors.tolerance=all errors.deadletterqueue.topic.name=dead");
     // The attempts that failed have not repeated the first record.

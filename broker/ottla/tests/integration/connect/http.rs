@@ -25,11 +25,12 @@ fn batches_are_retried_and_a_refused_record_is_singled_out() {
     let (site, listener) = (Site::start(), TcpListener::bind("127.0.0.1:0").unwrap());
     site.append("input", "1\n2\n3\n");
     site.run("produce t input --format lines");
-    let settings = "connector.class=HttpSink topics=t headers=X-Key:k http.request.timeout.ms=3000 max.retries=0 errors.tolerance=all errors.deadletterqueue.topic.name=dead";
+    let settings = "connector.class=HttpSink topics=t headers=X-Key:k http.request.timeout.ms=600000 max.retries=0 errors.tolerance=all errors.deadletterqueue.topic.name=dead";
     site.create("out", &format!("{settings} http.api.url=http://{}/in", listener.local_addr().unwrap()));
     let (head, body, _hanging) = next(&listener);
     assert!(head.starts_with("POST /in ") && head.contains("x-key: k") && body == "[1,2,3]", "{head} {body}");
-    site.run("connect update out max.retries=1 http.request.timeout.ms=60000 retry.backoff.ms=1");
+    // A change stops a task even while its request hangs.
+    site.run("connect update out max.retries=1 retry.backoff.ms=1");
     for (expected, status) in [
         ("[1,2,3]", 503),
         ("[1,2,3]", 400),

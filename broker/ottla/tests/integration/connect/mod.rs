@@ -47,7 +47,7 @@ impl Site {
             home: tempfile::tempdir().unwrap(),
             _data: data,
         };
-        let file = "offset.storage.partitions=4\nstatus.storage.partitions=1\nsession.timeout.ms=3000\nottla.connect.file.roots=.\n\
+        let file = "offset.storage.partitions=4\nstatus.storage.partitions=1\nsession.timeout.ms=3000\nconsumer.session.timeout.ms=10000\nottla.connect.file.roots=.\n\
             key.converter=StringConverter\nvalue.converter.schemas.enable=false\nconfig.providers=file\nconfig.providers.file.class=FileConfigProvider";
         site.append("worker.properties", file);
         site.restart();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_client::{Client, ClientConfig, TokioEnv};
 use ottla_harness::{port, wait_for};
 use serde_json::json;
 
@@ -68,6 +69,18 @@ fn a_connector_is_created_stopped_rewound_and_deleted() {
 fn workers_share_the_tasks_and_take_over() {
     let (site, other) = (Site::start(), port());
     let second = site.worker_at(other);
+    let members = || {
+        TokioEnv::run(1, async |env| {
+            Client::new(env, ClientConfig::new(&format!("127.0.0.1:{}", site.at)))
+                .describe_group("connect-cluster")
+                .await
+        })
+    };
+    wait_for("both workers", || {
+        members()
+            .ok()
+            .filter(|group| group.members.iter().filter(|member| !member.assigned.is_empty()).count() == 2)
+    });
     site.create("out", "connector.class=FileStreamSink topics=t file=out tasks.max=4");
     let running = || {
         let (mut counts, status) =
