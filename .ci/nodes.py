@@ -33,9 +33,9 @@ def is_whole(status, brokers):
     )
 
 
-def fetch_jars(folder, *names, others=()):
-    """Fetches artifacts of Apache Kafka with Maven, and `others` (group, name, version). Returns their class path."""
-    artifacts = [*(("org.apache.kafka", name, KAFKA) for name in names), *others]
+def fetch_jars(folder, *names):
+    """Fetches artifacts of Apache Kafka with Maven, and returns their class path."""
+    artifacts = [("org.apache.kafka", name, KAFKA) for name in names]
     artifacts.append(("org.apache.logging.log4j", "log4j-slf4j-impl", "2.25.1"))
     named = "<groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version>".format
     needed = "".join(f"<dependency>{named(*artifact)}</dependency>" for artifact in artifacts)
