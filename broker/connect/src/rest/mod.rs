@@ -68,7 +68,7 @@ impl<E: Env> Api<E> {
         Api { worker, users }
     }
 
-    /// Whoever may write to the configuration topic could change any connector anyway.
+    /// A user who may write to the configuration topic could change any connector anyway.
     async fn authorize(&self, head: &Parts, peer: &Peer) -> Result<Option<Arc<dyn User>>, Refusal> {
         let Some(users) = self.users.as_ref().filter(|_| head.uri.path() != "/health") else {
             return Ok(None);

@@ -25,7 +25,7 @@ pub(super) async fn call(env: &SimEnv, method: &str, path: &str, body: Json) -> 
     if response.status().is_success() { Ok(body) } else { Err(format!("{method} {path}: {body}")) }
 }
 
-/// Creates a connector, or gives it another number of tasks, which divides the shards anew.
+/// Creates a connector, or gives it another number of tasks, which redistributes the shards.
 pub(super) async fn configure(env: &SimEnv, name: &str) -> Result<Json, String> {
     let mut config = json!({"connector.class": "Database", "tasks.max": 1 + env.random_u64() % SHARDS as u64, "errors.retry.delay.max.ms": 2_000});
     if name == "out" {

@@ -138,7 +138,7 @@ impl Catalog {
             (Stored::Nothing, _) => return Ok(Start::Fresh { has_slot: confirmed.is_some() }),
             (_, None) => format!("the replication slot {name} was dropped"),
             (Stored::Own(position), Some(confirmed)) if position.lsn < confirmed => format!(
-                "the replication slot {name} is at {}, after the offset {}: it was created anew, or another reader has used it",
+                "the replication slot {name} is at {}, after the offset {}: it was recreated, or another reader has used it",
                 Lsn(confirmed),
                 Lsn(position.lsn)
             ),
