@@ -1,0 +1,1 @@
+"""The checks of .ci/streams, and the measurements of .ci/streams-benchmark."""
