@@ -10,6 +10,7 @@ use ottla_core::{
         GroupConfig,
         assignor::Assignor,
         consumer::{ConsumerConfig, Migration},
+        streams::StreamsConfig,
     },
     limits::{RECORDS_MAX_BYTES, TRANSACTIONAL_IDS_MAX},
     raft::Timing,
@@ -106,6 +107,9 @@ pub(crate) struct GroupSettings {
     pub(crate) config: GroupConfig,
     /// `group.coordinator.rebalance.protocols` has `consumer`.
     pub(crate) serves_consumers: bool,
+    /// It has `streams`.
+    pub(crate) serves_streams: bool,
+    pub(crate) streams: StreamsConfig,
     /// `offsets.commit.timeout.ms`.
     pub(crate) commit_timeout: Duration,
     pub(crate) topic: InternalTopic,
@@ -396,6 +400,9 @@ impl GroupSettings {
             assignment_interval_ms: number("group.consumer.assignment.interval.ms"),
             migration: Migration::of(policy).expect("the setting was checked"),
         };
+        let serves = |wanted: &str| {
+            config.list("group.coordinator.rebalance.protocols").iter().any(|protocol| protocol == wanted)
+        };
         GroupSettings {
             config: GroupConfig {
                 groups_max: (number("ottla.groups.max") as usize).div_ceil(partitions as usize),
@@ -408,10 +415,16 @@ impl GroupSettings {
                 check_interval_ms: number("offsets.retention.check.interval.ms") as u64,
                 consumer,
             },
-            serves_consumers: config
-                .list("group.coordinator.rebalance.protocols")
-                .iter()
-                .any(|protocol| protocol == "consumer"),
+            serves_consumers: serves("consumer"),
+            serves_streams: serves("streams"),
+            streams: StreamsConfig {
+                session_ms: number("group.streams.session.timeout.ms"),
+                heartbeat_ms: number("group.streams.heartbeat.interval.ms") as i32,
+                size_max: number("group.streams.max.size") as usize,
+                standbys: number("group.streams.num.standby.replicas") as usize,
+                initial_delay_ms: number("group.streams.initial.rebalance.delay.ms"),
+                assignment_interval_ms: number("group.streams.assignment.interval.ms"),
+            },
             commit_timeout: ms(config, "offsets.commit.timeout.ms"),
             topic: InternalTopic {
                 name: OFFSETS_TOPIC,

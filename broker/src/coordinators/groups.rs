@@ -74,7 +74,12 @@ impl<E: Env> Groups<E> {
             common,
             OFFSETS_TOPIC,
             common.settings.latest().groups.commit_timeout,
-            move || GroupCoordinator::new(settings.latest().groups.config.clone()),
+            move || {
+                let groups = &settings.latest().groups;
+                let mut coordinator = GroupCoordinator::new(groups.config.clone());
+                coordinator.set_streams_config(groups.streams);
+                coordinator
+            },
             move |driver| Box::pin(forget_deleted(replicas.clone(), driver)),
         );
         Arc::new(Groups { common: common.clone(), coordinators, is_settling: false.into() })
@@ -138,6 +143,7 @@ impl<E: Env> Groups<E> {
         let (settings, mut is_full) = (self.common.settings.latest(), false);
         driver.configure(|coordinator| {
             coordinator.set_assignment_interval(settings.groups.config.consumer.assignment_interval_ms);
+            coordinator.set_streams_config(settings.groups.streams);
             is_full = coordinator.is_full();
         });
         if is_full {

@@ -179,6 +179,8 @@ pub(crate) const APIS: &[Api] = &[
     api(ApiKey::AddRaftVoter,                Both,      Controller),
     api(ApiKey::RemoveRaftVoter,             Both,      Controller),
     api(ApiKey::UpdateRaftVoter,             Nodes,     Asked),
+    api(ApiKey::StreamsGroupHeartbeat,       Clients,   Asked),
+    api(ApiKey::StreamsGroupDescribe,        Clients,   Asked),
     api(ApiKey::AlterLink,                   Both,      Controller),
     api(ApiKey::DescribeLinks,               Clients,   Asked),
     api(ApiKey::ProbeLink,                   Clients,   Asked).only_waits(),

@@ -30,6 +30,8 @@ const COORDINATORS: &[Row] = &[
     (ApiKey::OffsetDelete, USUAL),
     (ApiKey::DescribeGroups, USUAL),
     (ApiKey::ConsumerGroupDescribe, USUAL),
+    (ApiKey::StreamsGroupHeartbeat, USUAL),
+    (ApiKey::StreamsGroupDescribe, USUAL),
     // The groups of a partition that has moved meanwhile are listed by the broker that has it now.
     (
         ApiKey::ListGroups,

@@ -249,6 +249,10 @@ impl<E: Env> Broker<E> {
             ApiKey::ConsumerGroupDescribe => {
                 serve!(|q| GroupApis::of(self).consumer_group_describe(q).await)
             }
+            ApiKey::StreamsGroupHeartbeat => {
+                serve!(|q| GroupApis::of(self).streams_group_heartbeat(q, &client, caller).await)
+            }
+            ApiKey::StreamsGroupDescribe => serve!(|q| GroupApis::of(self).streams_group_describe(q).await),
             ApiKey::SyncGroup => serve!(|q| GroupApis::of(self).sync_group(q, v).await),
             ApiKey::Heartbeat => serve!(|q| GroupApis::of(self).heartbeat_group(q).await),
             ApiKey::LeaveGroup => serve!(|q| GroupApis::of(self).leave_group(q, v).await),

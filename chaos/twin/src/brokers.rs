@@ -19,6 +19,8 @@ const SETTINGS: &[(&str, &str)] = &[
     // With 0, the next heartbeat makes new target assignments: no case waits for a second to pass.
     ("group.consumer.assignment.interval.ms", "0"),
     ("group.initial.rebalance.delay.ms", "0"),
+    ("group.streams.assignment.interval.ms", "0"),
+    ("group.streams.initial.rebalance.delay.ms", "0"),
     ("listener.security.protocol.map", "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"),
     ("log.flush.interval.messages", "9223372036854775807"),
     // The records of cases are old: nothing is to end in the middle of one.

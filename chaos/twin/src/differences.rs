@@ -70,13 +70,10 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "groups-of-other-kinds",
-        kafka: "lists group settings for share groups and Streams groups",
-        ottla: "lists only consumer group settings",
-        why: "Ottla does not support those group types",
-        matches: |d| {
-            let is_theirs = d.path.contains("\"share.") || d.path.contains("\"streams.");
-            is_theirs && d.other == "not listed"
-        },
+        kafka: "lists group settings for share groups",
+        ottla: "lists only the settings of consumer and streams groups",
+        why: "Ottla does not support share groups",
+        matches: |d| d.path.contains("\"share.") && d.other == "not listed",
     },
     Meant {
         id: "elr-default",
@@ -109,6 +106,7 @@ pub const MEANT: &[Meant] = &[
                     "JoinGroup",
                     "DescribeGroups",
                     "ConsumerGroupDescribe",
+                    "StreamsGroupDescribe",
                     "OffsetFetch",
                     "ListOffsets",
                     "ElectLeaders",
@@ -273,6 +271,27 @@ pub const MEANT: &[Meant] = &[
                     .and_then(Value::text)
                     .is_some_and(|r| !r.is_empty())
                 && (d.path == "member_epoch" || d.path.starts_with("assignment"))
+        },
+    },
+    Meant {
+        id: "tasks-again",
+        kafka: "sends a member of a streams group its tasks only when they change",
+        ottla: "also sends them when the member reports other tasks than it should have",
+        why: "the response that had them may have been lost",
+        matches: |d| {
+            asks(d, "StreamsGroupHeartbeat")
+                && matches!(d.request.get("active_tasks"), Some(Value::List(_)))
+                && d.path.ends_with("_tasks")
+                && d.reference == "null"
+        },
+    },
+    Meant {
+        id: "internal-partitions",
+        kafka: "describes the internal topics of some streams groups without their partition counts",
+        ottla: "gives the counts whenever it can derive them",
+        why: "a count of 0 tells an operator nothing",
+        matches: |d| {
+            asks(d, "StreamsGroupDescribe") && d.path.ends_with("_topics.partitions") && d.reference == "0"
         },
     },
     Meant {

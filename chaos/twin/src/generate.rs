@@ -10,7 +10,7 @@ use crate::{
     case::{Action, Case, Step, Wait},
     codec::{self, Codec},
     draw::Draw,
-    groups,
+    groups, streams,
     value::{Parser, Value},
 };
 
@@ -139,6 +139,7 @@ pub fn case(api: &Api, version: i16, seed: u64) -> Case {
         if draw.one_in(4) {
             let change = match groups::APIS.contains(&api.name.as_str()) {
                 true => groups::change(&mut draw),
+                false if streams::APIS.contains(&api.name.as_str()) => streams::change(&mut draw),
                 false => {
                     access::change(&api.name, &mut draw).unwrap_or_else(|| draw.pick(CHANGES).to_owned())
                 }
@@ -150,7 +151,9 @@ pub fn case(api: &Api, version: i16, seed: u64) -> Case {
             }
         }
         let drawn = Drawn { codec: Codec::new(api, &api.request, version), api, version };
-        let mut body = match access::request(&api.name, &mut draw) {
+        let mut body = match streams::request(&api.name, &mut draw, n)
+            .or_else(|| access::request(&api.name, &mut draw))
+        {
             Some(request) => parse(&request),
             None => drawn.body(&mut draw, drawn.codec.top(), 0),
         };
@@ -241,6 +244,9 @@ fn setup(case: &mut Case, api: &Api, version: i16, draw: &mut Draw) {
     ));
     if groups::APIS.contains(&api.name.as_str()) {
         groups::setup().into_iter().for_each(&mut line);
+    }
+    if streams::APIS.contains(&api.name.as_str()) {
+        streams::setup().into_iter().for_each(&mut line);
     }
     if matches!(api.name.as_str(), "Produce" | "Fetch" | "ListOffsets") {
         line(

@@ -27,4 +27,5 @@ pub mod report;
 pub mod run;
 pub mod session;
 pub mod shrink;
+mod streams;
 pub mod value;

@@ -216,7 +216,7 @@ impl<'a> Target<'a> {
                 Action::Ask { api, version, body, wait, take } => {
                     let Some(api) = self.apis.get(api) else { return Err(format!("there is no API {api}")) };
                     let body = resolve(body, name, &variables);
-                    if api.name == "ConsumerGroupHeartbeat"
+                    if api.name.ends_with("GroupHeartbeat")
                         && let Some(Value::Text(group)) = body.get("group_id")
                         && introduced.insert(group.clone())
                     {
@@ -348,7 +348,28 @@ impl<'a> Target<'a> {
             ]);
             self.ask("LeaveGroup", 3, &leave);
         }
+        self.leave_streams_groups(&mine);
         self.ask("DeleteGroups", 0, &fields(&[("groups_names", Value::List(mine))]));
+    }
+
+    fn leave_streams_groups(&mut self, names: &[Value]) {
+        let Answer::Reply(reply, _) =
+            self.ask("StreamsGroupDescribe", 0, &fields(&[("group_ids", Value::List(names.into()))]))
+        else {
+            return;
+        };
+        let Some(Value::List(groups)) = reply.get("groups") else { return };
+        for group in groups {
+            let (Some(name), Some(Value::List(members))) = (group.get("group_id"), group.get("members"))
+            else {
+                continue;
+            };
+            for id in members.iter().filter_map(|member| member.get("member_id")) {
+                let leave =
+                    [("group_id", name.clone()), ("member_id", id.clone()), ("member_epoch", Value::Int(-1))];
+                self.ask("StreamsGroupHeartbeat", 0, &fields(&leave));
+            }
+        }
     }
 
     /// Kafka answers before its metadata has reached every part of the broker: waits until topics that were

@@ -101,6 +101,12 @@ pub const REGEX_MAX_BYTES: usize = 1_280 * 1024;
 pub const REGEXES_MAX: usize = 100;
 /// Shortest time between two searches for the topics of a group's regular expressions, in milliseconds.
 pub const REGEX_REFRESH_MIN_MS: u64 = 10_000;
+/// Bytes of the topology of a streams group.
+pub const STREAMS_TOPOLOGY_MAX_BYTES: usize = 256 * 1024;
+/// Subtopologies of a streams group.
+pub const STREAMS_SUBTOPOLOGIES_MAX: usize = 1_000;
+/// Tasks of a streams group.
+pub const STREAMS_TASKS_MAX: usize = 20_000;
 /// Ids of one group that were given out and have not joined.
 pub const GROUP_PENDING_MAX: usize = 10_000;
 /// Transactional ids of a cluster: each takes some hundred bytes until it expires.

@@ -196,12 +196,14 @@ pub fn check_group(broker: &BrokerConfig, name: &str, value: &str) -> Result<(),
     };
     setting.check(value)?;
     let value: i64 = value.parse().unwrap_or_default();
-    let bound = |side: &str| name.replacen("consumer.", &format!("group.consumer.{side}."), 1);
+    let bound =
+        |side: &str| format!("group.{}", name.replacen("num.", "", 1).replacen('.', &format!(".{side}."), 1));
     let (least, most) = (bound("min"), bound("max"));
-    if value < broker.number(&least) {
+    let limit = |name: &str| Scope::Broker.key(name).map(|_| broker.number(name));
+    if limit(&least).is_some_and(|least| value < least) {
         return wrong(format!("{name} must be greater than or equal to {least}"));
     }
-    if broker.number(&most) < value {
+    if limit(&most).is_some_and(|most| most < value) {
         return wrong(format!("{name} must be less than or equal to {most}"));
     }
     Ok(())

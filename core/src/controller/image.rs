@@ -24,13 +24,14 @@ pub(super) const UNCLEAN: &str = "unclean.leader.election.enable";
 
 /// The features of this release with their lowest and highest levels. Clusters that never said otherwise have the highest,
 /// except of `ottla.version`. Where both are the same, Ottla does only as Kafka does at that level.
-pub const FEATURES: [(&str, i16, i16); 6] = [
+pub const FEATURES: [(&str, i16, i16); 7] = [
     ("eligible.leader.replicas.version", 1, 1),
     ("group.version", 0, 1),
     ("kraft.version", 1, 1),
     // Of Kafka 4.3.
     ("metadata.version", 30, 30),
     (records::Feature::VERSION, 1, records::Feature::VERSION_MAX),
+    ("streams.version", 0, 1),
     ("transaction.version", 0, 2),
 ];
 

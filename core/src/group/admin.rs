@@ -30,6 +30,7 @@ impl GroupCoordinator {
         match self.groups.get(name) {
             Some(Live::Classic(group)) => group.state() == State::Empty,
             Some(Live::Consumers(_)) => self.consumers(name).is_none_or(|stored| stored.members.is_empty()),
+            Some(Live::Streams(_)) => self.streams(name).is_none_or(|stored| stored.members.is_empty()),
             None => true,
         }
     }
@@ -55,6 +56,11 @@ impl GroupCoordinator {
                 let changes = stored.tombstones().into_iter();
                 changes.map(|change| Record::Consumers(name.to_owned(), change)).collect()
             }
+            Some(Stored::Streams(stored)) => stored
+                .tombstones()
+                .into_iter()
+                .map(|change| Record::Streams(name.to_owned(), change))
+                .collect(),
             None => Vec::new(),
         }
     }
@@ -92,6 +98,12 @@ impl GroupCoordinator {
                 protocol_type: "consumer".to_owned(),
                 state: self.consumers(name).map_or("Empty", |stored| stored.state()),
                 kind: "consumer",
+            },
+            Live::Streams(_) => Listed {
+                group: name.clone(),
+                protocol_type: "streams".to_owned(),
+                state: self.streams(name).map_or("Empty", |stored| stored.state()),
+                kind: "streams",
             },
         };
         self.groups.iter().map(listed).collect()

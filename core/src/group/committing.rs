@@ -38,6 +38,7 @@ impl GroupCoordinator {
         let allowed = match self.groups.get(name) {
             Some(_) if commit.within.is_some() && is_nobody => Some(Ok(())),
             Some(Live::Consumers(_)) => self.consumers(name).map(|stored| stored.may_commit(&commit, fits)),
+            Some(Live::Streams(_)) => self.streams(name).map(|stored| stored.may_commit(&commit)),
             Some(Live::Classic(_)) => self.with(name, |_, group| match group.may_commit(now, who) {
                 // The generation fences a transaction; producers do not know this code.
                 Err(ErrorCode::RebalanceInProgress) if commit.within.is_some() => Ok(()),
@@ -72,7 +73,7 @@ impl GroupCoordinator {
         // Groups of the classic protocol do not check who fetches their offsets.
         let allowed = match self.consumers(&name) {
             Some(stored) => stored.may_fetch(member.as_deref(), epoch),
-            None => Ok(()),
+            None => self.streams(&name).map_or(Ok(()), |stored| stored.may_fetch(member.as_deref(), epoch)),
         };
         if let Err(code) = allowed {
             return Answer::Offsets(Err(code));
@@ -119,7 +120,7 @@ impl GroupCoordinator {
         let read = match (self.consumers(name), live) {
             (Some(stored), _) => Some(stored.topics()),
             (None, Some(group)) => group.subscribed_topics(),
-            (None, None) => Some(BTreeSet::new()),
+            (None, None) => Some(self.streams(name).map(|stored| stored.topics()).unwrap_or_default()),
         };
         let is_subscribed = |topic: &str| read.as_ref().is_none_or(|topics| topics.contains(topic));
         let (mut codes, mut gone) = (Vec::with_capacity(places.len()), BTreeSet::new());
@@ -171,6 +172,9 @@ impl GroupCoordinator {
             }
             Some(Live::Classic(_)) => {}
             Some(Live::Consumers(_)) => read = self.consumers(name).map(Stored::topics).unwrap_or_default(),
+            Some(Live::Streams(_)) => {
+                read = self.streams(name).map(|stored| stored.topics()).unwrap_or_default()
+            }
             None => return,
         }
         // A tombstone would end the offset of an open transaction, too.

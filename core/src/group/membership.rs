@@ -38,7 +38,7 @@ impl GroupCoordinator {
         }
         match self.groups.get(&name) {
             Some(Live::Classic(_)) => {}
-            Some(Live::Consumers(_)) if self.is_empty(&name) => {
+            Some(Live::Consumers(_) | Live::Streams(_)) if self.is_empty(&name) => {
                 if !join.member.is_empty() {
                     return out.reply(ticket, refused(ErrorCode::UnknownMemberId));
                 }
@@ -48,6 +48,9 @@ impl GroupCoordinator {
                 out.decision.records.extend(self.tombstones(&name));
                 self.stored.remove(&name);
                 self.begin(&name, Live::Classic(Box::new(ClassicGroup::new(&name, now))));
+            }
+            Some(Live::Streams(_)) => {
+                return out.reply(ticket, refused(ErrorCode::InconsistentGroupProtocol));
             }
             Some(Live::Consumers(_)) if self.config.consumer.migration.is_disabled() => {
                 return out.reply(ticket, Joined::refused(ErrorCode::InconsistentGroupProtocol, ""));
@@ -174,6 +177,9 @@ impl GroupCoordinator {
                 answer
             }
             Some(Live::Classic(_)) if beat.epoch != 0 => {
+                Some(Refused::not_found(format!("Group {name} is not a consumer group.")))
+            }
+            Some(Live::Streams(_)) => {
                 Some(Refused::not_found(format!("Group {name} is not a consumer group.")))
             }
             // Ids that were given out and not used are nobody's.

@@ -11,6 +11,7 @@ use super::{
     member::{PROTOCOL_BYTES, State},
     records::CommittedOffset,
     stored::{Classic, Places, Subscription},
+    streams::messages as streams,
 };
 use crate::{
     controller::Image,
@@ -38,6 +39,10 @@ pub enum Request {
     Consumer(String, Box<Heartbeat>),
     /// ConsumerGroupDescribe.
     DescribeConsumers(String),
+    /// StreamsGroupHeartbeat.
+    Streams(String, Box<streams::Heartbeat>),
+    /// StreamsGroupDescribe.
+    DescribeStreams(String),
     /// OffsetDelete.
     DeleteOffsets(String, Vec<(String, PartitionIndex)>),
     /// DescribeGroups.
@@ -120,6 +125,10 @@ pub enum Answer {
     Consumer(Result<Beaten, Refused>),
     /// A group of the consumer protocol, or why there is none.
     Consumers(Result<Box<ConsumerDescription>, Refused>),
+    /// To StreamsGroupHeartbeat.
+    Streams(Result<Box<streams::Beaten>, Refused>),
+    /// A streams group, or why there is none.
+    StreamsGroup(Result<Box<streams::Description>, Refused>),
     /// To a deletion.
     Delete(ErrorCode),
     /// All groups.
@@ -137,7 +146,7 @@ pub struct Listed {
     pub protocol_type: String,
     /// The name of the group's state.
     pub state: &'static str,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer` or `streams`.
     pub kind: &'static str,
 }
 

@@ -18,6 +18,7 @@ mod migration;
 pub mod offsets;
 pub mod records;
 pub mod stored;
+pub mod streams;
 pub mod subscription;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,6 +74,8 @@ pub enum Stored {
     Classic(StoredGroup),
     /// Of one of the consumer protocol.
     Consumers(Box<stored::Stored>),
+    /// Of a streams group.
+    Streams(Box<streams::stored::Stored>),
 }
 
 /// A group as it works.
@@ -80,6 +83,7 @@ pub enum Stored {
 enum Live {
     Classic(Box<ClassicGroup>),
     Consumers(Box<consumer::Live>),
+    Streams(Box<streams::Live>),
 }
 
 impl Live {
@@ -87,6 +91,7 @@ impl Live {
         match self {
             Live::Classic(group) => group.alarm(),
             Live::Consumers(live) => live.alarm(),
+            Live::Streams(live) => live.alarm(),
         }
     }
 }
@@ -124,6 +129,7 @@ pub struct GroupCoordinator {
     /// The sender of the current consumer group heartbeat, if ACLs restrict it.
     requester: Option<Requester>,
     config: GroupConfig,
+    streams_config: streams::StreamsConfig,
     /// Durable: groups as they are stored.
     stored: BTreeMap<String, Stored>,
     /// Durable: offsets.
@@ -145,6 +151,7 @@ impl GroupCoordinator {
     pub fn new(config: GroupConfig) -> GroupCoordinator {
         GroupCoordinator {
             config,
+            streams_config: streams::StreamsConfig::default(),
             stored: BTreeMap::new(),
             offsets: Offsets::default(),
             open: OpenOffsets::default(),
@@ -173,7 +180,7 @@ impl GroupCoordinator {
     pub fn classic(&self, name: &str) -> Option<&ClassicGroup> {
         match self.groups.get(name)? {
             Live::Classic(group) => Some(group),
-            Live::Consumers(_) => None,
+            Live::Consumers(_) | Live::Streams(_) => None,
         }
     }
 
@@ -181,7 +188,7 @@ impl GroupCoordinator {
     pub fn consumers(&self, name: &str) -> Option<&stored::Stored> {
         match self.stored.get(name)? {
             Stored::Consumers(stored) => Some(stored),
-            Stored::Classic(_) => None,
+            Stored::Classic(_) | Stored::Streams(_) => None,
         }
     }
 
@@ -268,8 +275,8 @@ impl GroupCoordinator {
                 }
             }
             // The tombstone belongs to a group that no longer exists.
-            (Some(Stored::Classic(_)) | None, true) => {}
-            (Some(Stored::Classic(_)) | None, false) => {
+            (Some(Stored::Classic(_) | Stored::Streams(_)) | None, true) => {}
+            (Some(Stored::Classic(_) | Stored::Streams(_)) | None, false) => {
                 let mut stored = Box::new(stored::Stored::default());
                 stored.replay(change);
                 self.stored.insert(name.to_owned(), Stored::Consumers(stored));
@@ -285,12 +292,17 @@ impl Shard for GroupCoordinator {
 
     fn only_reads(&self, request: &Request) -> bool {
         match request {
-            Request::Fetch(_) | Request::Describe(_) | Request::DescribeConsumers(_) | Request::List => true,
+            Request::Fetch(_)
+            | Request::Describe(_)
+            | Request::DescribeConsumers(_)
+            | Request::DescribeStreams(_)
+            | Request::List => true,
             // In a group of the consumer protocol a heartbeat may begin another epoch, which is stored.
             Request::Heartbeat(group, ..) => !matches!(self.groups.get(group), Some(Live::Consumers(_))),
             Request::Join(..)
             | Request::Sync(..)
             | Request::Consumer(..)
+            | Request::Streams(..)
             | Request::Leave(..)
             | Request::Commit(_)
             | Request::DeleteOffsets(..)
@@ -301,7 +313,11 @@ impl Shard for GroupCoordinator {
     }
 
     fn put_off(&mut self, now: Now, request: &Request) {
+        let decision = &mut Decision::default();
         let (group, member) = match request {
+            Request::Streams(group, beat) => {
+                return self.streams_member_lives(now, group, beat, &mut Out { decision });
+            }
             Request::Consumer(group, beat) => (group, &beat.member),
             Request::Heartbeat(group, who, _) => (group, &who.member),
             Request::Join(..)
@@ -312,12 +328,12 @@ impl Shard for GroupCoordinator {
             | Request::DeleteOffsets(..)
             | Request::Describe(_)
             | Request::DescribeConsumers(_)
+            | Request::DescribeStreams(_)
             | Request::Delete(_)
             | Request::List
             | Request::TopicDeleted(..)
             | Request::LogsEnd(_) => return,
         };
-        let decision = &mut Decision::default();
         self.with_consumers(group, now, &mut Out { decision }, |group| group.hears_of_known(member));
         assert!(decision.records.is_empty(), "a sign of life decides nothing");
     }
@@ -339,6 +355,10 @@ impl Shard for GroupCoordinator {
             Request::DeleteOffsets(group, places) => self.delete_offsets(&group, &places, out),
             Request::Describe(group) => Answer::Group(self.describe(&group)),
             Request::DescribeConsumers(group) => Answer::Consumers(self.describe_consumers(&group)),
+            Request::Streams(group, beat) => {
+                Answer::Streams(self.streams_heartbeat(now, &group, &beat, out).map(Box::new))
+            }
+            Request::DescribeStreams(group) => Answer::StreamsGroup(self.describe_streams(&group)),
             Request::Delete(group) => Answer::Delete(self.delete(&group, out)),
             Request::List => Answer::Groups(self.list()),
             Request::TopicDeleted(topic, id) => {
@@ -383,6 +403,7 @@ impl Shard for GroupCoordinator {
                     }
                     gone
                 }
+                Some(Live::Streams(_)) => self.wake_streams(now, &name, out),
                 Some(Live::Classic(_)) | None => {
                     self.with(&name, |config, group| group.wake(config, now, out))
                 }
@@ -408,6 +429,7 @@ impl Shard for GroupCoordinator {
                 }
             }
             Record::Consumers(name, change) => self.replay_consumers(name, change),
+            Record::Streams(name, change) => self.replay_streams(name, change),
             Record::Offset(key, value) => {
                 self.open.is_followed(key);
                 self.offsets.replay(key, value.as_ref());
@@ -434,6 +456,11 @@ impl Shard for GroupCoordinator {
         for (name, stored) in &mut self.stored {
             let live = match stored {
                 Stored::Classic(stored) => Live::Classic(Box::new(ClassicGroup::restore(name, stored, now))),
+                Stored::Streams(stored) => Live::Streams(Box::new(streams::Live::restore(
+                    stored,
+                    self.streams_config.session_ms,
+                    now,
+                ))),
                 Stored::Consumers(stored) => {
                     stored.mend();
                     Live::Consumers(Box::new(consumer::Live::restore(stored, &self.config.consumer, now)))

@@ -30,7 +30,7 @@ use proptest::prelude::*;
 const GROUP: &str = "g";
 const TOPICS: [&str; 3] = ["t", "u", "v"];
 
-fn config() -> GroupConfig {
+pub(crate) fn config() -> GroupConfig {
     GroupConfig {
         groups_max: 4,
         size_max: 10,
@@ -51,7 +51,7 @@ fn config() -> GroupConfig {
     }
 }
 
-fn time(ms: u64) -> Now {
+pub(crate) fn time(ms: u64) -> Now {
     Now { mono: Mono(ms * 1_000_000), wall: Timestamp(ms as i64), expiry: Expiry::by(Timestamp(ms as i64)) }
 }
 

@@ -407,6 +407,7 @@ fn show_record(record: &Record) -> String {
             format!("group {name} generation {} led by {leader}: {}", group.generation, members.join(" "))
         }
         Record::Consumers(_, change) => show_change(change),
+        Record::Streams(..) => format!("{record:?}"),
         Record::Offset(key, value) => {
             let offset = value.as_ref().map_or("is gone".to_owned(), |o| o.offset.to_string());
             format!("offset {} {}-{} {offset}", key.group, key.topic, key.partition)
@@ -485,6 +486,7 @@ fn show_answer(answer: &Answer) -> String {
             let assignment = beaten.assignment.as_ref().map(|places| format!(" [{}]", show_places(places)));
             format!("epoch {}{}", beaten.epoch, assignment.unwrap_or_default())
         }
+        Answer::Streams(_) | Answer::StreamsGroup(_) => format!("{answer:?}"),
         Answer::Consumers(Err(refused)) => format!("{}: {}", refused.code, refused.why),
         Answer::Consumers(Ok(group)) => {
             let members = group.members.iter().map(|m| {

@@ -8,5 +8,6 @@ mod group;
 mod quorum;
 mod raft;
 mod replica;
+mod streams;
 mod transaction;
 mod transitions;

@@ -112,14 +112,12 @@ impl<E: Env> ConfigApis<'_, E> {
             for record in &decided {
                 // A broker's default for groups has the bounds of a group's own value.
                 if let Record::Config(change) = record
-                    && let ("group.consumer.assignment.interval.ms", Some(value)) =
-                        (&*change.name, &change.value)
+                    && let (
+                        Some(name @ ("consumer.assignment.interval.ms" | "streams.assignment.interval.ms")),
+                        Some(value),
+                    ) = (change.name.strip_prefix("group."), &change.value)
                 {
-                    let checked = ottla_core::config::check_group(
-                        &settings.config,
-                        "consumer.assignment.interval.ms",
-                        value,
-                    );
+                    let checked = ottla_core::config::check_group(&settings.config, name, value);
                     checked.or_else(|e| refuse(ErrorCode::InvalidRequest, format!("group.{}", e.why)))?;
                 }
             }

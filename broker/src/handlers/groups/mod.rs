@@ -3,6 +3,8 @@
 mod admin;
 mod consumers;
 mod offsets;
+pub(super) mod streams;
+mod streams_describe;
 
 use std::sync::Arc;
 
@@ -41,6 +43,7 @@ use crate::{
         published::Published,
         settings::{OFFSETS_TOPIC, Settings, TRANSACTIONS_TOPIC},
     },
+    controller::Channel,
     coordinators::{groups::Groups, shard::Unanswered, transactions::Transactions},
     quorum::Quorum,
     storage::replicas::ReplicaManager,
@@ -73,6 +76,7 @@ pub(super) struct GroupApis<'a, E: Env> {
     clock: &'a ComparedClock,
     settings: &'a Published<Settings>,
     quorum: &'a Quorum<E>,
+    channel: &'a Channel<E>,
     replicas: &'a ReplicaManager<E>,
     groups: &'a Arc<Groups<E>>,
     transactions: &'a Arc<Transactions<E>>,
@@ -80,8 +84,8 @@ pub(super) struct GroupApis<'a, E: Env> {
 
 impl<'a, E: Env> GroupApis<'a, E> {
     pub(super) fn of(broker: &'a Broker<E>) -> Self {
-        let Broker { env, clock, settings, quorum, replicas, groups, transactions, .. } = broker;
-        GroupApis { node: broker.node, env, clock, settings, quorum, replicas, groups, transactions }
+        let Broker { env, clock, settings, quorum, channel, replicas, groups, transactions, .. } = broker;
+        GroupApis { node: broker.node, env, clock, settings, quorum, channel, replicas, groups, transactions }
     }
 }
 

@@ -38,6 +38,7 @@ mod links;
 mod metadata;
 mod nodes;
 mod offsets;
+mod streams;
 mod topics;
 mod transactions;
 

@@ -170,7 +170,8 @@ fn fixed(api: &str, field: &str) -> Option<&'static [&'static str]> {
         "producer_id" if api != "InitProducerId" => &["424242"],
         "records" => &["batch()", "batch()", "batch(pid=424242, epoch=0, seq=0, bits=16)"],
         // Nobody joins a group, so no request waits for another.
-        "member_epoch" if api == "ConsumerGroupHeartbeat" => &["7"],
+        "member_epoch" if api.ends_with("GroupHeartbeat") => &["7"],
+        "task_offsets" | "task_end_offsets" | "active_tasks" | "standby_tasks" | "warmup_tasks" => &["null"],
         "member_id" if api == "OffsetFetch" => &["null"],
         "member_id" | "metadata" | "committed_metadata" if api != "JoinGroup" => &["\"m\""],
         "assignments" if api == "CreatePartitions" => &["null"],

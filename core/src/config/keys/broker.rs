@@ -214,8 +214,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("group.coordinator.background.threads", Int, Some("2"), AtLeast(1), false),
     row("group.coordinator.cached.buffer.max.bytes", Int, Some("1048588"), AtLeast(524288), true),
     row("group.coordinator.rebalance.protocols", List, Some("classic,consumer,streams"), OneOf(&["consumer", "classic", "share", "streams"]), false)
-        .effect(Groups, "The enabled group protocols; leave out `consumer` to turn that protocol off. `classic` is always \
-            served, and `share` and `streams` have no effect."),
+        .effect(Groups, "The enabled group protocols; leave out `consumer` or `streams` to turn it off. `classic` is always \
+            served, and `share` has no effect."),
     row("group.coordinator.threads", Int, Some("4"), AtLeast(1), false),
     row("group.initial.rebalance.delay.ms", Int, Some("3000"), Any, false)
         .effect(Groups, "How long an empty classic group waits for more members after the first one joins, so that consumers \
@@ -247,19 +247,32 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("group.share.partition.max.record.locks", Int, Some("2000"), Between(100, 10000), false),
     row("group.share.record.lock.duration.ms", Int, Some("30000"), Between(1000, 3600000), false),
     row("group.share.session.timeout.ms", Int, Some("45000"), AtLeast(1), false),
-    row("group.streams.assignment.interval.ms", Int, Some("1000"), AtLeast(0), true),
-    row("group.streams.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false),
-    row("group.streams.initial.rebalance.delay.ms", Int, Some("3000"), AtLeast(0), false),
-    row("group.streams.max.assignment.interval.ms", Int, Some("15000"), AtLeast(0), false),
-    row("group.streams.max.heartbeat.interval.ms", Int, Some("15000"), AtLeast(1), false),
-    row("group.streams.max.session.timeout.ms", Int, Some("60000"), AtLeast(1), false),
-    row("group.streams.max.size", Int, Some("2147483647"), AtLeast(1), false),
-    row("group.streams.max.standby.replicas", Int, Some("2"), AtLeast(0), false),
-    row("group.streams.min.assignment.interval.ms", Int, Some("0"), AtLeast(0), false),
-    row("group.streams.min.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false),
-    row("group.streams.min.session.timeout.ms", Int, Some("45000"), AtLeast(1), false),
-    row("group.streams.num.standby.replicas", Int, Some("0"), AtLeast(0), false),
-    row("group.streams.session.timeout.ms", Int, Some("45000"), AtLeast(1), false),
+    row("group.streams.assignment.interval.ms", Int, Some("1000"), AtLeast(0), true)
+        .effect(Groups, "In a streams group, the minimum time between two computations of the assignment."),
+    row("group.streams.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false)
+        .effect(Groups, "How often the members of a streams group send a heartbeat."),
+    row("group.streams.initial.rebalance.delay.ms", Int, Some("3000"), AtLeast(0), false)
+        .effect(Groups, "How long an empty streams group waits for more members before its first assignment."),
+    row("group.streams.max.assignment.interval.ms", Int, Some("15000"), AtLeast(0), false)
+        .effect(Groups, "The highest value to which a group can set its own `streams.assignment.interval.ms`."),
+    row("group.streams.max.heartbeat.interval.ms", Int, Some("15000"), AtLeast(1), false)
+        .effect(Groups, "The highest value to which a group can set its own `streams.heartbeat.interval.ms`."),
+    row("group.streams.max.session.timeout.ms", Int, Some("60000"), AtLeast(1), false)
+        .effect(Groups, "The highest value to which a group can set its own `streams.session.timeout.ms`."),
+    row("group.streams.max.size", Int, Some("2147483647"), AtLeast(1), false)
+        .effect(Groups, "The maximum number of members of a streams group."),
+    row("group.streams.max.standby.replicas", Int, Some("2"), AtLeast(0), false)
+        .effect(Groups, "The highest value to which a group can set its own `streams.num.standby.replicas`."),
+    row("group.streams.min.assignment.interval.ms", Int, Some("0"), AtLeast(0), false)
+        .effect(Groups, "The lowest value to which a group can set its own `streams.assignment.interval.ms`."),
+    row("group.streams.min.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false)
+        .effect(Groups, "The lowest value to which a group can set its own `streams.heartbeat.interval.ms`."),
+    row("group.streams.min.session.timeout.ms", Int, Some("45000"), AtLeast(1), false)
+        .effect(Groups, "The lowest value to which a group can set its own `streams.session.timeout.ms`."),
+    row("group.streams.num.standby.replicas", Int, Some("0"), AtLeast(0), false)
+        .effect(Groups, "In a streams group, how many other instances keep a copy of each task's state."),
+    row("group.streams.session.timeout.ms", Int, Some("45000"), AtLeast(1), false)
+        .effect(Groups, "A member of a streams group that sends no heartbeat for this long is removed, and its tasks go to the others."),
     row("initial.broker.registration.timeout.ms", Int, Some("60000"), Any, false),
     row("inter.broker.listener.name", String, None, Any, false)
         .effect(Network, "The listener that brokers use to reach each other, mainly for replication. If it is not set, they \

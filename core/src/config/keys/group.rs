@@ -1,4 +1,4 @@
-//! The keys of a consumer group.
+//! The keys of a group.
 
 use super::{Check::*, Key, Kind::*, Subject::*, topic};
 
@@ -14,4 +14,14 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     topic("consumer.session.timeout.ms", Int, "45000", AtLeast(1), &["group.consumer.session.timeout.ms"])
         .effect(Groups, "In the consumer protocol, a member that sends no heartbeat for this long is removed, and its \
             partitions go to the other members."),
+    topic("streams.assignment.interval.ms", Int, "1000", AtLeast(0), &["group.streams.assignment.interval.ms"])
+        .effect(Groups, "In a streams group, the minimum time between two computations of the assignment."),
+    topic("streams.heartbeat.interval.ms", Int, "5000", AtLeast(1), &["group.streams.heartbeat.interval.ms"])
+        .effect(Groups, "How often the members of a streams group send a heartbeat."),
+    topic("streams.initial.rebalance.delay.ms", Int, "3000", AtLeast(0), &["group.streams.initial.rebalance.delay.ms"])
+        .effect(Groups, "How long an empty streams group waits for more members before its first assignment."),
+    topic("streams.num.standby.replicas", Int, "0", AtLeast(0), &["group.streams.num.standby.replicas"])
+        .effect(Groups, "In a streams group, how many other instances keep a copy of each task's state."),
+    topic("streams.session.timeout.ms", Int, "45000", AtLeast(1), &["group.streams.session.timeout.ms"])
+        .effect(Groups, "A member of a streams group that sends no heartbeat for this long is removed, and its tasks go to the others."),
 ];

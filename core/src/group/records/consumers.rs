@@ -24,7 +24,7 @@ const IS_THERE: u8 = 1;
 /// A partition that is held from an epoch that its record does not name.
 const UNKNOWN_EPOCH: i32 = i32::MAX;
 
-fn key(kind: i16, group: &str, rest: Option<&str>) -> Vec<u8> {
+pub(super) fn key(kind: i16, group: &str, rest: Option<&str>) -> Vec<u8> {
     let mut key = Vec::new();
     put_i16(&mut key, kind);
     put_string(&mut key, Some(group));
@@ -35,7 +35,7 @@ fn key(kind: i16, group: &str, rest: Option<&str>) -> Vec<u8> {
 }
 
 /// The bytes of a value: the version, and what `fields` writes.
-fn value<T>(of: &Option<T>, fields: impl FnOnce(&T, &mut Vec<u8>)) -> Option<Vec<u8>> {
+pub(super) fn value<T>(of: &Option<T>, fields: impl FnOnce(&T, &mut Vec<u8>)) -> Option<Vec<u8>> {
     of.as_ref().map(|of| {
         let mut out = vec![0, 0];
         fields(of, &mut out);
@@ -43,12 +43,12 @@ fn value<T>(of: &Option<T>, fields: impl FnOnce(&T, &mut Vec<u8>)) -> Option<Vec
     })
 }
 
-fn no_tags(out: &mut Vec<u8>) {
+pub(super) fn no_tags(out: &mut Vec<u8>) {
     out.push(0);
 }
 
 /// One tagged field of eight bytes.
-fn tag_i64(out: &mut Vec<u8>, value: i64) {
+pub(super) fn tag_i64(out: &mut Vec<u8>, value: i64) {
     out.extend([1, 0, 8]);
     out.extend(value.to_be_bytes());
 }
@@ -117,7 +117,7 @@ fn put_by_topic(
     }
 }
 
-fn put_numbers(out: &mut Vec<u8>, numbers: impl ExactSizeIterator<Item = i32>) {
+pub(super) fn put_numbers(out: &mut Vec<u8>, numbers: impl ExactSizeIterator<Item = i32>) {
     put_compact_count(out, numbers.len());
     numbers.for_each(|number| out.extend(number.to_be_bytes()));
 }
@@ -198,7 +198,7 @@ pub(super) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> O
 }
 
 /// Reads the fields of a value, if there is one; the inner `None` is a tombstone.
-fn read<T>(
+pub(super) fn read<T>(
     fields: &mut Option<Fields<'_>>,
     read: impl FnOnce(&mut Fields<'_>) -> Option<T>,
 ) -> Option<Option<T>> {
@@ -208,7 +208,7 @@ fn read<T>(
     }
 }
 
-fn tagged_i64(fields: &mut Fields<'_>) -> Option<i64> {
+pub(super) fn tagged_i64(fields: &mut Fields<'_>) -> Option<i64> {
     let mut value = 0;
     for (tag, bytes) in fields.tags()? {
         if tag == 0 {

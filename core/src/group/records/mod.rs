@@ -2,6 +2,7 @@
 //! and its fields (`coordinator/common` of Apache Kafka's messages; KIP-211, KIP-345, KIP-320).
 
 mod consumers;
+mod streams;
 
 use bytes::Bytes;
 
@@ -87,6 +88,8 @@ pub enum Record {
     Offset(OffsetKey, Option<CommittedOffset>),
     /// A part of a group of the consumer protocol.
     Consumers(String, Change),
+    /// A part of a streams group.
+    Streams(String, super::streams::stored::Change),
 }
 
 const OFFSET: [i16; 2] = [0, 1];
@@ -107,6 +110,7 @@ impl Record {
         let mut key = Vec::new();
         match self {
             Record::Consumers(group, change) => consumers::encode(group, change),
+            Record::Streams(group, change) => streams::encode(group, change),
             Record::Group(group, value) => {
                 put_i16(&mut key, GROUP);
                 put_string(&mut key, Some(group));
@@ -143,6 +147,9 @@ impl Record {
             })(),
             kind if consumers::KINDS.contains(&kind) => {
                 consumers::decode(kind, &mut fields, value).map(|(group, c)| Record::Consumers(group, c))
+            }
+            kind if streams::KINDS.contains(&kind) => {
+                streams::decode(kind, &mut fields, value).map(|(group, c)| Record::Streams(group, c))
             }
             _ => return Ok(None),
         };
