@@ -35,6 +35,9 @@ use ottla_net::{
                 request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic},
             },
             offset_fetch::{OffsetFetchRequest, OffsetFetchResponse},
+            streams_group_describe::{
+                StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, response as streams,
+            },
         },
     },
     wire::Str,
@@ -72,7 +75,7 @@ pub type OffsetsWithMetadata = BTreeMap<(String, i32), (i64, Str)>;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer` or `streams`.
     pub kind: &'static str,
     /// The group's state, such as `Stable` or `Empty`.
     pub state: String,
@@ -163,6 +166,15 @@ impl<E: Env> Client<E> {
                     Err(ClientError::Unsupported(_)) => {
                         Err(ClientError::Broker(ErrorCode::GroupIdNotFound, why))
                     }
+                    Err(missing @ ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => {
+                        match self.describe_streams(group).await {
+                            Err(
+                                ClientError::Unsupported(_)
+                                | ClientError::Broker(ErrorCode::UnsupportedVersion, _),
+                            ) => Err(missing),
+                            other => other.map(GroupDescription::from),
+                        }
+                    }
                     other => other.map(GroupDescription::from),
                 }
             }
@@ -175,6 +187,15 @@ impl<E: Env> Client<E> {
             ConsumerGroupDescribeRequest { group_ids: vec![Str::from(group)], ..Default::default() };
         let mut response: ConsumerGroupDescribeResponse =
             self.ask_coordinator(group, UpTo(ApiKey::ConsumerGroupDescribe, 1), &request).await?;
+        let described = response.groups.pop().ok_or(ClientError::Decode)?;
+        check(described.error_code, described.error_message.as_ref())?;
+        Ok(described)
+    }
+
+    async fn describe_streams(&self, group: &str) -> Result<streams::DescribedGroup, ClientError> {
+        let request = StreamsGroupDescribeRequest { group_ids: vec![Str::from(group)], ..Default::default() };
+        let mut response: StreamsGroupDescribeResponse =
+            self.ask_coordinator(group, UpTo(ApiKey::StreamsGroupDescribe, 0), &request).await?;
         let described = response.groups.pop().ok_or(ClientError::Decode)?;
         check(described.error_code, described.error_message.as_ref())?;
         Ok(described)
@@ -441,6 +462,35 @@ impl From<consumers::DescribedGroup> for GroupDescription {
             kind: "consumer",
             state: group.group_state.to_string(),
             protocol: group.assignor_name.to_string(),
+            members: group.members.into_iter().map(member).collect(),
+        }
+    }
+}
+
+impl From<streams::DescribedGroup> for GroupDescription {
+    fn from(group: streams::DescribedGroup) -> GroupDescription {
+        let parts = group.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
+        // An active task reads its partition of each input of its subtopology.
+        let inputs = |tasks: &streams::TaskIds| {
+            let part = parts.iter().filter(|part| part.subtopology_id == tasks.subtopology_id);
+            let topics = part.flat_map(|part| {
+                part.source_topics
+                    .iter()
+                    .chain(part.repartition_source_topics.iter().map(|topic| &topic.name))
+            });
+            topics.map(|topic| (topic.to_string(), tasks.partitions.clone())).collect::<Vec<_>>()
+        };
+        let member = |m: streams::Member| GroupMember {
+            id: m.member_id.to_string(),
+            instance: m.instance_id.map(|i| i.to_string()),
+            client_id: m.client_id.to_string(),
+            client_host: m.client_host.to_string(),
+            assigned: m.assignment.active_tasks.iter().flat_map(inputs).collect(),
+        };
+        GroupDescription {
+            kind: "streams",
+            state: group.group_state.to_string(),
+            protocol: "sticky".into(),
             members: group.members.into_iter().map(member).collect(),
         }
     }

@@ -34,6 +34,7 @@ pub mod group;
 pub mod group_admin;
 pub mod link;
 mod login;
+pub mod member;
 mod metadata;
 pub mod offsets;
 pub mod partitioner;

@@ -133,6 +133,11 @@ impl<E: Env> RegistryClient<E> {
         })
     }
 
+    /// The environment that provides its clock and network.
+    pub fn env(&self) -> &E {
+        &self.env
+    }
+
     /// Makes any call of the API. Subjects in `path` have to be [`escaped`].
     pub async fn call<T: DeserializeOwned>(
         &self,

@@ -74,6 +74,15 @@ impl<E: Env> Deserializer<E> {
         serde_json::from_value(codec.to_value(&message, payload)?).map(Some).map_err(Error::data)
     }
 
+    /// Decodes the bytes of a key or value of this topic, which begin with their schema's id.
+    ///
+    /// # Errors
+    /// The schema cannot be fetched, or the bytes do not match it or `T`.
+    pub async fn bytes<T: DeserializeOwned>(&self, topic: &Str, part: Part, bytes: &[u8]) -> Result<T> {
+        let Opened { codec, message, payload, .. } = self.open_bytes(topic, part, bytes, None).await?;
+        serde_json::from_value(codec.to_value(&message, payload)?).map_err(Error::data)
+    }
+
     /// Decodes to one line of JSON, with the fields in the schema's order.
     pub async fn json(&self, record: &ConsumerRecord, part: Part) -> Result<Option<Vec<u8>>> {
         self.open(record, part)
@@ -117,14 +126,24 @@ impl<E: Env> Deserializer<E> {
             .iter()
             .rfind(|(name, _)| name == part.header())
             .and_then(|(_, value)| value.as_ref());
+        self.open_bytes(&record.topic, part, bytes, header.map(|header| &header[..])).await.map(Some)
+    }
+
+    async fn open_bytes<'a>(
+        &self,
+        topic: &Str,
+        part: Part,
+        bytes: &'a [u8],
+        header: Option<&'a [u8]>,
+    ) -> Result<Opened<'a>> {
         let (id, mut rest) = SchemaId::split(header.unwrap_or(bytes))?;
-        let codec = self.codec(&record.topic, part, id).await?;
+        let codec = self.codec(topic, part, id).await?;
         let message = match *codec {
             Codec::Protobuf(_) => wire::read_indexes(&mut rest)
                 .ok_or_else(|| Error::data("the indexes of its Protobuf message are malformed"))?,
             _ => Vec::new(),
         };
-        Ok(Some(Opened { id, codec, message, payload: if header.is_some() { bytes } else { rest } }))
+        Ok(Opened { id, codec, message, payload: if header.is_some() { bytes } else { rest } })
     }
 
     async fn codec(&self, topic: &Str, part: Part, id: SchemaId) -> Result<Arc<Codec>> {

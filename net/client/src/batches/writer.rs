@@ -24,6 +24,7 @@ use ottla_base::{
 use ottla_net::messages::{
     ApiKey,
     generated::{
+        add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse},
         add_partitions_to_txn::{
             AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, request::AddPartitionsToTxnTopic,
         },
@@ -32,14 +33,20 @@ use ottla_net::messages::{
             ProduceRequest, ProduceResponse,
             request::{PartitionProduceData, TopicProduceData},
         },
+        txn_offset_commit::{
+            TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+            request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic},
+        },
     },
 };
 
 use super::Place;
 use crate::{
-    Client, ClientError, TokioEnv, check,
+    Client, ClientError, Str, TokioEnv, check,
     connection::{Connection, decode},
     coordinator::{Coordinator, Kind, UpTo},
+    group::Membership,
+    member::{GroupChannel, Position, by_topic},
     transaction::{begin, classic, retry},
 };
 
@@ -70,6 +77,8 @@ struct Transactions<E: Env> {
     sequences: BTreeMap<Place, i32>,
     /// The partitions of the open transaction.
     enlisted: BTreeSet<Place>,
+    /// Whether it has offsets.
+    has_offsets: bool,
 }
 
 /// Sends batches as they are, except for their producer, sequence numbers and checksum.
@@ -87,15 +96,33 @@ impl<E: Env> BatchWriter<E> {
         client: Client<E>,
         transactional_id: Option<&str>,
     ) -> Result<BatchWriter<E>, ClientError> {
+        BatchWriter::open_with_timeout(client, transactional_id, TRANSACTION_TIMEOUT).await
+    }
+
+    /// The same with a transaction timeout other than 60 s.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open), or the timeout exceeds the broker's maximum.
+    pub async fn open_with_timeout(
+        client: Client<E>,
+        transactional_id: Option<&str>,
+        timeout: Duration,
+    ) -> Result<BatchWriter<E>, ClientError> {
         let Some(id) = transactional_id else { return Ok(BatchWriter { client, transactions: None }) };
         let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
         let producer =
-            begin(&client, &mut coordinator, id, TRANSACTION_TIMEOUT, None, client.config().request_timeout)
-                .await?;
-        let (sequences, enlisted) = Default::default();
+            begin(&client, &mut coordinator, id, timeout, None, client.config().request_timeout).await?;
+        let (sequences, enlisted, has_offsets) = Default::default();
         Ok(BatchWriter {
             client,
-            transactions: Some(Transactions { id: id.into(), coordinator, producer, sequences, enlisted }),
+            transactions: Some(Transactions {
+                id: id.into(),
+                coordinator,
+                producer,
+                sequences,
+                enlisted,
+                has_offsets,
+            }),
         })
     }
 
@@ -207,17 +234,68 @@ impl<E: Env> BatchWriter<E> {
         Ok(())
     }
 
+    /// Adds a group's offsets to the open transaction. A writer without transactions commits them at once.
+    ///
+    /// # Errors
+    /// A coordinator is unavailable, or the member has lost these partitions.
+    pub async fn send_offsets(
+        &mut self,
+        group: &mut GroupChannel<E>,
+        member: &Membership,
+        offsets: &[(Place, Position)],
+    ) -> Result<(), ClientError> {
+        let Some(Transactions { id, coordinator, producer, has_offsets, .. }) = &mut self.transactions else {
+            return group.commit(member, offsets).await;
+        };
+        *has_offsets = true;
+        let (transactional_id, group_id) = (Str::from(id.as_str()), Str::from(member.group.as_str()));
+        let (producer_id, producer_epoch, within) = (producer.0.0, producer.1, coordinator.within());
+        let request = AddOffsetsToTxnRequest { transactional_id, producer_id, producer_epoch, group_id };
+        let code = |response: &AddOffsetsToTxnResponse| response.error_code;
+        retry(&self.client, coordinator, UpTo(ApiKey::AddOffsetsToTxn, 3), &request, within, code).await?;
+        let partition = |partition_index, committed_offset, metadata| TxnOffsetCommitRequestPartition {
+            partition_index,
+            committed_offset,
+            committed_metadata: Some(metadata),
+            ..Default::default()
+        };
+        let request = TxnOffsetCommitRequest {
+            transactional_id: request.transactional_id,
+            group_id: request.group_id,
+            producer_id,
+            producer_epoch,
+            generation_id_or_member_epoch: member.generation,
+            member_id: member.member.as_str().into(),
+            group_instance_id: member.instance.as_deref().map(Str::from),
+            topics: by_topic(offsets, partition, |name, partitions| TxnOffsetCommitRequestTopic {
+                name,
+                partitions,
+            }),
+        };
+        let code = |response: &TxnOffsetCommitResponse| {
+            response
+                .topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .map(|p| p.error_code)
+                .find(|code| *code != 0)
+                .unwrap_or(0)
+        };
+        check(code(&group.0.ask(classic::OFFSETS, &request, within, code).await?), None)
+    }
+
     /// Commits what was written since the last commit.
     ///
     /// # Errors
     /// The transaction may or may not have been committed. That is decided once the next writer is open.
     pub async fn commit(&mut self) -> Result<(), ClientError> {
-        let Some(Transactions { id, coordinator, producer, enlisted, .. }) =
-            self.transactions.as_mut().filter(|transactions| !transactions.enlisted.is_empty())
+        let Some(Transactions { id, coordinator, producer, enlisted, has_offsets, .. }) =
+            self.transactions.as_mut().filter(|open| open.has_offsets || !open.enlisted.is_empty())
         else {
             return Ok(());
         };
         enlisted.clear();
+        *has_offsets = false;
         let request = EndTxnRequest {
             transactional_id: id.as_str().into(),
             producer_id: producer.0.0,

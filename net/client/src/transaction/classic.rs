@@ -23,7 +23,7 @@ use crate::{
 /// The last versions of requests that a broker takes for this protocol.
 pub(crate) const PRODUCE_VERSION: i16 = 11;
 pub(crate) const END: UpTo = UpTo(ApiKey::EndTxn, 4);
-pub(super) const OFFSETS: UpTo = UpTo(ApiKey::TxnOffsetCommit, 4);
+pub(crate) const OFFSETS: UpTo = UpTo(ApiKey::TxnOffsetCommit, 4);
 
 /// What the coordinator knows of the open transaction.
 pub(crate) struct Enlisted<E: Env> {
