@@ -102,7 +102,12 @@ impl Processes {
 
     /// Crashes and partitions processes for about `time`, and leaves all of them running. Returns the number of faults.
     pub(crate) async fn disturb(&self, time: Duration) -> u64 {
-        let (world, mut draws, mut faults) = (&self.world, self.world.draws("scenario"), 0);
+        self.disturb_with(&mut self.world.draws("scenario"), time).await
+    }
+
+    /// The same for a caller that disturbs several times, and so keeps the draws.
+    pub(crate) async fn disturb_with(&self, draws: &mut ottla_sim::draw::Stream, time: Duration) -> u64 {
+        let (world, mut faults) = (&self.world, 0);
         let end = world.elapsed() + time;
         while world.elapsed() < end {
             world.sleep(Duration::from_millis(draws.range(100, 3_000))).await;

@@ -8,6 +8,7 @@ mod copying;
 mod logs;
 mod registry;
 mod security;
+pub mod streams;
 
 use std::{collections::BTreeMap, panic, pin::Pin};
 
@@ -35,6 +36,7 @@ pub static ALL: &[Scenario] = &[
     copying::link::SCENARIO,
     copying::mirror::SCENARIO,
     connect::SCENARIO,
+    streams::SCENARIO,
 ];
 
 /// The result of one seed.
@@ -52,20 +54,23 @@ pub struct Outcome {
 impl Scenario {
     /// Runs one seed, and keeps `lines` lines of its trace. A panic counts as a violation.
     pub fn run(&self, seed: u64, lines: usize) -> Outcome {
-        let main = self.main;
-        let run = || {
-            ottla_sim::run(seed, lines, move |world| async move {
-                let result = main(world.clone()).await;
-                Outcome { result, trace_hash: world.trace_hash().0, trace: world.trace_lines() }
-            })
-        };
-        panic::catch_unwind(run).unwrap_or_else(|panic| {
-            let why = panic
-                .downcast_ref::<String>()
-                .map(String::as_str)
-                .or(panic.downcast_ref().copied())
-                .unwrap_or_default();
-            Outcome { result: Err(format!("panic: {why}")), trace_hash: 0, trace: Vec::new() }
-        })
+        run(seed, lines, self.main)
     }
+}
+
+fn run(seed: u64, lines: usize, main: impl FnOnce(World) -> Run + Send + 'static) -> Outcome {
+    let run = || {
+        ottla_sim::run(seed, lines, move |world| async move {
+            let result = main(world.clone()).await;
+            Outcome { result, trace_hash: world.trace_hash().0, trace: world.trace_lines() }
+        })
+    };
+    panic::catch_unwind(panic::AssertUnwindSafe(run)).unwrap_or_else(|panic| {
+        let why = panic
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or(panic.downcast_ref().copied())
+            .unwrap_or_default();
+        Outcome { result: Err(format!("panic: {why}")), trace_hash: 0, trace: Vec::new() }
+    })
 }

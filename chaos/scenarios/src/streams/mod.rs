@@ -1,0 +1,279 @@
+//! Runs an application of `ottla-streams` in the simulator: three brokers and several instances, under crashes, power losses, network
+//! partitions and rebalances. A seed decides all of that, so a failure replays.
+
+mod expectation;
+mod instances;
+mod shop;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures_util::future::join;
+use ottla_client::{
+    Client, Security,
+    producer::{Producer, ProducerConfig, ProducerRecord},
+};
+use ottla_core::env::Env;
+use ottla_sim::{SimEnv, World};
+use ottla_streams::{Config, TestRecord, Topic, Topology};
+
+pub(crate) use self::shop::SCENARIO;
+use self::{expectation::Expectation, instances::Instances};
+use crate::{
+    Counts, Outcome,
+    cluster::{Processes, broker_config, client, eventually, insist},
+    logs::read,
+};
+
+const APPLICATION: &str = "app";
+
+/// A topology, its input, and the output that it must give whatever fails.
+///
+/// Records of one partition keep their order. The order between partitions, and after a repartitioning, depends on the seed.
+#[derive(Clone)]
+pub struct Simulation {
+    topology: Topology,
+    partitions: i32,
+    instances: usize,
+    faults_last: Duration,
+    configure: Arc<dyn Fn(&mut Config) + Send + Sync>,
+    preloaded: Vec<TestRecord>,
+    input: Vec<TestRecord>,
+    /// The first record that could not be encoded.
+    mistake: Option<String>,
+    expectations: Vec<Expectation>,
+}
+
+impl Simulation {
+    /// A simulation with 2 partitions for each topic, 3 instances and 30 simulated seconds of faults.
+    pub fn new(topology: &Topology) -> Simulation {
+        Simulation {
+            topology: topology.clone(),
+            partitions: 2,
+            instances: 3,
+            faults_last: Duration::from_secs(30),
+            configure: Arc::new(|_| {}),
+            preloaded: Vec::new(),
+            input: Vec::new(),
+            mistake: None,
+            expectations: Vec::new(),
+        }
+    }
+
+    /// Sets the partition count of the input and output topics.
+    pub fn partitions(self, partitions: u16) -> Simulation {
+        Simulation { partitions: partitions.max(1).into(), ..self }
+    }
+
+    /// Sets the number of instances.
+    pub fn instances(self, instances: usize) -> Simulation {
+        Simulation { instances: instances.max(1), ..self }
+    }
+
+    /// Sets how long faults strike and input arrives, in simulated time.
+    pub fn faults_last(self, faults_last: Duration) -> Simulation {
+        Simulation { faults_last, ..self }
+    }
+
+    /// Changes each instance's configuration, after the seed has chosen its storage and its intervals.
+    pub fn configure(self, configure: impl Fn(&mut Config) + Send + Sync + 'static) -> Simulation {
+        Simulation { configure: Arc::new(configure), ..self }
+    }
+
+    /// Adds input: keys, values and times. It is written while the faults strike, with the topics merged by time.
+    pub fn input<K: 'static, V: 'static>(
+        mut self,
+        topic: impl Into<Topic<K, V>>,
+        records: impl IntoIterator<Item = (K, V, i64)>,
+    ) -> Simulation {
+        let mut added = self.encode(&topic.into(), records).into_iter().peekable();
+        let mut merged = Vec::new();
+        for known in std::mem::take(&mut self.input) {
+            merged.extend(std::iter::from_fn(|| added.next_if(|record| record.time < known.time)));
+            merged.push(known);
+        }
+        self.input = merged.into_iter().chain(added).collect();
+        self
+    }
+
+    /// Adds input that is there before any instance starts, such as that of a global table.
+    pub fn preloaded<K: 'static, V: 'static>(
+        mut self,
+        topic: impl Into<Topic<K, V>>,
+        records: impl IntoIterator<Item = (K, V, i64)>,
+    ) -> Simulation {
+        let records = self.encode(&topic.into(), records);
+        self.preloaded.extend(records);
+        self
+    }
+
+    /// Requires that a topic gets exactly these keys and values, each as often as given, in any order. Compute them from the input with
+    /// a reference function.
+    pub fn expect_records<K, V>(
+        mut self,
+        topic: impl Into<Topic<K, V>>,
+        records: impl IntoIterator<Item = (K, V)>,
+    ) -> Simulation
+    where
+        K: std::fmt::Debug + 'static,
+        V: std::fmt::Debug + 'static,
+    {
+        let topic = topic.into();
+        let records = self.encode(&topic, records.into_iter().map(|(key, value)| (key, value, 0)));
+        self.expectations.push(Expectation::new(topic, records, false));
+        self
+    }
+
+    /// Requires that the last value of each key in a topic is this one, and that any other key was deleted.
+    pub fn expect_table<K, V>(
+        self,
+        topic: impl Into<Topic<K, V>>,
+        rows: impl IntoIterator<Item = (K, V)>,
+    ) -> Simulation
+    where
+        K: std::fmt::Debug + 'static,
+        V: std::fmt::Debug + 'static,
+    {
+        let mut simulation = self.expect_records(topic, rows);
+        simulation.expectations.last_mut().expect("it was just added").is_table = true;
+        simulation
+    }
+
+    /// Runs one seed. Its result is an error if an instance fails, the input is not processed once the faults have ended, or the output
+    /// differs from what is expected.
+    pub fn simulate(&self, seed: u64) -> Outcome {
+        let simulation = self.clone();
+        crate::run(seed, 200, move |world| Box::pin(simulation.run(world)))
+    }
+
+    fn encode<K: 'static, V: 'static>(
+        &mut self,
+        topic: &Topic<K, V>,
+        records: impl IntoIterator<Item = (K, V, i64)>,
+    ) -> Vec<TestRecord> {
+        let encoded: Result<_, _> =
+            records.into_iter().map(|(key, value, time)| TestRecord::new(topic, key, value, time)).collect();
+        encoded.map_err(|error| self.mistake.get_or_insert(error.to_string())).unwrap_or_default()
+    }
+
+    async fn run(self, world: World) -> Result<Counts, String> {
+        self.mistake.clone().map_or(Ok(()), Err)?;
+        if let Some(record) = self
+            .input
+            .iter()
+            .chain(&self.preloaded)
+            .find(|record| !self.topology.input_topics().contains(&*record.topic))
+        {
+            return Err(format!("the topology does not read {}", record.topic));
+        }
+        let standbys = world.draws("streams").below(2).to_string();
+        let settings = [
+            ("group.streams.num.standby.replicas", standbys.as_str()),
+            ("group.streams.session.timeout.ms", "3000"),
+            ("group.streams.heartbeat.interval.ms", "500"),
+            ("group.streams.initial.rebalance.delay.ms", "500"),
+            ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000"),
+            ("log.message.timestamp.after.max.ms", "9223372036854775807"),
+            ("log.retention.ms", "-1"),
+            ("log.roll.ms", "10000"),
+            ("log.cleaner.backoff.ms", "2000"),
+            ("log.cleaner.min.cleanable.ratio", "0.01"),
+        ];
+        let mut processes = Processes::new(&world);
+        for id in 1..=3 {
+            let config = broker_config("b", id, &settings);
+            processes.start(format!("b{id}"), move |env| ottla_chaos_run::serve(env, config.clone()));
+        }
+        let env = &world.boot("clients");
+        let admin = client(env, "b", Security::default());
+        let mut topics: Vec<&str> =
+            self.topology.input_topics().into_iter().chain(self.topology.output_topics()).collect();
+        topics.extend(self.expectations.iter().map(|expectation| expectation.topic.as_str()));
+        for topic in topics.into_iter().collect::<std::collections::BTreeSet<_>>() {
+            insist(env, "creating a topic", || admin.create_topic(topic, self.partitions, 3, &[])).await?;
+        }
+        write(&admin, &self.preloaded, Duration::ZERO).await?;
+
+        let instances = Instances::start(&world, &mut processes, &self);
+        let (faults, written) = join(
+            instances.disturb(&processes, self.faults_last),
+            write(&admin, &self.input, self.faults_last),
+        )
+        .await;
+        written?;
+        let mut last_ends = BTreeMap::new();
+        let output = eventually(env, async || {
+            if instances.failure().is_none() {
+                let (ends, before) = (self.processed_ends(&admin).await?, std::mem::take(&mut last_ends));
+                last_ends.clone_from(&ends);
+                (ends == before).then_some(()).ok_or("the topics still grow")?;
+            }
+            self.read_output(&admin).await
+        })
+        .await;
+        instances.failure().map_or(Ok(()), Err)?;
+        let mut records = 0;
+        for (expectation, output) in self.expectations.iter().zip(output?) {
+            expectation.check(&output)?;
+            records += output.len() as u64;
+        }
+        Ok(instances.counts().into_iter().chain([("faults", faults), ("records checked", records)]).collect())
+    }
+
+    /// The end of each partition that the application consumes, if it has committed them all.
+    async fn processed_ends(&self, admin: &Client<SimEnv>) -> Result<BTreeMap<(String, i32), i64>, String> {
+        let (committed, mut ends) =
+            (admin.stable_offsets(APPLICATION).await.map_err(|error| error.to_string())?, BTreeMap::new());
+        for topic in self.topology.consumed_topics(APPLICATION) {
+            for partition in 0..admin.partitions(&topic).await.map_err(|error| format!("{topic}: {error}"))? {
+                let end = admin
+                    .list_offset(&topic, partition, -1)
+                    .await
+                    .map_err(|error| format!("{topic}: {error}"))?;
+                match committed.get(&(topic.clone(), partition)).copied().unwrap_or(0) {
+                    offset if offset == end => ends.insert((topic.clone(), partition), end),
+                    offset => {
+                        return Err(format!(
+                            "{topic}-{partition} is processed up to offset {offset} of {end}"
+                        ));
+                    }
+                };
+            }
+        }
+        Ok(ends)
+    }
+
+    async fn read_output(&self, admin: &Client<SimEnv>) -> Result<Vec<Vec<crate::logs::Record>>, String> {
+        let mut all = Vec::new();
+        for expectation in &self.expectations {
+            let mut records = Vec::new();
+            for partition in 0..self.partitions {
+                records.extend(read(admin, &expectation.topic, partition, true).await?);
+            }
+            all.push(records);
+        }
+        Ok(all)
+    }
+}
+
+/// Writes records once each, spread over `time`.
+async fn write(client: &Client<SimEnv>, records: &[TestRecord], time: Duration) -> Result<(), String> {
+    let producer = Producer::create(
+        client.clone(),
+        ProducerConfig { delivery_timeout: time + Duration::from_secs(600), ..ProducerConfig::default() },
+    )
+    .map_err(|error| error.to_string())?;
+    let mut receipts = Vec::new();
+    for TestRecord { topic, key, value, time: timestamp, .. } in records.iter().cloned() {
+        client.env().sleep(time / records.len() as u32).await;
+        let record = ProducerRecord {
+            key: key.map(Into::into),
+            value: value.map(Into::into),
+            ..ProducerRecord::new(&topic, "")
+        };
+        receipts.push(producer.post(record.with_timestamp(timestamp)).await);
+    }
+    for receipt in receipts {
+        receipt.await.map_err(|error| format!("the input cannot be written: {error}"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,243 @@
+//! Tables, and their operators on one row.
+
+use std::{rc::Rc, sync::Arc, time::Duration};
+
+use super::{
+    Shared, Stream,
+    lineage::{Lineage, Origin, Settings},
+    versioned,
+};
+use crate::{
+    Data, Result, Topic,
+    engine::{Cx, Port, encoded, millis},
+    topology::{Layout, StoreId},
+};
+
+/// A row before and after. `old` is there only if a later operator has asked for it.
+pub(super) struct Change<V> {
+    pub(super) new: Option<V>,
+    pub(super) old: Option<V>,
+    /// False if a versioned table has a later version of the row.
+    pub(super) is_latest: bool,
+}
+
+/// Returns a row's value and time: the latest, or that of a versioned table at a given time.
+pub(super) type Lookup<K, V> =
+    Arc<dyn Fn(&mut Cx<'_>, &K, Option<i64>) -> Result<Option<(V, i64)>> + Send + Sync>;
+
+/// The latest value of each key. Operators see each of its changes.
+pub struct Table<'b, K, V> {
+    pub(super) changes: Stream<'b, K, Change<V>>,
+    pub(super) lineage: Rc<Lineage>,
+    pub(super) lookup: Lookup<K, V>,
+    /// For windows, how long after their end they can still change.
+    pub(super) closes_after: Option<i64>,
+}
+
+impl<K, V> Clone for Table<'_, K, V> {
+    fn clone(&self) -> Self {
+        Table {
+            changes: self.changes.clone(),
+            lineage: self.lineage.clone(),
+            lookup: self.lookup.clone(),
+            closes_after: self.closes_after,
+        }
+    }
+}
+
+pub(super) fn unless_null<V: Data>(value: V) -> Option<V> {
+    (!value.is_null()).then_some(value)
+}
+
+/// Reads a table's own store.
+pub(super) fn read<V: Data>(
+    cx: &mut Cx<'_>,
+    store: StoreId,
+    key: &[u8],
+    as_of: Option<i64>,
+) -> Result<Option<(V, i64)>> {
+    match cx.graph.stores[store].layout {
+        Layout::Versioned { history } => versioned::read(cx, store, history, key, as_of),
+        _ => cx.read(store, key),
+    }
+}
+
+/// The end of a table's operator: it updates the table's store if there is one, and passes the change on.
+pub(super) struct Publisher<K, V> {
+    pub(super) settings: Arc<Settings>,
+    pub(super) port: Arc<Port<K, Change<V>>>,
+}
+
+impl<K: Data, V: Data> Publisher<K, V> {
+    /// The row before this change, if it is needed: from the table's store, or else from `computed`.
+    pub(super) fn old(
+        &self,
+        cx: &mut Cx<'_>,
+        key: &K,
+        computed: impl FnOnce() -> Option<V>,
+    ) -> Result<Option<V>> {
+        match self.settings.store.get() {
+            _ if !self.settings.sends_old() => Ok(None),
+            Some(store) => Ok(read(cx, *store, &encoded(key)?, None)?.map(|(value, _)| value)),
+            None => Ok(computed()),
+        }
+    }
+
+    pub(super) fn publish(&self, cx: &mut Cx<'_>, key: &K, mut change: Change<V>, time: i64) -> Result<()> {
+        if let Some(&store) = self.settings.store.get() {
+            let (key, value) = (encoded(key)?, change.new.as_ref());
+            let is_latest = match cx.graph.stores[store].layout {
+                Layout::Versioned { history } => {
+                    versioned::write(cx, store, history, &key, value.map(encoded).transpose()?, time)?
+                }
+                _ => cx.store(store, &key, value, time).map(|()| Some(true))?,
+            };
+            let Some(is_latest) = is_latest else { return cx.drop_record() };
+            change.is_latest = is_latest;
+        }
+        self.port.send(cx, key, &change, time)
+    }
+}
+
+impl<'b, K: Data, V: Data> Table<'b, K, V> {
+    /// Makes a table of an operator's output. `computed` returns its rows as long as it has no store.
+    pub(super) fn new(
+        changes: Stream<'b, K, Change<V>>,
+        origin: Origin,
+        computed: Option<Lookup<K, V>>,
+    ) -> (Self, Publisher<K, V>) {
+        let settings = Arc::<Settings>::default();
+        let publisher = Publisher { settings: settings.clone(), port: changes.port.clone() };
+        let lineage = Rc::new(Lineage {
+            node: changes.node,
+            origin,
+            settings: settings.clone(),
+            is_used: false.into(),
+        });
+        let lookup: Lookup<K, V> = Arc::new(move |cx, key, as_of| match (settings.store.get(), &computed) {
+            (Some(store), _) => read(cx, *store, &encoded(key)?, as_of),
+            (None, Some(computed)) => computed(cx, key, as_of),
+            (None, None) => unreachable!("a table that is looked up was made readable"),
+        });
+        (Table { changes, lineage, lookup, closes_after: None }, publisher)
+    }
+
+    /// The table's changes, for a further operator.
+    pub(super) fn used(&self) -> &Stream<'b, K, Change<V>> {
+        self.lineage.is_used.set(true);
+        &self.changes
+    }
+
+    /// The table's rows, for a further operator.
+    pub(super) fn readable(&self) -> Lookup<K, V> {
+        self.lineage.is_used.set(true);
+        self.lineage.make_readable(self.changes.builder);
+        self.lookup.clone()
+    }
+
+    fn stored(self, name: &str, layout: Layout) -> Self {
+        let (builder, lineage) = (self.changes.builder, &self.lineage);
+        if lineage.is_used.get()
+            || lineage.settings.store.get().is_some()
+            || matches!(lineage.origin, Origin::Aggregate | Origin::Suppressed(_))
+        {
+            builder.refuse(format!("the store {name} must be the first thing applied to a table that has none, and cannot follow an aggregation or a suppression"));
+        }
+        lineage.settings.store.get_or_init(|| builder.store(name, layout, lineage.node));
+        self
+    }
+
+    /// Keeps the table's rows in a store, which can be queried by this name. Otherwise they are kept only if an operator needs them.
+    pub fn stored_as(self, name: &str) -> Self {
+        self.stored(name, Layout::KeyValue)
+    }
+
+    /// The same, with every version of the last `history`. A later time then wins over a later offset, a stream that joins the table
+    /// sees it as it was at each record's time, and a change older than the history is dropped.
+    pub fn versioned(self, name: &str, history: Duration) -> Self {
+        self.stored(name, Layout::Versioned { history: millis(history) })
+    }
+
+    /// A table whose rows follow from this one's. With `is_filter`, it skips changes from no row to no row.
+    fn derive<V2: Data>(
+        &self,
+        label: &str,
+        is_filter: bool,
+        of: impl Fn(&K, &V) -> Option<V2> + Shared,
+    ) -> Table<'b, K, V2> {
+        let (builder, of) = (self.changes.builder, Arc::new(of));
+        let (parent, computed) = (self.lookup.clone(), of.clone());
+        let lookup: Lookup<K, V2> = Arc::new(move |cx, key, as_of| {
+            Ok(parent(cx, key, as_of)?.and_then(|(value, time)| Some((computed(key, &value)?, time))))
+        });
+        let (table, out) =
+            Table::new(self.used().child(label), Origin::Derived(self.lineage.clone()), Some(lookup));
+        if is_filter {
+            table.lineage.send_old(builder, false);
+        }
+        // A version's deletion matters even if the latest one is deleted already.
+        let skips = is_filter && !self.lineage.is_versioned(builder);
+        self.changes.port.attach(Box::new(move |cx, key, change, time| {
+            let new = change.new.as_ref().and_then(|value| of(key, value));
+            let old = out.old(cx, key, || change.old.as_ref().and_then(|value| of(key, value)))?;
+            if skips && out.settings.sends_old() && new.is_none() && old.is_none() {
+                return Ok(());
+            }
+            out.publish(cx, key, Change { new, old, is_latest: change.is_latest }, time)
+        }));
+        Table { closes_after: self.closes_after, ..table }
+    }
+
+    /// Keeps the rows for which `keeps` holds. A row that changes so that it no longer does is deleted.
+    pub fn filter(&self, keeps: impl Fn(&K, &V) -> bool + Shared) -> Self {
+        self.derive("filter rows", true, move |key, value| keeps(key, value).then(|| value.clone()))
+    }
+
+    /// Replaces the value of each row.
+    pub fn map_values<V2: Data>(&self, map: impl Fn(&K, &V) -> V2 + Shared) -> Table<'b, K, V2> {
+        self.derive("map rows", false, move |key, value| unless_null(map(key, value)))
+    }
+
+    /// Each change as a record. The value of a deletion is `None`.
+    pub fn to_stream(&self) -> Stream<'b, K, Option<V>> {
+        self.used().then("to stream", |cx, out, key, change, time| out.send(cx, key, &change.new, time))
+    }
+
+    /// Each change but deletions as a record.
+    pub fn updates(&self) -> Stream<'b, K, V> {
+        self.used().then("updates", |cx, out, key, change, time| {
+            change.new.iter().try_for_each(|value| out.send(cx, key, value, time))
+        })
+    }
+
+    /// Writes each change to a topic. A deletion has a null value.
+    pub fn to(&self, topic: impl Into<Topic<K, V>>) {
+        self.to_stream().to(topic.into().with_deletions());
+    }
+}
+
+impl<'b, K: Data, V: Data> Stream<'b, K, V> {
+    /// The latest value of each key. Records without a key are dropped.
+    pub fn to_table(&self, name: &str) -> Table<'b, K, V> {
+        self.by_key(name).table_of(name, |value| unless_null(value.clone()))
+    }
+
+    fn table_of<V2: Data>(&self, name: &str, row_of: fn(&V) -> Option<V2>) -> Table<'b, K, V2> {
+        let (table, out) = Table::new(self.child("table"), Origin::Changes(name.into()), None);
+        self.port.attach(Box::new(move |cx, key, value, time| {
+            if key.is_null() {
+                return cx.drop_record();
+            }
+            let old = out.old(cx, key, || None)?;
+            out.publish(cx, key, Change { new: row_of(value), old, is_latest: true }, time)
+        }));
+        table
+    }
+}
+
+impl<'b, K: Data, V: Data> Stream<'b, K, Option<V>> {
+    /// Works like [`to_table`](Self::to_table), with `None` as a deletion.
+    pub fn changes_to_table(&self, name: &str) -> Table<'b, K, V> {
+        self.by_key(name).table_of(name, |value| value.clone().and_then(unless_null))
+    }
+}

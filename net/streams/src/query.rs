@@ -1,0 +1,124 @@
+//! Reads the committed rows of a store, for interactive queries and the test driver.
+
+use std::ops::RangeInclusive;
+
+use crate::{
+    Data, Error, Result, Windowed,
+    dsl::{
+        versioned,
+        windows::{Shape, Span},
+    },
+    engine::{
+        TIME_MAX, decoded, encoded,
+        keys::{time_at, time_before},
+    },
+    store::{Rows, Store, View},
+    topology::{Graph, Layout, StoreId},
+};
+
+impl Graph {
+    pub(crate) fn store_named(&self, name: &str) -> Result<StoreId> {
+        self.stores
+            .iter()
+            .position(|store| store.name == name && store.layout != Layout::Internal)
+            .ok_or_else(|| {
+                let known: Vec<&str> = self
+                    .stores
+                    .iter()
+                    .filter(|store| store.layout != Layout::Internal)
+                    .map(|store| &*store.name)
+                    .collect();
+                Error::invalid(format!(
+                    "no store named {name} can be queried. The topology has: {}",
+                    known.join(", ")
+                ))
+            })
+    }
+}
+
+fn wrong_kind() -> Error {
+    Error::invalid(
+        "the query does not fit its store: use `windows` for windows and sessions, `get` for other tables, and `range` for those that are not versioned",
+    )
+}
+
+pub(crate) fn get<V: Data>(store: &Store, layout: Layout, key: &[u8]) -> Result<Option<V>> {
+    match layout {
+        Layout::KeyValue => {
+            store.get_in(View::Committed, key, |row| row.map(|row| decoded(row.value)).transpose())
+        }
+        Layout::Versioned { .. } => {
+            Ok(versioned::find(store, View::Committed, key, i64::MAX, &mut Rows::default())?
+                .map(|(value, _)| value))
+        }
+        Layout::Windows(_) | Layout::Internal => Err(wrong_kind()),
+    }
+}
+
+/// The bytes of a range's bounds.
+pub(crate) type Bounds = (Vec<u8>, Option<Vec<u8>>);
+
+pub(crate) fn bounds<K: Data>(from: Option<&K>, to: Option<&K>) -> Result<Bounds> {
+    let bytes = |key: Option<&K>| key.map(|key| encoded(key).map(|bytes| bytes.to_vec())).transpose();
+    Ok((bytes(from)?.unwrap_or_default(), bytes(to)?))
+}
+
+/// The first rows of a range, from several tasks' parts of a store.
+pub(crate) fn range<K: Data, V: Data>(
+    parts: &[&Store],
+    layout: Layout,
+    (from, to): &Bounds,
+    limit: usize,
+) -> Result<Vec<(K, V)>> {
+    if layout != Layout::KeyValue {
+        return Err(wrong_kind());
+    }
+    let mut pages: Vec<Rows> = parts.iter().map(|_| Rows::default()).collect();
+    for (store, rows) in parts.iter().zip(&mut pages) {
+        store.scan(View::Committed, from, to.as_deref(), limit, rows)?;
+    }
+    let mut all: Vec<_> = pages.iter().flat_map(Rows::iter).collect();
+    all.sort_by_key(|(key, _)| *key);
+    all.into_iter().take(limit).map(|(key, row)| Ok((decoded(key)?, decoded(row.value)?))).collect()
+}
+
+/// The windows of a key that start within `starts`, in order.
+pub(crate) fn windows<K: Data, V: Data>(
+    store: &Store,
+    layout: Layout,
+    key: &K,
+    starts: RangeInclusive<i64>,
+) -> Result<Vec<(Windowed<K>, V)>> {
+    let Layout::Windows(shape) = layout else { return Err(wrong_kind()) };
+    let (bytes, mut rows, mut found) = (encoded(key)?, Rows::default(), Vec::new());
+    let (first, last) = ((*starts.start()).clamp(0, TIME_MAX + 1), *starts.end());
+    let mut add = |Span { start, end }, value: &[u8]| {
+        decoded(value).map(|value| found.push((Windowed { key: key.clone(), start, end }, value)))
+    };
+    let Shape::Hopping { size, .. } = shape else {
+        let ending = |end| shape.row(&bytes, Span { start: 0, end });
+        store.scan(View::Committed, &ending(first), Some(&ending(i64::MAX)), usize::MAX, &mut rows)?;
+        let spans = rows
+            .iter()
+            .map(|(key, row)| (Span { start: time_before(key, 0), end: time_before(key, 8) }, row));
+        spans
+            .filter(|(span, _)| starts.contains(&span.start))
+            .try_for_each(|(span, row)| add(span, row.value))?;
+        return Ok(found);
+    };
+    // The rows are ordered by start, so this skips from each start that any key has to the next.
+    let mut from = first;
+    loop {
+        store.scan(View::Committed, &shape.ending_from(from + size), None, 1, &mut rows)?;
+        let Some(start) =
+            rows.iter().next().map(|(key, _)| time_at(key, 1)).filter(|start| (from..=last).contains(start))
+        else {
+            return Ok(found);
+        };
+        let span = Span { start, end: start + size };
+        store.get_in(View::Committed, &shape.row(&bytes, span), |row| {
+            row.map_or(Ok(()), |row| add(span, row.value))
+        })?;
+        from = start + 1;
+    }
+}

@@ -1,0 +1,347 @@
+//! Opens, starts and closes tasks as the group decides.
+
+use std::time::Duration;
+
+use ottla_base::{
+    env::{Env, until},
+    planted,
+    types::Mono,
+};
+use ottla_client::{ClientError, ErrorCode, Str, batches::Place, check, group::Membership};
+
+use super::{
+    Tasks,
+    outbox::Outbox,
+    progress::Progress,
+    task::{Feed, Phase, Purpose, Task},
+    worker::{Setback, Worker},
+};
+use crate::{Error, OnBadRecord, Result, TaskId, engine::Counters, store::Store, topology::TopicName};
+
+/// How long a topic may be unknown to the brokers that are asked, whose metadata may be behind.
+const MISSING_PATIENCE: Duration = Duration::from_secs(10);
+const PARKED_FOR: Duration = Duration::from_secs(15);
+
+impl<E: Env> Worker<E> {
+    /// This instance's identity for a commit, unless the membership that its tasks belong to has ended.
+    pub(super) fn membership(&self) -> Result<Membership, Setback> {
+        let standing = self.shared.standing.lock();
+        let is_current = standing.generation == self.generation && standing.assigned.is_some();
+        let group = self.shared.config.application_id.clone();
+        let member = is_current.then(|| Membership {
+            group,
+            member: self.id.to_string(),
+            generation: standing.epoch,
+            instance: None,
+        });
+        member.ok_or(Setback::Retry(ClientError::Misuse("it has to join its group again".into())))
+    }
+
+    pub(super) async fn follow_assignment(&mut self) -> Result<(), Setback> {
+        let (generation, assigned) = {
+            let mut standing = self.shared.standing.lock();
+            standing.failure.clone().map_or(Ok(()), Err)?;
+            let is_settled = standing.assigned.as_ref().is_none_or(|assigned| {
+                *assigned == standing.held
+                    && *assigned == self.roles()
+                    && !(standing.is_ready && self.lacks_basics())
+            });
+            if standing.generation == self.generation && is_settled {
+                return Ok(());
+            }
+            if let Some(assigned) = standing.assigned.clone() {
+                standing.held.active.extend(&assigned.active);
+                standing.held.standby.extend(&assigned.standby);
+            }
+            (standing.generation, standing.assigned.clone())
+        };
+        if generation != self.generation {
+            self.generation = generation;
+            self.roll_back();
+        }
+        // Between memberships the tasks keep their state, because they will probably come back.
+        let Some(assigned) = assigned else { return Ok(()) };
+        if !self.roles().active.is_subset(&assigned.active) {
+            self.commit().await?;
+        }
+        for id in self.tasks.keys().copied().filter(|id| *id != TaskId::Global).collect::<Vec<_>>() {
+            let task = self.tasks.get_mut(&id).expect("it was just listed");
+            match (assigned.active.contains(&id), assigned.standby.contains(&id)) {
+                (true, _) if task.phase == Phase::Standby => task.phase = Phase::Starting,
+                (false, true) if task.phase != Phase::Standby => {
+                    task.phase = Phase::Standby;
+                    task.roll_back();
+                    self.pending.retain(|(waiting, ..)| *waiting != id);
+                }
+                (false, false) => self.park(id).await?,
+                _ => {}
+            }
+        }
+        let mut wanted: Vec<_> = assigned
+            .active
+            .iter()
+            .map(|id| (*id, Phase::Starting))
+            .chain(assigned.standby.iter().map(|id| (*id, Phase::Standby)))
+            .collect();
+        wanted.retain(|(id, _)| !self.tasks.contains_key(id));
+        {
+            let mut standing = self.shared.standing.lock();
+            if standing.generation == generation && standing.held != assigned {
+                standing.held = assigned;
+                self.shared.wakes_member.notify_one();
+            }
+        }
+        let lacks_basics = self.lacks_basics() && self.shared.standing.lock().is_ready;
+        if (lacks_basics || !wanted.is_empty()) && self.start_at <= self.env.now() {
+            self.commit().await?;
+            self.look_up_topics().await?;
+            if !self.shared.topology.0.global.stores.is_empty() && !self.tasks.contains_key(&TaskId::Global) {
+                wanted.push((TaskId::Global, Phase::Restoring(Progress::unknown())));
+            }
+            for (id, phase) in wanted {
+                let task = match self.parked.remove(&id) {
+                    Some((task, _)) => Task { phase, ..task },
+                    None => self.open(id, phase)?,
+                };
+                if let Some(database) = &task.database {
+                    database.drain().await?;
+                }
+                self.tasks.insert(id, task);
+            }
+        }
+        Ok(())
+    }
+
+    fn roles(&self) -> Tasks {
+        let of = |is_standby: bool| {
+            self.tasks
+                .values()
+                .filter(|task| task.id != TaskId::Global && (task.phase == Phase::Standby) == is_standby)
+                .map(|task| task.id)
+                .collect()
+        };
+        Tasks { active: of(false), standby: of(true) }
+    }
+
+    /// Learns the partition counts of all topics. No output may be waiting.
+    pub(super) async fn look_up_topics(&mut self) -> Result<(), Setback> {
+        let shared = self.shared.clone();
+        let (graph, application) = (&shared.topology.0, &shared.config.application_id);
+        let dead_letters = if let OnBadRecord::DeadLetter(topic) = &shared.config.on_bad_record {
+            Some(TopicName::External(topic.clone()))
+        } else {
+            None
+        };
+        let sinks: Vec<&TopicName> =
+            graph.sinks.iter().map(|sink| &sink.topic).chain(&dead_letters).collect();
+        let mut names: Vec<String> = graph
+            .sources
+            .iter()
+            .map(|source| &source.topic)
+            .chain(sinks.iter().copied())
+            .map(|topic| topic.of(application))
+            .collect();
+        names.sort();
+        names.dedup();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let response = self
+            .client
+            .describe_topics(Some(&names))
+            .await
+            .map_err(|error| self.judge(error, "the topics cannot be looked up"))?;
+        let mut found = std::collections::BTreeMap::new();
+        for topic in response.topics {
+            let name = topic.name.unwrap_or_default().to_string();
+            let count = match check(topic.error_code, None) {
+                // As a producer would, this lets the broker create an output topic.
+                Err(_) if sinks.contains(&&TopicName::External(name.clone())) => self
+                    .client
+                    .retry_for(Duration::from_secs(2), || self.client.topic(&name))
+                    .await
+                    .map(|topic| topic.leaders.len()),
+                known => known.map(|()| topic.partitions.len()),
+            };
+            match count {
+                Ok(count @ 1..) => found.insert(name, count as i32),
+                Ok(0) | Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {
+                    let since = *self.missing_since.get_or_insert(self.env.now());
+                    return Err(match self.env.now().since(since) < MISSING_PATIENCE {
+                        true => Setback::Retry(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, name)),
+                        false => Error::invalid(format!(
+                            "the topic {name} does not exist: create it, and start the instance again"
+                        ))
+                        .into(),
+                    });
+                }
+                Err(error) => return Err(self.judge(error, &format!("the topic {name} cannot be looked up"))),
+            };
+        }
+        if names.iter().any(|name| !found.contains_key(*name)) {
+            return Err(Setback::Retry(ClientError::Decode));
+        }
+        (self.partitions, self.missing_since) = (found, None);
+        let count = |topic: &TopicName| self.partitions[&topic.of(application)];
+        let counts: Vec<_> =
+            sinks.iter().map(|topic| (Str::from(topic.of(application)), count(topic) as usize)).collect();
+        let width = |store| graph.sources_of(store).map(|source| count(&source.topic)).max().unwrap_or(1);
+        shared.standing.lock().widths = (0..graph.stores.len()).map(|store| (store, width(store))).collect();
+        self.outbox = Outbox::new(shared.config.codec, &counts);
+        Ok(())
+    }
+
+    /// The partitions that a task reads from. Merged topics may have different partition counts.
+    fn inputs_of(&self, id: TaskId) -> Vec<Feed> {
+        let (graph, mut feeds) = (&self.shared.topology.0, Vec::new());
+        for (at, source) in graph.part(id).sources.iter().map(|at| (*at, &graph.sources[*at])) {
+            let topic = source.topic.of(&self.shared.config.application_id);
+            let partitions = (0..self.partitions[&topic])
+                .filter(|partition| !matches!(id, TaskId::Of(_, own) if own != *partition));
+            let purpose = source.global.map_or(Purpose::Input(at), |store| Purpose::Global(at, store));
+            feeds.extend(partitions.map(|partition| Feed::new(purpose, (topic.as_str().into(), partition))));
+        }
+        feeds
+    }
+
+    /// Closes the tasks whose topics have gained partitions that they should read. They are opened again in the next turn.
+    pub(super) async fn close_outgrown(&mut self) -> Result<()> {
+        let outgrown = self.tasks.values().filter(|task| task.inputs < self.inputs_of(task.id).len());
+        for id in outgrown.map(|task| task.id).collect::<Vec<_>>() {
+            self.park(id).await?;
+            self.close_parked(Mono::NEVER).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the instance needs partition counts for queries, or has global tables to open.
+    fn lacks_basics(&self) -> bool {
+        self.partitions.is_empty()
+            || !self.shared.topology.0.global.stores.is_empty() && !self.tasks.contains_key(&TaskId::Global)
+    }
+
+    fn open(&self, id: TaskId, phase: Phase) -> Result<Task, Setback> {
+        let (graph, config) = (&self.shared.topology.0, &self.shared.config);
+        let (part, application, mut feeds) = (graph.part(id), &config.application_id, self.inputs_of(id));
+        let inputs = feeds.len();
+        if inputs == 0 {
+            return Err(Setback::Retry(ClientError::Broker(
+                ErrorCode::UnknownTopicOrPartition,
+                format!("the partitions of task {id} are not known yet"),
+            )));
+        }
+        if let TaskId::Of(_, partition) = id {
+            feeds.extend(part.stores.iter().map(|store| {
+                Feed::new(
+                    Purpose::Changelog(*store),
+                    (graph.changelog(*store, application).into(), partition),
+                )
+            }));
+        }
+        let is_on_disk = part.stores.iter().any(|store| self.is_on_disk(*store));
+        let mut task = Task {
+            id,
+            phase,
+            stores: graph.stores.iter().map(|_| Store::new()).collect(),
+            database: self
+                .directory
+                .as_ref()
+                .filter(|_| is_on_disk)
+                .map(|directory| directory.open(id))
+                .transpose()?,
+            feeds,
+            inputs,
+            stream_time: -1,
+            alarms: Vec::new(),
+            has_uncommitted: false,
+            has_unsaved: false,
+            is_waiting: false,
+            unreadable: None,
+            counters: Counters::default(),
+            restored: 0,
+        };
+        self.load(&mut task)?;
+        tracing::info!("{application} has the task {id}");
+        Ok(task)
+    }
+
+    /// Saves a task's committed state, and stops working on it. It stays open for a while, because the group takes a task away before it
+    /// gives it back in the other role.
+    pub(super) async fn park(&mut self, id: TaskId) -> Result<()> {
+        let Some(mut task) = self.tasks.remove(&id) else { return Ok(()) };
+        self.pending.retain(|(waiting, ..)| *waiting != id);
+        self.stop_fetching(id);
+        task.stores.iter_mut().for_each(Store::roll_back);
+        self.save(&mut task).await?;
+        task.roll_back();
+        task.feeds.iter_mut().for_each(|feed| feed.seek(feed.backlog.position));
+        self.parked.insert(id, (task, self.env.now() + PARKED_FOR));
+        Ok(())
+    }
+
+    /// Closes the parked tasks whose time ends by `until`.
+    pub(super) async fn close_parked(&mut self, until: Mono) -> Result<()> {
+        while let Some(id) = self.parked.iter().find(|(_, (_, end))| *end <= until).map(|(id, _)| *id) {
+            let (Task { stores, database, .. }, _) = self.parked.remove(&id).expect("it was just found");
+            drop(stores);
+            if let Some(database) = database {
+                database.close().await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Fetches the committed offsets of the tasks that need them.
+    pub(super) async fn start_tasks(&mut self) -> Result<(), Setback> {
+        let starting = self.tasks.values().filter(|task| task.phase == Phase::Starting);
+        let places: Vec<Place> = starting
+            .flat_map(|task| &task.feeds[..task.inputs])
+            .map(|feed| feed.backlog.place.clone())
+            .collect();
+        if places.is_empty() || self.membership().is_err() {
+            return Ok(());
+        }
+        if self.writer.is_none() {
+            self.look_up_topics().await?;
+            self.writer = Some(
+                self.open_writer().await.map_err(|error| self.judge(error, "transactions cannot begin"))?,
+            );
+        }
+        self.start_at = self.env.now() + Duration::from_millis(100);
+        let Ok(member) = self.membership() else { return Ok(()) };
+        // Running tasks must not wait for a coordinator that is slow.
+        let offsets =
+            match until(self.env.sleep(Duration::from_secs(5)), self.group.stable_offsets(&member, &places))
+                .await
+            {
+                Some(Ok(offsets)) => offsets,
+                Some(Err(error)) => {
+                    return self.unless_passing(error, "the committed offsets cannot be read");
+                }
+                None => return Ok(()),
+            };
+        let unreadable = offsets.values().filter_map(|offset| offset.clone().err());
+        unreadable
+            .into_iter()
+            .try_for_each(|error| self.unless_passing(error, "the committed offsets cannot be read"))?;
+        for task in self.tasks.values_mut().filter(|task| task.phase == Phase::Starting) {
+            let of = |feed: &Feed| offsets.get(&feed.backlog.place)?.as_ref().ok();
+            let Some(committed) = task.feeds[..task.inputs].iter().map(of).collect::<Option<Vec<_>>>() else {
+                continue;
+            };
+            let all: Vec<Option<Progress>> =
+                committed.iter().map(|(_, metadata)| Progress::parse(metadata)).collect();
+            let mut progress = all.iter().flatten().next().cloned().unwrap_or(Progress::unknown());
+            progress.is_exact &= all.iter().all(|other| *other == all[0]);
+            planted!("streams/skips-the-changelog": progress = Progress { changelogs: Default::default(), is_exact: true, ..progress });
+            for (feed, (offset, _)) in task.feeds.iter_mut().zip(committed) {
+                feed.committed = Some(*offset).filter(|offset| 0 <= *offset);
+                feed.seek((*offset).max(0));
+            }
+            // Only what a fetch from now on says about the end of a changelog counts.
+            task.feeds[task.inputs..].iter_mut().for_each(|feed| feed.seek(feed.backlog.position));
+            task.stream_time = progress.stream_time;
+            task.phase = Phase::Restoring(progress);
+            task.run_if_restored(&self.shared.topology.0, self.env.now());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,309 @@
+//! Writes, commits and checkpoints what the tasks have done, or undoes it.
+
+use std::collections::BTreeMap;
+
+use ottla_base::{env::Env, planted, record::BatchView};
+use ottla_client::{
+    ClientConfig, ClientError, ErrorCode, Str,
+    batches::{BatchWriter, Place},
+    member::Position,
+};
+
+use super::{
+    fetching::lost,
+    progress::{Progress, hash},
+    task::{Phase, Purpose, Task},
+    worker::{Setback, Worker},
+};
+use crate::{
+    Error, ErrorKind, Guarantee, Result, TaskId, engine::Outgoing, store::Store, topology::TopicName,
+};
+
+const REFRESH_EVERY: std::time::Duration = std::time::Duration::from_secs(3_600);
+
+impl Task {
+    pub(super) fn needs_commit(&self) -> bool {
+        let has_moved = || {
+            self.feeds[..self.inputs].iter().any(|feed| feed.committed.unwrap_or(0) < feed.backlog.position)
+        };
+        self.id != TaskId::Global
+            && self.phase == Phase::Running
+            && (self.has_uncommitted || self.has_positions() && has_moved())
+    }
+
+    /// Its input offsets, given where its changelogs end now.
+    fn offsets(
+        &self,
+        ends: &BTreeMap<Place, i64>,
+        is_exact: bool,
+    ) -> impl Iterator<Item = (Place, Position)> {
+        let (inputs, changelogs) = self.feeds.split_at(self.inputs);
+        let changelogs = changelogs.iter().map(|feed| {
+            let end = ends.get(&feed.backlog.place).copied().unwrap_or(feed.backlog.position);
+            (hash(feed.backlog.place.0.as_bytes()), (hash(&feed.topic_id.0), end))
+        });
+        let progress = Str::from(
+            Progress { stream_time: self.stream_time, is_exact, changelogs: changelogs.collect() }
+                .to_string(),
+        );
+        inputs.iter().map(move |feed| (feed.backlog.place.clone(), (feed.backlog.position, progress.clone())))
+    }
+}
+
+impl<E: Env> Worker<E> {
+    /// Tells a failure that starting again from the last commit can overcome from one that needs an operator.
+    pub(super) fn judge(&self, error: ClientError, what: &str) -> Setback {
+        use ErrorCode::*;
+        let remedy = match &error {
+            _ if error.is_retriable() => return Setback::Retry(error),
+            ClientError::Broker(
+                InvalidProducerEpoch
+                | ProducerFenced
+                | InvalidTxnState
+                | InvalidProducerIdMapping
+                | TransactionAbortable
+                | UnknownProducerId
+                | OutOfOrderSequenceNumber
+                | UnknownMemberId
+                | IllegalGeneration
+                | StaleMemberEpoch
+                | FencedMemberEpoch
+                | GroupIdNotFound
+                | BrokerNotAvailable
+                | UnknownServerError,
+                _,
+            ) => return Setback::Retry(error),
+            ClientError::Broker(MessageTooLarge | RecordListTooLarge, _) => {
+                "raise the topic's max.message.bytes to at least 1 MB and above the largest record"
+            }
+            ClientError::Broker(InvalidTimestamp, _) => {
+                "widen the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
+            }
+            ClientError::Broker(InvalidRecord, _) => "a compacted topic needs a key in each record",
+            ClientError::Broker(OffsetMetadataTooLarge, _) => {
+                "the subtopology has too many stores: split it with Stream::repartition"
+            }
+            ClientError::Broker(
+                TopicAuthorizationFailed | GroupAuthorizationFailed | TransactionalIdAuthorizationFailed,
+                _,
+            ) => {
+                "allow READ on the group and the inputs, WRITE on the outputs, and all operations on topics and transactional ids that begin with the application id"
+            }
+            _ => "correct that, and start the instance again",
+        };
+        Setback::Fatal(Error::new(ErrorKind::Cluster, format!("{what} ({error}): {remedy}")))
+    }
+
+    /// The same for a request that is simply repeated.
+    pub(super) fn unless_passing(&self, error: ClientError, what: &str) -> Result<(), Setback> {
+        match self.judge(error, what) {
+            Setback::Retry(_) => Ok(()),
+            fatal => Err(fatal),
+        }
+    }
+
+    pub(super) fn open_writer(&self) -> impl Future<Output = Result<BatchWriter<E>, ClientError>> + use<E> {
+        let config = &self.shared.config;
+        let id = (config.guarantee == Guarantee::ExactlyOnce)
+            .then(|| format!("{}-{}", config.application_id, self.id));
+        // A transaction often begins while the coordinator still completes the last one.
+        let eager = ClientConfig {
+            retry_backoff: std::time::Duration::from_millis(5),
+            ..self.client.config().clone()
+        };
+        let (client, timeout) = (self.client.reconfigured(eager), config.transaction_timeout);
+        async move { BatchWriter::open_with_timeout(client, id.as_deref(), timeout).await }
+    }
+
+    /// Sends the outbox. Returns the offsets at which its batches begin and end in each partition.
+    async fn send(&mut self) -> Result<Vec<(Place, i64, i64)>, Setback> {
+        let writes = self.outbox.take();
+        let Some(writer) = self.writer.as_mut().filter(|_| !writes.is_empty()) else { return Ok(Vec::new()) };
+        let last_count = |batches: &[bytes::BytesMut]| {
+            batches.last().and_then(|batch| BatchView::new(batch)).map_or(0, |batch| batch.record_count())
+        };
+        let counts: Vec<(Place, i32)> =
+            writes.iter().map(|(place, batches)| (place.clone(), last_count(batches))).collect();
+        let written = writer.write(writes).await.map_err(|failure| {
+            let what = failure
+                .places
+                .first()
+                .map_or("the results cannot be written".into(), |(topic, partition)| {
+                    format!("{topic}-{partition} cannot be written")
+                });
+            self.judge(failure.error, &what)
+        })?;
+        Ok(counts
+            .into_iter()
+            .zip(written)
+            .map(|((place, count), bases)| (place, bases[0], bases[bases.len() - 1] + i64::from(count)))
+            .collect())
+    }
+
+    pub(super) async fn flush(&mut self) -> Result<(), Setback> {
+        self.send().await.map(drop)
+    }
+
+    /// Commits output, state and input offsets together.
+    pub(super) async fn commit(&mut self) -> Result<(), Setback> {
+        let ids: Vec<TaskId> =
+            self.tasks.values().filter(|task| task.needs_commit()).map(|task| task.id).collect();
+        if ids.is_empty() {
+            self.commit_at = None;
+            return Ok(());
+        }
+        self.membership()?;
+        for task in self.tasks.values_mut().filter(|task| task.needs_commit()) {
+            for feed in &task.feeds {
+                let Purpose::Changelog(store) = feed.purpose else { continue };
+                let batches = self.outbox.changelog(&feed.backlog.place);
+                task.stores[store].changes(|key, value, time| {
+                    _ = batches.push(&Outgoing { key: Some(key), value, time, headers: &[], routed_by: None })
+                });
+            }
+        }
+        let written = self.send().await?;
+        for feed in ids.iter().flat_map(|id| &self.tasks[id].feeds).filter(|feed| feed.store().is_some()) {
+            if let Some((_, start, _)) = written
+                .iter()
+                .find(|(place, start, _)| *place == feed.backlog.place && *start < feed.backlog.position)
+            {
+                return Err(lost(
+                    feed,
+                    &self.shared.config.application_id,
+                    format_args!("the changelog was deleted or truncated, and now ends at offset {start}"),
+                )
+                .into());
+            }
+        }
+        let ends: BTreeMap<Place, i64> = written.into_iter().map(|(place, _, end)| (place, end)).collect();
+        let is_exact = self.shared.config.guarantee == Guarantee::ExactlyOnce;
+        let offsets: Vec<_> = ids.iter().flat_map(|id| self.tasks[id].offsets(&ends, is_exact)).collect();
+        planted!("streams/commits-store-before-transaction", {
+            self.settle(&ids, &ends);
+            self.checkpoint().await?;
+        });
+        let member = self.membership()?;
+        let writer = self.writer.as_mut().expect("tasks run only while there is a writer");
+        let committed = async {
+            planted!("streams/commits-offsets-apart", {
+                writer.commit().await?;
+                return self.group.commit(&member, &offsets).await;
+            });
+            writer.send_offsets(&mut self.group, &member, &offsets).await?;
+            writer.commit().await
+        };
+        committed.await.map_err(|error| self.judge(error, "the results cannot be committed"))?;
+        self.settle(&ids, &ends);
+        self.commit_at = None;
+        self.shared.metrics.lock().commits += 1;
+        Ok(())
+    }
+
+    /// Makes what these tasks have done their committed state.
+    fn settle(&mut self, ids: &[TaskId], ends: &BTreeMap<Place, i64>) {
+        let wall = self.env.wall().0;
+        for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
+            task.has_unsaved = true;
+            task.stores.iter_mut().for_each(Store::commit);
+            let (inputs, changelogs) = task.feeds.split_at_mut(task.inputs);
+            inputs.iter_mut().for_each(|feed| feed.committed = Some(feed.backlog.position));
+            for feed in changelogs {
+                if let Some(end) = ends.get(&feed.backlog.place) {
+                    feed.seek(*end);
+                }
+                feed.current_at = wall;
+            }
+            task.has_uncommitted = false;
+        }
+    }
+
+    /// Undoes everything since the last commit. The next writer aborts the transaction.
+    pub(super) fn roll_back(&mut self) {
+        self.shared.metrics.lock().rollbacks +=
+            u64::from(self.tasks.values().any(|task| task.has_uncommitted));
+        for task in self.tasks.values_mut().filter(|task| task.id != TaskId::Global) {
+            planted!("streams/keeps-aborted-state", task.stores.iter_mut().for_each(Store::commit););
+            task.roll_back();
+        }
+        self.pending.retain(|(task, ..)| *task == TaskId::Global);
+        self.outbox.take();
+        (self.writer, self.commit_at) = (None, None);
+    }
+
+    /// The memory that the stores on disk take.
+    pub(super) fn cached_bytes(&self) -> usize {
+        let graph = &self.shared.topology.0;
+        let of = |task: &Task| {
+            graph
+                .part(task.id)
+                .stores
+                .iter()
+                .filter(|store| self.is_on_disk(**store))
+                .map(|store| task.stores[*store].bytes())
+                .sum::<usize>()
+        };
+        self.tasks.values().map(of).sum()
+    }
+
+    /// Saves all tasks, and empties the largest caches if they take too much memory. No transaction may be open.
+    pub(super) async fn checkpoint(&mut self) -> Result<()> {
+        let (shared, mut sizes) = (self.shared.clone(), Vec::new());
+        let is_crowded = shared.config.cache_bytes * 3 / 4 < self.cached_bytes();
+        for id in self.tasks.keys().copied().collect::<Vec<_>>() {
+            let mut task = self.tasks.remove(&id).expect("it was just listed");
+            self.save(&mut task).await?;
+            let stores = shared.topology.0.part(id).stores.iter().filter(|store| self.is_on_disk(**store));
+            sizes.extend(stores.map(|store| (task.stores[*store].bytes(), id, *store)));
+            self.tasks.insert(id, task);
+        }
+        sizes.sort();
+        while is_crowded
+            && shared.config.cache_bytes / 4 < self.cached_bytes()
+            && let Some((_, id, store)) = sizes.pop()
+        {
+            let task = self.tasks.get_mut(&id).expect("it was just listed");
+            task.database.iter().try_for_each(|database| {
+                database.evict(&shared.topology.0.stores[store].name, &mut task.stores[store])
+            })?;
+        }
+        self.checkpoint_at = self.env.now() + shared.config.checkpoint_interval;
+        Ok(())
+    }
+
+    /// Work that can wait. No transaction may be open.
+    pub(super) async fn do_chores(&mut self) -> Result<()> {
+        // The offsets of an idle task are committed again, or they would expire as soon as the group is empty.
+        if self.refresh_at <= self.env.now() {
+            self.refresh_at = self.env.now() + REFRESH_EVERY;
+            self.tasks
+                .values_mut()
+                .filter(|task| task.phase == Phase::Running && task.has_positions())
+                .for_each(|task| task.has_uncommitted = true);
+        }
+        let graph = &self.shared.topology.0;
+        let is_internal = |purpose| matches!(purpose, Purpose::Input(source) if matches!(graph.sources[source].topic, TopicName::Internal(_)));
+        let feeds =
+            self.tasks.values().filter(|task| task.phase == Phase::Running).flat_map(|task| &task.feeds);
+        let consumed: Vec<_> = feeds
+            .filter(|feed| is_internal(feed.purpose))
+            .filter_map(|feed| Some((feed.backlog.place.clone(), feed.committed?)))
+            .collect();
+        let client = self.client.clone();
+        self.env.spawn("streams-purge", async move {
+            for ((topic, partition), offset) in consumed {
+                if let Err(error) = client.delete_records(&topic, partition, offset).await && !error.is_retriable() {
+tracing::warn!("{topic}-{partition} keeps growing, because its processed records cannot be deleted: {error}"); }
+            }
+        });
+        if let Some(directory) =
+            self.directory.as_mut().filter(|_| self.shared.standing.lock().assigned.is_some())
+        {
+            directory.tidy(self.tasks.keys().copied(), self.env.now());
+        }
+        match self.writer.is_some() && self.look_up_topics().await.is_ok() {
+            true => self.close_outgrown().await,
+            false => Ok(()),
+        }
+    }
+}

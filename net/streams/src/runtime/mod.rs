@@ -1,0 +1,69 @@
+//! Runs a topology against a cluster.
+//!
+//! An instance has two tasks of the environment. The [member](membership) sends heartbeats and learns the assignment. The
+//! [worker](worker) owns all state: it restores, processes, commits and answers queries. They share one [`Shared`].
+//!
+//! After any failure to write or commit, the worker undoes all uncommitted work, fences its own earlier transaction, and starts each
+//! task again from the offsets that the cluster has committed. So a commit whose outcome is unknown needs no treatment of its own.
+
+mod assignment;
+mod commit;
+mod directory;
+mod fetching;
+mod handle;
+mod input;
+mod membership;
+mod outbox;
+mod progress;
+mod restore;
+mod task;
+mod worker;
+
+pub use handle::{Location, Streams};
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::{Config, Endpoint, Error, Metrics, TaskId, Topology, topology::StoreId};
+
+/// Tasks by role.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Tasks {
+    active: BTreeSet<TaskId>,
+    standby: BTreeSet<TaskId>,
+}
+
+/// What the group has decided, and what the worker has made of it.
+#[derive(Default)]
+struct Standing {
+    /// Counts the memberships that have ended. The worker's tasks belong to one, and none of them may commit under another.
+    generation: u64,
+    epoch: i32,
+    /// `None` between memberships.
+    assigned: Option<Tasks>,
+    /// Whether the group has all its topics.
+    is_ready: bool,
+    /// The tasks that the worker may still commit for.
+    held: Tasks,
+    /// The instances that have each input partition.
+    served: BTreeMap<(String, i32), (Option<Endpoint>, Vec<Endpoint>)>,
+    /// The partition count of each store.
+    widths: BTreeMap<StoreId, i32>,
+    /// Why the group refuses the instance.
+    failure: Option<Error>,
+    is_stopping: bool,
+    /// The worker has ended, so the member leaves.
+    is_finished: bool,
+}
+
+struct Shared {
+    topology: Topology,
+    config: Config,
+    standing: Mutex<Standing>,
+    metrics: Mutex<Metrics>,
+    queries: Mutex<Vec<handle::Query>>,
+    wakes_worker: Notify,
+    wakes_member: Notify,
+}

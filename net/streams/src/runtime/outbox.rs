@@ -1,0 +1,114 @@
+//! Collects the records that tasks write, in batches for each partition.
+
+use std::collections::BTreeMap;
+
+use bytes::BytesMut;
+use ottla_base::record::{BatchBuilder, Codec};
+use ottla_client::{Str, batches::Place, partitioner::partition_of};
+
+use crate::{
+    engine::{Outgoing, Output},
+    topology::SinkId,
+};
+
+/// Output is sent once there is this much of it, without waiting for the commit.
+pub(super) const OUTBOX_MAX_BYTES: usize = 2 << 20;
+/// A batch is well below the default limit of a topic, unless one record is not.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// The batches for one partition.
+pub(super) struct Batches {
+    full: Vec<BytesMut>,
+    open: BatchBuilder,
+}
+
+impl Batches {
+    fn new(codec: Codec) -> Batches {
+        Batches { full: Vec::new(), open: BatchBuilder::new(codec) }
+    }
+
+    /// Adds a record, and returns about how many bytes it takes.
+    pub(super) fn push(&mut self, record: &Outgoing<'_>) -> usize {
+        let size = BatchBuilder::size_of(record.key, record.value, record.headers);
+        if BATCH_BYTES < self.open.size() + size {
+            self.close();
+        }
+        self.open.push(record.time, record.key, record.value, record.headers);
+        size
+    }
+
+    fn close(&mut self) {
+        if 0 < self.open.count() {
+            self.full.push(self.open.build().into());
+            self.open = BatchBuilder::new(self.open.codec);
+        }
+    }
+}
+
+/// A topic that is written. Several sinks may share it.
+struct Destination {
+    name: Str,
+    partitions: Vec<Batches>,
+}
+
+pub(super) struct Outbox {
+    codec: Codec,
+    topics: Vec<Destination>,
+    /// The position in `topics` of each sink.
+    topic_of: Vec<usize>,
+    changelogs: BTreeMap<Place, Batches>,
+    /// Chooses the partition of records without a key. It moves on with each write.
+    turn: usize,
+    pub(super) bytes: usize,
+}
+
+impl Outbox {
+    /// `sinks` has the topic of each sink, and its partition count.
+    pub(super) fn new(codec: Codec, sinks: &[(Str, usize)]) -> Outbox {
+        let mut topics: Vec<Destination> = Vec::new();
+        let position = |(name, count): &(Str, usize)| {
+            topics.iter().position(|topic| topic.name == *name).unwrap_or_else(|| {
+                topics.push(Destination {
+                    name: name.clone(),
+                    partitions: (0..*count).map(|_| Batches::new(codec)).collect(),
+                });
+                topics.len() - 1
+            })
+        };
+        let topic_of = sinks.iter().map(position).collect();
+        Outbox { codec, topics, topic_of, changelogs: BTreeMap::new(), turn: 0, bytes: 0 }
+    }
+
+    pub(super) fn changelog(&mut self, place: &Place) -> &mut Batches {
+        self.changelogs.entry(place.clone()).or_insert_with(|| Batches::new(self.codec))
+    }
+
+    /// Takes all batches.
+    pub(super) fn take(&mut self) -> Vec<(Place, Vec<BytesMut>)> {
+        (self.turn, self.bytes) = (self.turn.wrapping_add(1), 0);
+        let mut taken = Vec::new();
+        let mut take = |name: &Str, partition: i32, batches: &mut Batches| {
+            batches.close();
+            if !batches.full.is_empty() {
+                taken.push(((name.clone(), partition), std::mem::take(&mut batches.full)));
+            }
+        };
+        for Destination { name, partitions } in &mut self.topics {
+            (0..).zip(partitions).for_each(|(partition, batches)| take(name, partition, batches));
+        }
+        std::mem::take(&mut self.changelogs)
+            .iter_mut()
+            .for_each(|((name, partition), batches)| take(name, *partition, batches));
+        taken
+    }
+}
+
+impl Output for Outbox {
+    fn write(&mut self, sink: SinkId, record: Outgoing<'_>) {
+        let partitions = &mut self.topics[self.topic_of[sink]].partitions;
+        let at = record
+            .routed_by
+            .map_or(self.turn % partitions.len(), |key| partition_of(key, partitions.len()) as usize);
+        self.bytes += partitions[at].push(&record);
+    }
+}

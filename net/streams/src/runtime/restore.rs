@@ -1,0 +1,242 @@
+//! Brings stores up to date: from the task's file as far as that goes, and then from the changelogs.
+
+use ottla_base::{
+    env::Env,
+    types::{Mono, Uuid},
+};
+
+use super::{
+    fetching::lost,
+    progress::hash,
+    task::{Phase, Purpose, Task},
+    worker::Worker,
+};
+use crate::{
+    Error, ErrorKind, Guarantee, Result, Schedule, TaskId,
+    store::{
+        Row, Rows, Store, View,
+        database::{Checkpoint, Saved},
+    },
+    topology::{Graph, StoreId},
+};
+
+/// How long a changelog keeps tombstones, in milliseconds. A copy that is older may have rows whose deletion it would never see.
+pub(super) const TOMBSTONES_LAST: i64 = 7 * 86_400_000;
+/// The same for a global table's topic, by Kafka's default.
+const GLOBAL_TOMBSTONES_LAST: i64 = 86_400_000;
+
+impl Task {
+    fn is_restored(&self) -> bool {
+        self.feeds
+            .iter()
+            .filter(|feed| feed.store().is_some())
+            .all(|feed| feed.target.is_some_and(|target| target <= feed.backlog.position))
+    }
+
+    pub(super) fn run_if_restored(&mut self, graph: &Graph, now: Mono) {
+        if matches!(self.phase, Phase::Restoring(_)) && self.is_restored() {
+            let alarm = |at: &usize| match graph.punctuators[*at].schedule {
+                Schedule::WallClock(interval) => Some((
+                    *at,
+                    Mono(now.0.saturating_add(interval.as_nanos().try_into().unwrap_or(u64::MAX))),
+                )),
+                Schedule::StreamTime(_) => None,
+            };
+            (self.phase, self.alarms) =
+                (Phase::Running, graph.part(self.id).punctuators.iter().filter_map(alarm).collect());
+        }
+    }
+
+    /// A task without offsets reads its input from the start, which would count records twice if it has state.
+    fn require_no_state(&self, application: &str) -> Result<()> {
+        let (mut rows, input) = (Rows::default(), &self.feeds[0].backlog.place);
+        for store in &self.stores {
+            store.scan(View::Latest, &[], None, 1, &mut rows)?;
+            if 0 < rows.len() {
+                let message = format!(
+                    "the task has state, but its offsets have expired or were deleted. Stop all instances. To keep the state, set offsets with \
+                     `ottla group reset-offsets {application} --topic TOPIC --to-latest --execute` or another target; to rebuild it from the input, delete the application's internal topics"
+                );
+                return Err(Error::new(ErrorKind::DataLost, message).at(&input.0, input.1, 0));
+            }
+        }
+        Ok(())
+    }
+
+    /// Commits what the global tables have read. They need no transaction, because their topics are their changelogs.
+    pub(super) fn settle_global(&mut self, wall: i64) {
+        for store in &mut self.stores {
+            store.changes(|_, _, _| {});
+            store.commit();
+        }
+        self.feeds
+            .iter_mut()
+            .filter(|feed| feed.end.is_some_and(|end| end <= feed.backlog.position))
+            .for_each(|feed| feed.current_at = wall);
+        self.has_unsaved |= std::mem::take(&mut self.has_uncommitted);
+        if self.is_restored() {
+            self.phase = Phase::Running;
+        }
+    }
+}
+
+impl<E: Env> Worker<E> {
+    pub(super) fn is_on_disk(&self, store: StoreId) -> bool {
+        self.directory.is_some()
+            && !self.shared.config.stores_in_memory.contains(&self.shared.topology.0.stores[store].name)
+    }
+
+    /// Has a task's stores continue from its last checkpoint.
+    pub(super) fn load(&self, task: &mut Task) -> Result<()> {
+        for feed in &mut task.feeds {
+            feed.current_at = self.env.wall().0;
+            let Some((store, database)) =
+                feed.store().filter(|store| self.is_on_disk(*store)).zip(task.database.as_ref())
+            else {
+                continue;
+            };
+            let name = &self.shared.topology.0.stores[store].name;
+            database.attach(name, &mut task.stores[store])?;
+            if let Some(Checkpoint { topic_id, offset, at }) =
+                database.checkpoint(name, feed.backlog.place.1)?
+            {
+                (feed.topic_id, feed.current_at) = (topic_id, at);
+                feed.seek(offset);
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a task's checkpoint. It must have no uncommitted changes.
+    pub(super) async fn save(&mut self, task: &mut Task) -> Result<()> {
+        let Some(database) = task.database.as_ref().filter(|_| task.has_unsaved) else { return Ok(()) };
+        let (shared, env) = (self.shared.clone(), self.env.clone());
+        let mut saved = Vec::new();
+        for (id, store) in task.stores.iter_mut().enumerate().filter(|(id, _)| self.is_on_disk(*id)) {
+            let feeds = task.feeds.iter().filter(|feed| feed.store() == Some(id));
+            let positions: Vec<_> = feeds
+                .map(|feed| {
+                    (
+                        feed.backlog.place.1,
+                        Checkpoint {
+                            topic_id: feed.topic_id,
+                            offset: feed.backlog.position,
+                            at: feed.current_at,
+                        },
+                    )
+                })
+                .collect();
+            if !positions.is_empty() {
+                saved.push(Saved { name: &shared.topology.0.stores[id].name, store, positions });
+            }
+        }
+        let pause = move || -> std::pin::Pin<Box<dyn Future<Output = ()> + Send>> {
+            let env = env.clone();
+            Box::pin(async move { env.yield_now().await })
+        };
+        database.save(&mut saved, &pause).await?;
+        task.has_unsaved = false;
+        Ok(())
+    }
+
+    /// Checks a store's topic against the task's last commit, and empties the store if its rows are not from that topic or too old to
+    /// be brought up to date. Returns whether it has, and so has to be fetched from the start.
+    pub(super) async fn is_outdated(
+        &mut self,
+        id: TaskId,
+        at: usize,
+        topic_id: Uuid,
+        start: i64,
+    ) -> Result<bool> {
+        let (shared, wall) = (self.shared.clone(), self.env.wall().0);
+        let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
+        let feed = &task.feeds[at];
+        let Some(store) = feed.store() else { return Ok(false) };
+        if let Phase::Restoring(progress) = &task.phase
+            && let Some((committed, end @ 1..)) =
+                progress.changelogs.get(&hash(feed.backlog.place.0.as_bytes()))
+            && *committed != hash(&topic_id.0)
+        {
+            return Err(lost(
+                feed,
+                &shared.config.application_id,
+                format_args!("the changelog was deleted, with its records up to offset {end}"),
+            ));
+        }
+        let is_global = id == TaskId::Global;
+        let (position, age_max) =
+            (feed.backlog.fetched, if is_global { GLOBAL_TOMBSTONES_LAST } else { TOMBSTONES_LAST });
+        let is_other = feed.topic_id != Uuid::ZERO && feed.topic_id != topic_id;
+        let is_stale = 0 < position
+            && feed.end.is_none()
+            && (age_max * 9 / 10 < wall - feed.current_at || is_global && position < start);
+        if !is_other && !is_stale {
+            return Ok(false);
+        }
+        let name = &shared.topology.0.stores[store].name;
+        tracing::info!("the store {name} of task {id} is out of date, and is restored in full");
+        task.stores[store] = Store::new();
+        for feed in task.feeds.iter_mut().filter(|feed| feed.store() == Some(store)) {
+            feed.seek(0);
+            (feed.topic_id, feed.target, feed.current_at) = (Uuid::ZERO, None, wall);
+        }
+        if is_global {
+            task.phase = Phase::Restoring(super::progress::Progress::unknown());
+            (task.is_waiting, task.unreadable) = (false, None);
+            self.pending.retain(|(waiting, ..)| *waiting != id);
+        }
+        if let Some(database) = &task.database {
+            database.wipe(name).await?;
+        }
+        Ok(true)
+    }
+
+    /// Applies what has been fetched of a changelog.
+    pub(super) fn restore(&mut self, id: TaskId, at: usize, high_watermark: i64) -> Result<()> {
+        let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
+        let feed = &mut task.feeds[at];
+        if let Phase::Restoring(progress) = &task.phase
+            && feed.store().is_some()
+        {
+            let committed =
+                progress.changelogs.get(&hash(feed.backlog.place.0.as_bytes())).map_or(0, |(_, end)| *end);
+            let end = if id == TaskId::Global { feed.end.unwrap_or(0) } else { high_watermark };
+            let target =
+                *feed.target.get_or_insert(if progress.is_exact { committed } else { committed.max(end) });
+            let now = self.env.now();
+            if high_watermark >= target {
+                feed.short_since = None;
+            } else if super::fetching::BEYOND_PATIENCE <= now.since(*feed.short_since.get_or_insert(now)) {
+                let what = format_args!(
+                    "the changelog has lost records: it was committed up to offset {target}, and now ends at {high_watermark}"
+                );
+                return Err(lost(feed, &self.shared.config.application_id, what));
+            } else if high_watermark <= feed.backlog.fetched {
+                // A fetch session says nothing more about a partition that does not change.
+                (feed.is_fetching, feed.retry_at) = (false, now + std::time::Duration::from_millis(500));
+            }
+        }
+        let Purpose::Changelog(store) = feed.purpose else { return Ok(()) };
+        while feed.backlog.fill()? {
+            let (offset, length) = feed.backlog.with_next(|input| {
+                let row = input.record.value.map(|value| Row { value, time: input.timestamp });
+                task.stores[store].restore(input.record.key.unwrap_or_default(), row);
+                input.offset
+            })?;
+            feed.backlog.pass(offset, length);
+            (task.restored, task.has_unsaved) = (task.restored + 1, true);
+        }
+        if feed.end.is_some_and(|end| end <= feed.backlog.position) {
+            feed.current_at = self.env.wall().0;
+        }
+        task.run_if_restored(&self.shared.topology.0, self.env.now());
+        let has_offsets = task.feeds[..task.inputs].iter().any(|feed| feed.committed.is_some());
+        if task.phase == Phase::Running
+            && !has_offsets
+            && self.shared.config.guarantee == Guarantee::ExactlyOnce
+        {
+            task.require_no_state(&self.shared.config.application_id)?;
+        }
+        Ok(())
+    }
+}
