@@ -25,6 +25,8 @@ pub fn format(jars: &Path, configuration: &Path) -> Result<(), String> {
 /// The command that runs a class of Kafka.
 pub fn java(jars: &Path, class: &str) -> Command {
     let mut command = Command::new("java");
+    // The optimising compiler costs a short run more than it saves.
+    command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
     command.args(["-Xmx512M", "-cp", &format!("{}/*", jars.display()), class]);
     command
 }
