@@ -8,3 +8,6 @@ mod client {}
 
 #[doc = include_str!("../guides/schemas.md")]
 mod schemas {}
+
+#[doc = include_str!("../guides/streams.md")]
+mod streams {}
