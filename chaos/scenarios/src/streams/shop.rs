@@ -111,7 +111,7 @@ fn simulation(world: &World) -> Simulation {
             .filter(|payment| payment.0 == *customer && (payment.2 - time).abs() <= PAID_WITHIN);
         paid.extend(matches.map(|payment| (customer.clone(), (*order, payment.1))));
     }
-    // Two changes in quick succession outdate a response on its way. The later products are never in stock.
+    // Each change is written twice, and the later products are never in stock.
     let favourites: Vec<Event> = payments
         .iter()
         .flat_map(|(customer, number, time)| vec![(customer.clone(), number % (2 * PRODUCTS), *time); 2])

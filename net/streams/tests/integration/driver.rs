@@ -87,6 +87,25 @@ fn windows_can_be_queried_until_their_retention_ends() {
 }
 
 #[test]
+fn a_foreign_key_join_deletes_its_result_although_the_response_that_said_so_was_outdated() {
+    let builder = Builder::new();
+    // The changes of one record are all made before any response returns.
+    let changes = builder
+        .stream::<String, String>("left")
+        .flat_map_values(|_, line| Vec::from_iter(line.split(' ').map(String::from)));
+    let right = builder.table::<String, String>("right");
+    changes
+        .to_table("left")
+        .join_by(&right, "joined", |row| Some(row[..1].to_owned()), |row, _| row.clone())
+        .to("out");
+    let mut driver = TestDriver::new(&builder.build().unwrap());
+    for (topic, key, value) in [("right", "x", "-"), ("left", "k", "x1"), ("left", "k", "y2 y3")] {
+        driver.pipe(topic, key.to_owned(), value.to_owned(), 0).unwrap();
+    }
+    assert_eq!(driver.read("out"), Ok(vec![("k".to_owned(), Some("x1".to_owned())), ("k".to_owned(), None)]));
+}
+
+#[test]
 fn structs_are_json_and_headers_pass_through() {
     #[derive(Clone, serde::Serialize, serde::Deserialize)]
     struct Order {
