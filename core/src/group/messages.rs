@@ -11,7 +11,7 @@ use super::{
     member::{PROTOCOL_BYTES, State},
     records::CommittedOffset,
     stored::{Classic, Places, Subscription},
-    streams::messages as streams,
+    streams_model::messages as streams,
 };
 use crate::{
     controller::Image,

@@ -19,6 +19,7 @@ pub mod offsets;
 pub mod records;
 pub mod stored;
 pub mod streams;
+mod streams_model;
 pub mod subscription;
 
 use std::collections::{BTreeMap, BTreeSet};

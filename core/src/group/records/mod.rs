@@ -89,7 +89,7 @@ pub enum Record {
     /// A part of a group of the consumer protocol.
     Consumers(String, Change),
     /// A part of a streams group.
-    Streams(String, super::streams::stored::Change),
+    Streams(String, super::streams_model::stored::Change),
 }
 
 const OFFSET: [i16; 2] = [0, 1];

@@ -10,7 +10,7 @@ use crate::{
     fields::{Fields, put_compact_count, put_compact_string, put_i16},
     group::{
         stored::MemberState,
-        streams::{
+        streams_model::{
             stored::{Change, Current, Epoch, Member, Task, Tasks},
             topology::{Copartitioned, InternalTopic, Subtopology, Topology},
         },

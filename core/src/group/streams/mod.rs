@@ -8,18 +8,17 @@
 //! others may keep a standby copy of.
 
 pub mod assignor;
+mod commits;
 mod group;
 mod live;
-pub mod messages;
 mod reconcile;
-pub mod stored;
-pub mod topology;
 
 use group::Group;
 pub use live::Live;
 use messages::{Beaten, Description, Heartbeat};
 use stored::{Change, Stored};
 
+pub use super::streams_model::{messages, stored, topology};
 use super::{GroupCoordinator, Out, messages::Refused, news};
 use crate::{controller::Image, errors::ErrorCode, limits::STREAMS_TOPOLOGY_MAX_BYTES, shard::Now};
 

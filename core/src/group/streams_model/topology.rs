@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::messages::Status;
 use crate::limits::STREAMS_TASKS_MAX;
 
 /// The topics that an application reads and writes, as its members describe them.
@@ -49,6 +48,23 @@ pub struct Copartitioned {
     pub sources: Vec<i16>,
     /// Positions in [`Subtopology::repartition_sources`].
     pub repartition_sources: Vec<i16>,
+}
+
+/// A condition that a member is told about without leaving the group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    /// Its topology is older than the group's.
+    StaleTopology = 0,
+    /// A topic that the topology reads does not exist.
+    MissingSourceTopics = 1,
+    /// Topics do not have the partition counts that the topology needs.
+    IncorrectlyPartitionedTopics = 2,
+    /// Internal topics are being created.
+    MissingInternalTopics = 3,
+    /// A member has asked all to shut down.
+    ShutdownApplication = 4,
+    /// The next assignment is not due yet.
+    AssignmentDelayed = 5,
 }
 
 /// What a topology amounts to with the topics that exist.

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+pub use super::topology::Status;
 use super::{
     stored::{Stored, Tasks},
     topology::{InternalTopic, Layout, Topology},
@@ -39,23 +40,6 @@ pub struct Heartbeat {
     pub shuts_down: bool,
     /// The topics that exist.
     pub image: Arc<Image>,
-}
-
-/// A condition that a member is told about without leaving the group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    /// Its topology is older than the group's.
-    StaleTopology = 0,
-    /// A topic that the topology reads does not exist.
-    MissingSourceTopics = 1,
-    /// Topics do not have the partition counts that the topology needs.
-    IncorrectlyPartitionedTopics = 2,
-    /// Internal topics are being created.
-    MissingInternalTopics = 3,
-    /// A member has asked all to shut down.
-    ShutdownApplication = 4,
-    /// The next assignment is not due yet.
-    AssignmentDelayed = 5,
 }
 
 /// Partition numbers by topic.

@@ -6,14 +6,7 @@ use std::{
 };
 
 use super::topology::Topology;
-use crate::{
-    errors::ErrorCode,
-    group::{
-        messages::{Commit, Identity},
-        stored::MemberState,
-    },
-    types::Timestamp,
-};
+use crate::{group::stored::MemberState, types::Timestamp};
 
 /// A subtopology's id and a partition.
 pub type Task = (String, i32);
@@ -108,7 +101,7 @@ pub enum Change {
 }
 
 /// The epoch of a group and of its targets before its first member.
-pub(super) const FIRST_EPOCH: i32 = 1;
+const FIRST_EPOCH: i32 = 1;
 
 /// A group as its records make it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -138,7 +131,7 @@ static JUST_JOINED: Current = Current {
 };
 
 /// The changes that remove a member.
-pub(super) fn member_tombstones(id: &str) -> [Change; 3] {
+pub(in crate::group) fn member_tombstones(id: &str) -> [Change; 3] {
     [Change::Current(id.into(), None), Change::Target(id.into(), None), Change::Member(id.into(), None)]
 }
 
@@ -219,47 +212,5 @@ impl Stored {
             .filter(|_| !self.members.is_empty())
             .flat_map(|all| all.subtopologies.values());
         parts.flat_map(|part| part.inputs()).map(str::to_owned).collect()
-    }
-
-    /// Checks a commit. A member in an earlier epoch may commit for the tasks that it has had ever since (KIP-1251).
-    ///
-    /// # Errors
-    /// The code for all of its partitions.
-    pub fn may_commit(&self, commit: &Commit) -> Result<(), ErrorCode> {
-        let Identity { member, generation: epoch, .. } = &commit.who;
-        if *epoch < 0 && self.members.is_empty() {
-            return Ok(());
-        }
-        if !self.members.contains_key(member) {
-            return Err(ErrorCode::UnknownMemberId);
-        }
-        if !commit.knows_epochs {
-            return Err(ErrorCode::UnsupportedVersion);
-        }
-        let current = self.current(member);
-        let has_had = |topic: &str, partition: i32| {
-            let mut parts = self.topology.iter().flat_map(|topology| &topology.subtopologies);
-            let reader = parts.find(|(_, part)| part.inputs().any(|input| input == topic));
-            reader
-                .and_then(|(id, _)| current.since.get(&(id.clone(), partition)))
-                .is_some_and(|since| since <= epoch)
-        };
-        let is_allowed = *epoch == current.epoch
-            || *epoch < current.epoch
-                && commit.offsets.iter().all(|(topic, index, _)| has_had(topic, index.0));
-        if is_allowed { Ok(()) } else { Err(ErrorCode::StaleMemberEpoch) }
-    }
-
-    /// Checks a request for offsets, which need not name a member.
-    ///
-    /// # Errors
-    /// The member is unknown, or in another epoch.
-    pub fn may_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
-        match member {
-            None if epoch < 0 => Ok(()),
-            Some(id) if self.members.contains_key(id) && self.current(id).epoch == epoch => Ok(()),
-            Some(id) if self.members.contains_key(id) => Err(ErrorCode::StaleMemberEpoch),
-            Some(_) | None => Err(ErrorCode::UnknownMemberId),
-        }
     }
 }
