@@ -1,4 +1,4 @@
-//! One step of a member towards its target. It gives tasks back first, and then gets those that nobody else holds.
+//! Reconciles a member with its target assignment: tasks are revoked first, and new ones are assigned once they are released.
 
 use super::stored::{Current, Stored, Task, Tasks};
 use crate::group::stored::MemberState;
