@@ -1,5 +1,6 @@
 //! `ottla topic`.
 
+mod propagation;
 mod show;
 
 use std::{
@@ -17,6 +18,7 @@ use ottla_core::{
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
+use self::propagation::await_brokers;
 use super::{
     Connect, Failure, Output, complete, configuration, confirm,
     reassign::{self, Pace},
@@ -120,7 +122,10 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             let configs = settings(&configs)?;
             for name in names {
                 match client.create_topic(&name, partitions, replication_factor, &configs).await {
-                    Ok(()) => done(output, "created", &name)?,
+                    Ok(()) => {
+                        await_brokers(&client, &name, |partitions| 0 < partitions).await;
+                        done(output, "created", &name)?;
+                    }
                     Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) if if_not_exists => {
                         done(output, "exists", &name)?;
                     }
@@ -140,6 +145,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
                     confirm_internal(&name, "delete it", &format!("{name} was not deleted"))?;
                 }
                 client.delete_topic(&name).await.map_err(|e| missing(&name, e))?;
+                await_brokers(&client, &name, |partitions| partitions == 0).await;
                 done(output, "deleted", &name)?;
             }
         }
@@ -180,6 +186,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
                     };
                     let added = client.create_partitions(name, count).await;
                     added.map_err(|e| format!("{but}{}", missing(name, e)))?;
+                    await_brokers(&client, name, |partitions| count as usize <= partitions).await;
                 }
                 done(output, "altered", name)?;
             }
