@@ -210,7 +210,10 @@ impl<E: Env> OffsetApis<'_, E> {
             MAX_TIMESTAMP => {
                 let Some(latest) = partition.search_latest()? else { return Ok(None) };
                 self.env.yield_now().await;
-                partition.searched(latest.search(&mut { DECOMPRESSED_SIZE_MAX_BYTES }))
+                let found = partition.searched(latest.search(&mut { DECOMPRESSED_SIZE_MAX_BYTES }))?;
+                // As in Kafka, a record that the client may not read yet is not reported.
+                let end = if is_stable { positions.last_stable } else { positions.high_watermark };
+                Ok(found.filter(|found| found.offset < end))
             }
             LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(None),
             timestamp => {
