@@ -29,6 +29,7 @@ pub use crate::image::DiskFaults;
 use crate::{
     env::SimEnv,
     image::{DiskState, Entry, Inode, NameChange, PendingWrite, SECTOR},
+    observer::Step,
     timers::Awaited,
     trace::{hash, mix},
     world::{Counts, Life, State, World},
@@ -71,7 +72,7 @@ pub struct SimTicket {
 
 enum What {
     Write(u64),
-    Sync { fails: bool },
+    Sync { fails: bool, paths: Vec<Arc<str>> },
     Failed(Option<io::Error>),
 }
 
@@ -106,9 +107,14 @@ impl SimDisk {
     /// The names of files, for readers of the trace.
     fn names(&self, inodes: &[usize]) -> String {
         let state = self.env_world.state();
-        let names = state.disks[&*self.key].names.iter();
-        let of = names.filter(|(_, entry)| matches!(entry, Entry::File(id) if inodes.contains(id)));
-        of.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ")
+        let Some(disk) = state.disks.get(&*self.key) else { return String::new() };
+        let named =
+            inodes.iter().filter_map(|id| disk.inodes.get(*id)).filter(|inode| !inode.path.is_empty());
+        named.map(|inode| &*inode.path).collect::<Vec<_>>().join(" ")
+    }
+
+    fn observe(&self, step: Step<'_>) {
+        self.env_world.observe(&self.life.node, step);
     }
 
     fn trace(&self, event: std::fmt::Arguments<'_>) {
@@ -165,10 +171,16 @@ impl Future for SimTicket {
                 disk.settle(0, number);
                 Ok(())
             }),
-            What::Sync { fails } => this.disk.with(|_, counts, _| {
-                counts.failed_syncs += u64::from(fails);
-                if fails { Err(failing("syncing")) } else { Ok(()) }
-            }),
+            What::Sync { fails, ref paths } => {
+                let counted = this.disk.with(|_, counts, _| {
+                    counts.failed_syncs += u64::from(fails);
+                    Ok(())
+                });
+                counted.and_then(|()| {
+                    this.disk.observe(Step::Synced { paths, has_failed: fails });
+                    if fails { Err(failing("syncing")) } else { this.disk.life.check() }
+                })
+            }
             What::Failed(_) => unreachable!("it was answered above"),
         };
         Poll::Ready(result)
@@ -197,12 +209,14 @@ impl File for SimFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.disk.with(|disk, _, _| {
+        let path = self.disk.with(|disk, _, _| {
             count(disk, false)?;
             disk.settle(0, disk.next_number);
             disk.inodes[self.inode].set_len(len as usize);
-            Ok(())
-        })
+            Ok(disk.inodes[self.inode].path.clone())
+        })?;
+        self.disk.observe(Step::Truncate { path: &path, len });
+        Ok(())
     }
 
     fn read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
@@ -283,6 +297,7 @@ impl Disk for SimDisk {
     }
 
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<SimFile> {
+        let mut is_emptied = false;
         let inode = self.with(|disk, _, _| {
             check_names(path)?;
             count(disk, mode == OpenMode::Existing)?;
@@ -296,6 +311,7 @@ impl Disk for SimDisk {
                 (Some(id), OpenMode::Truncate) => {
                     disk.settle(0, disk.next_number);
                     disk.inodes[id].set_len(0);
+                    is_emptied = true;
                     return Ok(id);
                 }
                 (None, OpenMode::Existing) => return Err(not_found(path)),
@@ -306,6 +322,9 @@ impl Disk for SimDisk {
             disk.change(NameChange::Set(path.to_owned(), Some(Entry::File(id))));
             Ok(id)
         })?;
+        if is_emptied {
+            self.observe(Step::Truncate { path, len: 0 });
+        }
         Ok(SimFile { disk: self.clone(), inode })
     }
 
@@ -355,7 +374,9 @@ impl Disk for SimDisk {
             }
             disk.change(NameChange::Rename(from.to_owned(), to.to_owned()));
             Ok(())
-        })
+        })?;
+        self.observe(Step::Rename { from, to });
+        Ok(())
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
@@ -366,12 +387,15 @@ impl Disk for SimDisk {
             }
             disk.change(NameChange::Set(path.to_owned(), None));
             Ok(())
-        })
+        })?;
+        self.observe(Step::Remove(path));
+        Ok(())
     }
 
     fn submit(&self, file: &SimFile, at: u64, slices: &mut Vec<Bytes>) -> SimTicket {
         let mut bytes = Vec::with_capacity(slices.iter().map(Bytes::len).sum());
         slices.drain(..).for_each(|slice| bytes.extend_from_slice(&slice));
+        let bytes = Bytes::from(bytes);
         let (inode, len, hash) = (file.inode, bytes.len(), hash(&bytes));
         self.env_world.trace_numbers(&self.life.node, &[inode as u64, at, hash], || {
             let path = self.names(&[inode]);
@@ -407,12 +431,21 @@ impl Disk for SimDisk {
             disk.last_due_ns = due_ns;
             let number = disk.next_number;
             disk.next_number += 1;
-            disk.writes.push_back(PendingWrite { number, inode: file.inode, at: at as usize, bytes, due_ns });
+            disk.writes.push_back(PendingWrite {
+                number,
+                inode,
+                at: at as usize,
+                bytes: bytes.clone(),
+                due_ns,
+            });
             disk.settle(now, 0);
-            Ok((due_ns, number))
+            Ok((due_ns, number, disk.inodes[inode].path.clone()))
         });
         match submitted {
-            Ok((due_ns, number)) => self.ticket(due_ns, What::Write(number)),
+            Ok((due_ns, number, path)) => {
+                self.observe(Step::Write { path: &path, inode, at, bytes: &bytes });
+                self.ticket(due_ns, What::Write(number))
+            }
             Err(e) => self.ticket(0, What::Failed(Some(e))),
         }
     }
@@ -452,17 +485,23 @@ impl Disk for SimDisk {
             let done_ns = (now + took_us * 1_000).max(disk.faults.syncs_from_ns);
             disk.last_sync_ns = disk.last_sync_ns.max(done_ns);
             disk.begin_sync(&inodes, dirs, disk.last_sync_ns, fails);
-            Ok((disk.last_sync_ns, fails))
+            let paths = inodes.iter().map(|id| disk.inodes[*id].path.clone());
+            Ok((
+                disk.last_sync_ns,
+                fails,
+                paths.chain(dirs.iter().map(|dir| Arc::from(*dir))).collect::<Vec<_>>(),
+            ))
         });
-        if matches!(begun, Ok((_, true))) {
+        if matches!(begun, Ok((_, true, _))) {
             self.env_world.trace(&self.life.node, format_args!("the sync will fail"));
         }
         match begun {
-            Ok((due_ns, fails)) => {
+            Ok((due_ns, fails, paths)) => {
                 let end = if fails { "fail" } else { "end" };
                 self.env_world
                     .amend(" sync inodes=", format_args!("; is to {end} at {:.4} s", due_ns as f64 / 1e9));
-                self.ticket(due_ns, What::Sync { fails })
+                self.observe(Step::Sync(&paths));
+                self.ticket(due_ns, What::Sync { fails, paths })
             }
             Err(e) => self.ticket(0, What::Failed(Some(e))),
         }

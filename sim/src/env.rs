@@ -10,6 +10,7 @@ use ottla_base::{
 use crate::{
     disk::{SimDisk, SimRegion},
     net::SimNetwork,
+    observer::Step,
     timers::SimSleep,
     trace::fnv,
     world::{Life, World},
@@ -96,6 +97,14 @@ impl Env for SimEnv {
     }
 
     async fn race(&self, point: &'static str) {
+        let (world, node) = (&self.world, &*self.life.node);
+        let stall = match world.observer().filter(|_| self.life.check().is_ok()) {
+            Some(observer) => {
+                observer.step(world, node, Step::Point(point));
+                observer.stall(world, node, point)
+            }
+            None => Duration::ZERO,
+        };
         let pause_us = {
             let mut state = self.world.state();
             let draws = state.draws;
@@ -105,10 +114,11 @@ impl Env for SimEnv {
             match race.below(32) {
                 0 => race.below(20_000),
                 1..4 => race.below(1_000),
-                _ => return,
+                _ if stall.is_zero() => return,
+                _ => 0,
             }
         };
-        let wait = Duration::from_micros(pause_us);
+        let wait = stall + Duration::from_micros(pause_us);
         SimSleep::until(&self.world, self.world.now_ns() + wait.as_nanos() as u64).await;
     }
 

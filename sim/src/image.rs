@@ -1,7 +1,11 @@
 //! The two images of a simulated disk, and what each kind of crash leaves of them (see [`crate::disk`]).
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
 
+use bytes::Bytes;
 use ottla_base::env::disk::parent;
 
 use crate::{
@@ -60,6 +64,8 @@ impl Default for DiskFaults {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inode {
+    /// Its name as the cache shows it; empty once it has none.
+    pub(crate) path: Arc<str>,
     pub(crate) cached: Vec<u8>,
     pub(crate) durable: Vec<u8>,
     /// Sectors that the medium lacks and a sync would write.
@@ -87,7 +93,7 @@ pub(crate) struct PendingWrite {
     pub(crate) number: u64,
     pub(crate) inode: usize,
     pub(crate) at: usize,
-    pub(crate) bytes: Vec<u8>,
+    pub(crate) bytes: Bytes,
     pub(crate) due_ns: u64,
 }
 
@@ -321,8 +327,26 @@ impl DiskState {
     }
 
     pub(crate) fn change(&mut self, change: NameChange) {
+        let (NameChange::Set(path, _) | NameChange::Rename(_, path)) = &change;
+        self.label(path, false);
         apply_change(&mut self.names, &change);
+        self.label(path, true);
         self.changes.push(change);
+    }
+
+    /// Gives the files at and below `root` their names, or takes those away.
+    fn label(&mut self, root: &String, is_named: bool) {
+        for path in tree(&self.names, root) {
+            if let Entry::File(id) = self.names[&path] {
+                self.inodes[id].path = if is_named { path.into() } else { Arc::default() };
+            }
+        }
+    }
+
+    /// Stops the device at this moment: syncs that are not due yet never complete.
+    pub(crate) fn freeze(&mut self, now_ns: u64) {
+        self.settle_syncs(now_ns);
+        self.syncs.iter_mut().for_each(|sync| sync.due_ns = u64::MAX);
     }
 
     /// Ends the syncs that are due, in the order in which they were begun, whether or not anybody waits.
@@ -413,6 +437,11 @@ impl DiskState {
             .collect();
         for id in (0..self.inodes.len()).filter(|id| !used.contains(id)) {
             self.inodes[id] = Inode::default();
+        }
+        for (path, entry) in &self.names {
+            if let Entry::File(id) = entry {
+                self.inodes[*id].path = path.as_str().into();
+            }
         }
     }
 

@@ -11,10 +11,13 @@ compile_error!(
 
 pub mod disk;
 pub mod draw;
+pub mod durability;
 pub mod env;
+mod frames;
 mod image;
 pub mod media;
 pub mod net;
+pub mod observer;
 mod speaker;
 mod timers;
 pub mod trace;
@@ -22,6 +25,6 @@ pub mod world;
 mod written;
 
 pub use env::SimEnv;
-pub use speaker::remark;
+pub use speaker::{log, remark};
 pub use timers::SimSleep;
 pub use world::{Crash, World, run, run_traced};

@@ -18,12 +18,14 @@ use std::{
 };
 
 use bytes::{Buf, Bytes, BytesMut};
-use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream};
+use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream, until};
 use tokio::sync::Notify;
 
 use crate::{
     disk::SimRegion,
     draw::{self, Draws},
+    frames::{Frames, Scanned},
+    observer::{Message, Step},
     timers::{Awaited, SimSleep},
     trace::{fnv, hash},
     world::{Crash, Life, World},
@@ -34,6 +36,10 @@ const WINDOW_BYTES: usize = 256 * 1024;
 /// A SYN is sent again after these many seconds in all; then the connection times out.
 const SYN_RETRIES_S: [u64; 7] = [1, 3, 7, 15, 31, 63, 127];
 const SEGMENT_BYTES: usize = 16 * 1024;
+/// The node that sends repeated requests.
+const REPEATER: &str = "net";
+/// How long it waits for the response before it closes its connection.
+const REPEAT_WAITS: Duration = Duration::from_secs(5);
 
 /// How links behave; chances are in a million segments.
 #[derive(Clone, Copy, Debug)]
@@ -278,6 +284,10 @@ pub struct SimStream {
     peer: Arc<str>,
     /// Set on the end that has connected: its frames are requests.
     asks: bool,
+    /// The port that was connected to.
+    port: u16,
+    /// Both ends share them.
+    frames: Arc<Mutex<Frames>>,
 }
 
 /// Reads how Kafka's requests begin: the API's key, its version, and the request's number.
@@ -380,6 +390,7 @@ impl SimNetwork {
             Arc::new(Pipe { from: from.clone(), to: to.clone(), link, inner, room })
         };
         let (there, back) = (pipe(own, to, out), pipe(to, own, inn));
+        let frames = Arc::<Mutex<Frames>>::default();
         let theirs = SimStream {
             network: SimNetwork { world: self.world.clone(), life: up },
             out: back.clone(),
@@ -387,16 +398,27 @@ impl SimNetwork {
             low_water: AtomicUsize::new(1),
             peer: own.clone(),
             asks: false,
+            port,
+            frames: frames.clone(),
         };
         state.net.pipes.retain(|p| 1 < Arc::strong_count(p));
         state.net.pipes.extend([there.clone(), back.clone()]);
-        let port = state.net.ports.get_mut(&key).expect("it was found");
-        port.waiting.push_back((there_ns, theirs));
-        port.arrived.notify_one();
+        let bound = state.net.ports.get_mut(&key).expect("it was found");
+        bound.waiting.push_back((there_ns, theirs));
+        bound.arrived.notify_one();
         let (network, low_water) = (self.clone(), AtomicUsize::new(1));
         Some((
             back_ns,
-            Ok(SimStream { network, out: there, inn: back, low_water, peer: to.clone(), asks: true }),
+            Ok(SimStream {
+                network,
+                out: there,
+                inn: back,
+                low_water,
+                peer: to.clone(),
+                asks: true,
+                port,
+                frames,
+            }),
         ))
     }
 }
@@ -458,11 +480,56 @@ impl SimStream {
                 }
             }
             let reset = self.network.sleep_until(reset_ns.unwrap_or(u64::MAX));
-            ottla_base::env::until(reset, self.out.room.notified()).await;
+            until(reset, self.out.room.notified()).await;
         }
     }
 
-    fn put(&self, bytes: Bytes) -> io::Result<()> {
+    /// Sends a segment, as the world's observer decides for the messages in it.
+    fn send_segment(&self, bytes: Bytes) {
+        let (world, from, to) = (&self.network.world, &*self.out.from, &*self.out.to);
+        let Some(observer) = world.observer() else {
+            self.put(bytes, Duration::ZERO);
+            return;
+        };
+        let message = |api| Message { to, api, is_response: !self.asks };
+        let Scanned { apis, delay, is_dropped, repeats } = {
+            let mut frames = self.frames.lock().expect("a run ends with its first panic");
+            frames.scan(!self.asks, &bytes, |api| observer.delivery(world, from, message(api)))
+        };
+        if is_dropped {
+            world.trace(from, format_args!("a message to {to} is dropped, and its connection reset"));
+            let now = world.now_ns();
+            return [&self.out, &self.inn].into_iter().for_each(|pipe| pipe.reset(now));
+        }
+        repeats.into_iter().for_each(|(after, request)| self.repeat(after, request));
+        let (len, takes) = (bytes.len(), self.put(bytes, delay));
+        let messages: Vec<Message<'_>> = apis.into_iter().map(message).collect();
+        observer.step(world, from, Step::Send { to, bytes: len, takes, messages: &messages });
+    }
+
+    /// Delivers a request once more, as when a connection that its client has given up is read late.
+    fn repeat(&self, delay: Duration, request: Bytes) {
+        let world = self.network.world.clone();
+        if !world.is_up(REPEATER) {
+            world.boot(REPEATER);
+        }
+        let life = world.state().nodes[REPEATER].life.clone().expect("the node was booted");
+        let (network, address) =
+            (SimNetwork { world: world.clone(), life }, format!("{}:{}", self.peer, self.port));
+        world.spawn(REPEATER, async move {
+            let after = |time: Duration| network.sleep_until(network.world.now_ns() + time.as_nanos() as u64);
+            after(delay).await;
+            // A request that finds its server unreachable is lost.
+            let Some(Ok(stream)) = until(after(REPEAT_WAITS), network.connect(&address)).await else {
+                return;
+            };
+            stream.put(request, Duration::ZERO);
+            until(after(REPEAT_WAITS), stream.recv(&mut BytesMut::with_capacity(1), 1)).await;
+        });
+    }
+
+    /// Puts a segment on its way. Returns how long it travels, if it can arrive.
+    fn put(&self, bytes: Bytes, delay: Duration) -> Option<Duration> {
         let now = self.network.world.now_ns();
         let (from, to) = (&self.out.from, &self.out.to);
         let mut state = self.network.world.state();
@@ -474,7 +541,7 @@ impl SimStream {
         let arrival_ns = if inner.silent || blocked || inner.held {
             u64::MAX
         } else {
-            inner.last_arrival_ns.max(now + latency)
+            inner.last_arrival_ns.max(now + latency + delay.as_nanos() as u64)
         };
         // Bytes that never arrive take no time.
         let takes_us =
@@ -496,7 +563,7 @@ impl SimStream {
                 drop(inner);
                 self.inn.reset(now + latency);
             }
-            return Ok(());
+            return None;
         }
         inner.bytes += bytes.len();
         if arrival_ns == u64::MAX {
@@ -507,7 +574,7 @@ impl SimStream {
         inner.segments.push_back((arrival_ns, bytes));
         let readable_ns = inner.readable_ns(inner.awaited_bytes);
         inner.reader.wake_by(&self.network.world, readable_ns);
-        Ok(())
+        (arrival_ns != u64::MAX).then(|| Duration::from_micros(takes_us))
     }
 }
 
@@ -601,7 +668,7 @@ impl Stream for SimStream {
             if !bytes.is_empty() {
                 queue.push_front(Chunk::Bytes(bytes));
             }
-            self.put(segment)?;
+            self.send_segment(segment);
         }
         Ok(())
     }

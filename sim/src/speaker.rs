@@ -1,25 +1,43 @@
-//! Remarks by code that has no environment, such as a logger.
+//! Remarks and log lines by code that has no environment, such as a logger.
 
 use std::{cell::RefCell, fmt, future::poll_fn, sync::Arc};
 
-use crate::world::{Task, World};
+use crate::{
+    observer::{LogLine, Step},
+    world::{Life, Task, World},
+};
+
+type Speaker = Arc<(World, Arc<Life>)>;
 
 thread_local! {
-    /// The node whose task runs, in a world that keeps its trace.
-    static SPEAKER: RefCell<Option<(World, Arc<str>)>> = const { RefCell::new(None) };
+    /// The process whose task runs.
+    static SPEAKER: RefCell<Option<Speaker>> = const { RefCell::new(None) };
+}
+
+/// A process that has ended may still run until it is killed. Nobody hears it then.
+fn speaker() -> Option<Speaker> {
+    SPEAKER.with_borrow(Clone::clone).filter(|speaker| speaker.0.is_free() && speaker.1.check().is_ok())
 }
 
 /// Adds a remark of the node whose task runs ([`World::remark`]). Outside a task it does nothing.
 pub fn remark(remark: fmt::Arguments<'_>) {
-    if let Some((world, node)) = SPEAKER.with_borrow(Clone::clone).filter(|(world, _)| world.is_free()) {
-        world.remark(&node, remark);
+    if let Some((world, life)) = speaker().as_deref() {
+        world.remark(&life.node, remark);
     }
 }
 
-/// Lets a task speak for its node.
-pub(crate) fn speaking(world: World, node: Arc<str>, mut task: Task) -> Task {
+/// Reports a log line of the node whose task runs to the world's observer. Outside a task it does nothing.
+pub fn log(line: &LogLine) {
+    if let Some((world, life)) = speaker().as_deref() {
+        world.observe(&life.node, Step::Log(line));
+    }
+}
+
+/// Lets a task speak for its process.
+pub(crate) fn speaking(world: World, life: Arc<Life>, mut task: Task) -> Task {
+    let speaker = Arc::new((world, life));
     Box::pin(poll_fn(move |context| {
-        SPEAKER.set(Some((world.clone(), node.clone())));
+        SPEAKER.set(Some(speaker.clone()));
         let _turn = Turn;
         task.as_mut().poll(context)
     }))

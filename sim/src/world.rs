@@ -6,7 +6,7 @@ use std::{
     future::Future,
     io,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex, MutexGuard, OnceLock,
         atomic::{AtomicBool, AtomicI64, Ordering},
     },
     thread,
@@ -24,6 +24,7 @@ use crate::{
     env::SimEnv,
     image::DiskState,
     net::{LinkFaults, NetState},
+    observer::{Observer, Step},
     speaker::speaking,
     timers::{Timers, keep_time},
     trace::{Lines, Trace},
@@ -149,6 +150,7 @@ struct Inner {
     time: TimeHandle,
     /// The trace has readers.
     keeps_trace: bool,
+    observer: OnceLock<Arc<dyn Observer>>,
 }
 
 /// The node of madsim's whose task wakes all others in time.
@@ -232,7 +234,8 @@ impl World {
         };
         let time = TimeHandle::current();
         let (state, timers) = (Mutex::new(state), Timers::new(&time));
-        let world = World(Arc::new(Inner { state, timers, handle, time, keeps_trace }));
+        let world =
+            World(Arc::new(Inner { state, timers, handle, time, keeps_trace, observer: OnceLock::new() }));
         let keeper = world.0.handle.create_node().name(TIMEKEEPER).build();
         drop(keeper.spawn(keep_time(world.clone())));
         world
@@ -267,6 +270,30 @@ impl World {
             + elapsed_ms
             + elapsed_ms * machine.drift_ppm / 1_000_000
             + machine.wall_offset_ms.load(Ordering::Relaxed)
+    }
+
+    /// The time that a correct wall clock shows, in milliseconds since 1970.
+    pub fn true_wall_ms(&self) -> i64 {
+        EPOCH_MS + (self.now_ns() / 1_000_000) as i64
+    }
+
+    /// Lets `observer` see every step from now on. Set it before the first connection is made.
+    ///
+    /// # Panics
+    /// The world has an observer already.
+    pub fn set_observer(&self, observer: Arc<dyn Observer>) {
+        assert!(self.0.observer.set(observer).is_ok(), "a world has one observer");
+    }
+
+    pub(crate) fn observer(&self) -> Option<&dyn Observer> {
+        self.0.observer.get().map(Arc::as_ref)
+    }
+
+    /// Reports a step. The caller holds no lock of the world.
+    pub(crate) fn observe(&self, node: &str, step: Step<'_>) {
+        if let Some(observer) = self.observer() {
+            observer.step(self, node, step);
+        }
     }
 
     /// Waits for simulated time.
@@ -329,9 +356,13 @@ impl World {
     /// Makes all further disk and network operations of a node fail without effect. Peers are not told.
     /// [`World::crash`] ends the node.
     pub fn freeze(&self, name: &str) {
-        let state = self.state();
+        let (now, mut state) = (self.now_ns(), self.state());
         if let Some(life) = state.nodes.get(name).and_then(|node| node.life.as_ref()) {
             life.ended.store(true, Ordering::Relaxed);
+        }
+        let prefix = format!("{name}:");
+        for (_, disk) in state.disks.iter_mut().filter(|(path, _)| path.starts_with(&prefix)) {
+            disk.freeze(now);
         }
     }
 
@@ -388,6 +419,7 @@ impl World {
         node.life = Some(life.clone());
         state.trace.add(now, name, format_args!("boot incarnation={incarnation}"));
         drop(state);
+        self.observe(name, Step::Boot);
         SimEnv::new(self.clone(), life)
     }
 
@@ -399,8 +431,8 @@ impl World {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let handle = self.state().nodes[name].handle.clone().expect("the node is up");
-        drop(handle.spawn(self.of_node(name, Box::pin(task))));
+        let life = self.state().nodes[name].life.clone().expect("the node is up");
+        self.spawn_of(&life, Box::pin(task));
     }
 
     /// Spawns a task of a process on its node, whoever has called it: it ends with the process.
@@ -411,15 +443,12 @@ impl World {
             own.filter(|n| n.life.as_ref().is_some_and(|l| Arc::ptr_eq(l, life)))
                 .and_then(|n| n.handle.clone())
         };
-        let task = self.of_node(&life.node, task);
+        let is_heard = self.0.keeps_trace || self.observer().is_some();
+        let task = if is_heard { speaking(self.clone(), life.clone(), task) } else { task };
         match handle {
             Some(handle) => drop(handle.spawn(task)),
             None => drop(madsim::task::spawn(task)),
         }
-    }
-
-    fn of_node(&self, node: &str, task: Task) -> Task {
-        if self.0.keeps_trace { speaking(self.clone(), node.into(), task) } else { task }
     }
 
     /// Whether a node is up.
@@ -429,7 +458,7 @@ impl World {
 
     /// Takes a node down. Its tasks have no effect from this moment on.
     pub async fn crash(&self, name: &str, how: Crash) {
-        let now = self.now_ns();
+        let (now, mut losses) = (self.now_ns(), Vec::new());
         let handle = {
             let mut state = self.state();
             let state = &mut *state;
@@ -454,12 +483,17 @@ impl World {
                 disk.crash(how, now, &mut state.counts);
                 for loss in before.iter().flat_map(|before| crate::written::losses(before, disk)) {
                     state.trace.remark(now, name, format_args!("{loss}"));
+                    losses.push(loss);
                 }
                 state.trace.add(now, name, format_args!("disk {path} {}", disk.digest()));
             }
             state.net.crash(name, how, now);
             state.nodes.get_mut(name).and_then(|n| n.handle.take())
         };
+        self.observe(name, Step::Crash(how));
+        for loss in &losses {
+            self.observe(name, Step::Loss { path: &loss.path, from: loss.from });
+        }
         if let Some(handle) = handle {
             // A paused node cannot be killed: its tasks would be dropped under the executor's lock.
             self.0.handle.resume(handle.id());

@@ -1,5 +1,7 @@
 //! The changes of logs, in words for the trace.
 
+use std::fmt;
+
 use ottla_base::{
     env::disk::parent,
     record::{
@@ -51,16 +53,30 @@ fn of_compaction(path: &str, bytes: &[u8]) -> Vec<String> {
     told
 }
 
-/// The remarks about the logs that a crash has changed.
-pub(crate) fn losses(before: &DiskState, after: &DiskState) -> Vec<String> {
+/// The data of a log segment that a crash has taken.
+pub(crate) struct Loss {
+    pub(crate) path: String,
+    /// The first byte that is changed or missing; `None` if the file's name is lost.
+    pub(crate) from: Option<u64>,
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (path, dir) = (&self.path, parent(&self.path));
+        match self.from {
+            None => write!(f, "{dir}: loses the file {path}, whose name no sync of a directory covered"),
+            Some(_) => write!(f, "{dir}: loses bytes of {path} that no sync covered"),
+        }
+    }
+}
+
+/// The log segments that a crash has changed.
+pub(crate) fn losses(before: &DiskState, after: &DiskState) -> Vec<Loss> {
     let logs = before.names.keys().filter(|path| path.ends_with(".log"));
-    let lost = |path: &String| match (before.read(path)?, after.read(path)) {
-        (_, None) => Some(format!(
-            "{}: loses the file {path}, whose name no sync of a directory covered",
-            parent(path)
-        )),
-        (had, Some(has)) => (!has.starts_with(&had))
-            .then(|| format!("{}: loses bytes of {path} that no sync covered", parent(path))),
+    let lost = |path: &String| {
+        let (had, has) = (before.read(path)?, after.read(path));
+        let same = has.map(|has| had.iter().zip(&has).take_while(|(old, new)| old == new).count());
+        (same != Some(had.len())).then(|| Loss { path: path.clone(), from: same.map(|same| same as u64) })
     };
     logs.filter_map(lost).collect()
 }

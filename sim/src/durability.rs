@@ -1,0 +1,51 @@
+//! Says whether written data would survive a power loss, by the simulated device and not by what its node believes.
+
+use ottla_base::env::disk::parent;
+
+use crate::{
+    image::{DiskState, Entry},
+    world::World,
+};
+
+/// The state of some bytes that were written to a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Durability {
+    /// The bytes and the file's name survive any power loss.
+    Durable,
+    /// The device lacks some of the bytes.
+    Unsynced,
+    /// The device has the bytes, but lacks the name of the file or of its directory.
+    Unnamed,
+    /// The name belongs to another file by now, or to none.
+    Replaced,
+}
+
+impl DiskState {
+    fn durability(&self, path: &str, inode: usize, at: usize, bytes: &[u8]) -> Durability {
+        let file = Some(&Entry::File(inode));
+        let has_directory = parent(path).is_empty() || self.durable_names.contains_key(parent(path));
+        if self.names.get(path) != file {
+            Durability::Replaced
+        } else if self.inodes[inode].durable.get(at..at + bytes.len()) != Some(bytes) {
+            Durability::Unsynced
+        } else if self.durable_names.get(path) != file || !has_directory {
+            Durability::Unnamed
+        } else {
+            Durability::Durable
+        }
+    }
+}
+
+impl World {
+    /// Returns the state of a write that [`Step::Write`](crate::observer::Step::Write) has reported.
+    pub fn durability(&self, node: &str, path: &str, inode: usize, at: u64, bytes: &[u8]) -> Durability {
+        let (now, mut state) = (self.now_ns(), self.state());
+        let is_own = |key: &str| key.strip_prefix(node).is_some_and(|rest| rest.starts_with(':'));
+        let own = state.disks.iter_mut().filter(|(key, _)| is_own(key));
+        let mut found = own.map(|(_, disk)| {
+            disk.settle_syncs(now);
+            disk.durability(path, inode, at as usize, bytes)
+        });
+        found.find(|found| *found != Durability::Replaced).unwrap_or(Durability::Replaced)
+    }
+}

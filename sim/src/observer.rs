@@ -1,0 +1,128 @@
+//! The steps of nodes as structured events, for checkers, aimed faults and reports.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+
+use crate::world::{Crash, World};
+
+/// A Kafka request or response, at the moment when its first bytes are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Message<'a> {
+    /// The node that receives it.
+    pub to: &'a str,
+    /// The key of the request's API.
+    pub api: i16,
+    /// Whether it is the response.
+    pub is_response: bool,
+}
+
+/// What the network does with a [`Message`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Delivery {
+    /// It arrives as usual.
+    Normal,
+    /// It arrives this much later, and so does everything behind it on its connection.
+    Delayed(Duration),
+    /// It never arrives, and its connection is reset.
+    Dropped,
+    /// A request arrives as usual, and again this much later on another connection.
+    Repeated(Duration),
+}
+
+/// A step of a node. Paths are relative to the disk.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Step<'a> {
+    /// The node has submitted a write.
+    Write {
+        /// The file's present name.
+        path: &'a Arc<str>,
+        /// The file's number, which stays the same if it is renamed.
+        inode: usize,
+        /// The position in the file.
+        at: u64,
+        /// The data.
+        bytes: &'a Bytes,
+    },
+    /// The node has started a sync of these files and directories.
+    Sync(&'a [Arc<str>]),
+    /// The node learns the result of a sync.
+    Synced {
+        /// The files and directories.
+        paths: &'a [Arc<str>],
+        /// Whether the sync failed.
+        has_failed: bool,
+    },
+    /// The node has set the length of a file.
+    Truncate {
+        /// The file.
+        path: &'a str,
+        /// Its new length.
+        len: u64,
+    },
+    /// The node has renamed a file or directory.
+    Rename {
+        /// The old name.
+        from: &'a str,
+        /// The new name.
+        to: &'a str,
+    },
+    /// The node has removed a file or directory.
+    Remove(&'a str),
+    /// The node has sent a segment.
+    Send {
+        /// The receiver.
+        to: &'a str,
+        /// The segment's size.
+        bytes: usize,
+        /// How long it travels; `None` if its link is blocked or its receiver is gone.
+        takes: Option<Duration>,
+        /// The messages that begin in it.
+        messages: &'a [Message<'a>],
+    },
+    /// A task is at a race point.
+    Point(&'static str),
+    /// The node has logged a line.
+    Log(&'a LogLine),
+    /// The node has started.
+    Boot,
+    /// The node has gone down.
+    Crash(Crash),
+    /// A crash has taken data of a log segment. Reported only in worlds that keep their trace.
+    Loss {
+        /// The file.
+        path: &'a str,
+        /// The first byte that is changed or missing; `None` if the file's name is lost.
+        from: Option<u64>,
+    },
+}
+
+/// A line of a node's log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogLine {
+    /// The source file and line of the statement.
+    pub source: (&'static str, u32),
+    /// Whether its level is ERROR.
+    pub is_error: bool,
+    /// The message. It is empty below the level WARN.
+    pub text: String,
+}
+
+/// Sees every step of a world, before its node goes on. It must not keep the world that it is given.
+pub trait Observer: Send + Sync {
+    /// Takes in a step of `node`.
+    fn step(&self, world: &World, node: &str, step: Step<'_>);
+
+    /// Decides what happens to a message that `from` sends.
+    fn delivery(&self, world: &World, from: &str, message: Message<'_>) -> Delivery {
+        let _ = (world, from, message);
+        Delivery::Normal
+    }
+
+    /// Decides for how long a task of `node` is held at a race point, beyond the usual short pauses.
+    fn stall(&self, world: &World, node: &str, point: &'static str) -> Duration {
+        let _ = (world, node, point);
+        Duration::ZERO
+    }
+}
