@@ -1,9 +1,9 @@
-//! A violation in a few sentences: what was promised, what broke, and which step did it.
+//! A violation in a few sentences: what was promised, what broke, and which steps did it.
 
 use crate::{
     plan::{Oracle, Plan},
     promises::promise,
-    report::{Kind, Page},
+    report::Page,
 };
 
 /// The explanation of a run that failed: one sentence a line.
@@ -15,29 +15,18 @@ pub fn explain(plan: &Plan, page: &Page) -> Vec<String> {
         Oracle::Promise => "",
         Oracle::Everything => " (oracle=Everything checks this even where the settings do not promise it.)",
     };
+    let steps: Vec<String> = page.guilty.iter().map(ToString::to_string).collect();
+    let cause = match &page.finding {
+        Some(finding) => format!("{finding}: {}", steps.join("; ")),
+        None => format!(
+            "not known: no recorded step accounts for it. The faults and the life of {} follow",
+            page.subject
+        ),
+    };
     vec![
         format!("broken:   {violation}"),
         format!("promised: {promised}{reach}"),
-        format!("by:       {}", cause(plan, page)),
+        format!("by:       {cause}"),
         format!("settings: {}", plan.settings_in_words()),
     ]
-}
-
-/// The guilty steps, and the faults that they need.
-fn cause(plan: &Plan, page: &Page) -> String {
-    let end = page.guilty.last().map_or(page.end, |step| step.at);
-    let faults: Vec<String> =
-        plan.events.iter().filter(|event| 1_000 * event.at_ms <= end).map(ToString::to_string).collect();
-    let steps: Vec<String> = page.guilty.iter().map(ToString::to_string).collect();
-    let has_fault = page.guilty.iter().any(|step| matches!(step.kind, Kind::Fault | Kind::FailingSyncs));
-    match (steps.len(), faults.len()) {
-        (0, 0) => {
-            "no fault: the clients' ordinary work does it, or the restart of all nodes that ends each run"
-                .to_owned()
-        }
-        (0, 1..=3) => faults.join("; "),
-        (0, count) => format!("not known: some of the {count} faults below"),
-        (_, 1) if !has_fault => format!("{} (the only fault before: {})", steps.join("; "), faults[0]),
-        _ => steps.join("; "),
-    }
 }

@@ -29,12 +29,15 @@
 pub mod ask;
 pub mod explain;
 pub mod guarantees;
-pub mod logs;
+
 pub mod mutants;
 pub mod report;
+pub mod search;
 pub mod shrink;
 
 mod promises;
 
 pub use ottla_chaos_plan::{self as plan, Plan};
-pub use ottla_chaos_run::{Verdict, check, group, history, live, readers, run, serve, transactions};
+pub use ottla_chaos_run::{
+    Verdict, check, group, history, journal, live, logs, readers, run, serve, transactions,
+};

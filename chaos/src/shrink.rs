@@ -10,7 +10,7 @@ use ottla_core::record::Codec;
 use ottla_sim::Crash;
 
 use crate::{
-    plan::{ClientPlan, Event, Fault, Plan, QuorumPlan, Timestamps, Who},
+    plan::{ClientPlan, Event, Fault, Plan, QuorumPlan, SharedPlan, Timestamps, Topic, Who},
     run,
 };
 
@@ -186,6 +186,9 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
         ("no writers of transactions", change(|plan| plan.transactional = 0)),
         ("no dropped futures", change(|plan| plan.drops_futures = false)),
         ("no zombies", change(|plan| plan.zombies = 0)),
+        ("no shared topic", change(|plan| *plan = Plan { shared: None, ..plan.clone() }.without_misfits())),
+        ("no auditors", change(|plan| plan.auditors = 0)),
+        ("no settings", change(|plan| plan.settings.clear())),
         ("three nodes", change(|plan| with_nodes(plan, 3))),
     ];
     for at in (0..plan.members.len()).rev() {
@@ -229,6 +232,26 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
         change(|plan| {
             plan.quorum =
                 QuorumPlan { is_found: false, snapshot_bytes: 20_000_000, retention_bytes: 100_000_000 };
+        }),
+    ));
+    for (name, _) in plan.settings.clone() {
+        all.push(("a setting less", change(move |plan| plan.settings.retain(|(other, _)| *other != name))));
+    }
+    let shared =
+        |simplify: fn(&mut SharedPlan)| change(move |plan| plan.shared.iter_mut().for_each(simplify));
+    all.push(("no group on the shared topic", shared(|shared| shared.members = 0)));
+    all.push(("no transactions on the shared topic", shared(|shared| shared.transactional = 0)));
+    all.push((
+        "one producer on the shared topic",
+        shared(|shared| shared.producers = shared.producers.min(1)),
+    ));
+    all.push(("only voters, and three replicas", change(|plan| (plan.voters, plan.replicas) = (0, 3))));
+    all.push((
+        "plain clients",
+        change(|plan| {
+            let Plan { timeout_ms, fetch_bytes, group_session_ms, .. } = Plan::calm();
+            (plan.timeout_ms, plan.fetch_bytes, plan.group_session_ms) =
+                (timeout_ms, fetch_bytes, group_session_ms);
         }),
     ));
     all.push(("no readers", change(|plan| plan.readers = 0)));
@@ -294,6 +317,7 @@ fn partition_of(fault: &mut Fault) -> Option<&mut i32> {
         | Fault::GiveUp { partition }
         | Fault::Rot { partition, .. }
         | Fault::BadSector { partition, .. }
+        | Fault::Move { topic: Topic::History, partition, .. }
         | Fault::Trim { partition } => Some(partition),
         Fault::At { who: Who::Leader(index) | Who::LastInSync(index) | Who::Follower(index, _), .. } => {
             Some(index)
@@ -323,7 +347,7 @@ fn milder(fault: Fault) -> Option<Fault> {
         Fault::Down { how: how @ Crash::Power, .. } | Fault::AllDown { how: how @ Crash::Power, .. } => {
             *how = Crash::Process;
         }
-        Fault::SideTopics { count, .. } if 1 < *count => *count /= 2,
+        Fault::SideTopics { count, .. } | Fault::AtStep { times: count, .. } if 1 < *count => *count /= 2,
         fault => match fault.lasts_ms() {
             Some(ms) if 20 < *ms => *ms /= 2,
             _ => return None,

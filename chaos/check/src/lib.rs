@@ -2,6 +2,8 @@
 
 pub mod group;
 pub mod history;
+pub mod log;
+pub mod offsets;
 pub mod readers;
 pub mod records;
 pub mod transactions;

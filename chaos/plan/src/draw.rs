@@ -13,10 +13,10 @@ use super::{
 };
 
 impl Plan {
-    /// The plan of a seed: one node in a quarter of the seeds, three or five in the others.
+    /// The plan of a seed: one node in a quarter of the seeds, three or five in the others, [varied](Plan::varied).
     pub fn from_seed(seed: u64) -> Plan {
         let is_single = Draws::new(seed).stream("size", 0).below(4) == 0;
-        if is_single { Plan::single(seed) } else { Plan::cluster(seed) }
+        if is_single { Plan::single(seed) } else { Plan::cluster(seed) }.varied()
     }
 
     /// The plan of a seed for one node.
@@ -124,6 +124,14 @@ impl Plan {
             lag_ms: 30_000,
             rebalance_s: 300,
             quorum: QuorumPlan { is_found: false, snapshot_bytes: 20_000_000, retention_bytes: 100_000_000 },
+            voters: 0,
+            settings: Vec::new(),
+            timeout_ms: super::timeout_ms(),
+            fetch_bytes: super::fetch_bytes(),
+            group_session_ms: super::group_session_ms(),
+            auditors: 0,
+            shared: None,
+            postpones: false,
             events: Vec::new(),
         }
     }

@@ -1,10 +1,16 @@
 //! A plan: all that a run does. It is drawn from a seed, or read from a text that was edited by hand.
 
+mod aim;
 mod draw;
+mod faults;
 mod later;
+mod mechanisms;
+mod mutate;
 mod set;
+mod shared;
 mod text;
 mod validate;
+mod varied;
 mod words;
 
 use std::fmt;
@@ -14,19 +20,28 @@ use ottla_core::record::Codec;
 use ottla_sim::Crash;
 use serde::{Deserialize, Serialize};
 
+pub use self::{
+    aim::{Api, Damage, Fate, File, Operations, Point, Step, Topic},
+    mechanisms::Mechanism,
+    shared::SharedPlan,
+};
+
 /// A run. Nodes are numbered from 1, clients, members and partitions from 0; times are milliseconds of the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
     /// The seed of the schedule and of the world.
     pub seed: u64,
-    /// How many nodes: one that is a broker alone, or several that are broker and controller each.
+    /// How many nodes. Each is a broker.
     pub nodes: usize,
+    /// How many of the first nodes are controllers too; 0 for all.
+    #[serde(default)]
+    pub voters: usize,
     /// Simulated seconds under faults.
     pub seconds: u64,
     /// Partitions of the topic that is judged.
     pub partitions: i32,
-    /// The replicas of each partition, if there are so many nodes. The oracle `Promise` needs 3.
+    /// The replicas of each partition, if there are so many nodes.
     #[serde(default = "three")]
     pub replicas: usize,
     /// `min.insync.replicas`.
@@ -82,6 +97,27 @@ pub struct Plan {
     pub rebalance_s: u64,
     /// The quorum of the metadata log.
     pub quorum: QuorumPlan,
+    /// Settings of all brokers, which replace the simulator's own.
+    #[serde(default)]
+    pub settings: Vec<(String, String)>,
+    /// The clients' `request.timeout.ms`.
+    #[serde(default = "timeout_ms")]
+    pub timeout_ms: u64,
+    /// `max.partition.fetch.bytes` of the readers, and of the members that read the shared topic.
+    #[serde(default = "fetch_bytes")]
+    pub fetch_bytes: i32,
+    /// The session timeout of group members.
+    #[serde(default = "group_session_ms")]
+    pub group_session_ms: u64,
+    /// Clients that ask any replica of any topic for records and offsets. Each response is compared with the committed log.
+    #[serde(default)]
+    pub auditors: usize,
+    /// A second topic, whose partitions unlike clients share.
+    #[serde(default)]
+    pub shared: Option<SharedPlan>,
+    /// Whether a fault that would find no target, or be weakened, waits for a few seconds until it can strike.
+    #[serde(default)]
+    pub postpones: bool,
     /// The faults, by time.
     pub events: Vec<Event>,
 }
@@ -94,6 +130,18 @@ fn one() -> u64 {
 /// The replicas of before plans named them.
 fn three() -> usize {
     3
+}
+
+fn timeout_ms() -> u64 {
+    2_000
+}
+
+fn fetch_bytes() -> i32 {
+    1 << 20
+}
+
+fn group_session_ms() -> u64 {
+    6_000
 }
 
 /// When a record is on disk.
@@ -302,6 +350,20 @@ pub enum Fault {
     MemberPause { member: usize, for_ms: u64 },
     /// Every connection of a member is reset.
     MemberReset { member: usize },
+    /// One in so many requests of an API, or responses to them, meets a fate: those from or to `node`, or all for 0.
+    Message { api: Api, response: bool, node: usize, one_in: u64, fate: Fate, for_ms: u64 },
+    /// Each task that comes to a race point is held there for `by_ms`: on `node`, or on all nodes for 0.
+    Stall { node: usize, point: Point, by_ms: u64, for_ms: u64 },
+    /// The next time that `node`, or any node for 0, takes a step, it meets a harm. This happens so many `times`.
+    AtStep { node: usize, step: Step, harm: Harm, for_ms: u64, times: u64 },
+    /// One in so many operations of a node's disk fails, across restarts. In the end an operator restarts the process.
+    FailingDisk { node: usize, fails: Operations, one_in: u64, for_ms: u64 },
+    /// A node's process ends, and one file of a kind is damaged before it starts again.
+    Corrupt { node: usize, file: File, damage: Damage, for_ms: u64 },
+    /// An operator reassigns a partition of any topic to as many nodes as the plan has replicas, chosen by a number.
+    Move { topic: Topic, partition: i32, drawn: u64 },
+    /// An operator removes the older half of the records of a partition of the shared topic.
+    TrimShared { partition: i32 },
 }
 
 impl Fault {
@@ -331,6 +393,11 @@ impl Fault {
             | Fault::TakenRoom { for_ms, .. }
             | Fault::NoReads { for_ms }
             | Fault::At { for_ms, .. }
+            | Fault::Message { for_ms, .. }
+            | Fault::Stall { for_ms, .. }
+            | Fault::AtStep { for_ms, .. }
+            | Fault::FailingDisk { for_ms, .. }
+            | Fault::Corrupt { for_ms, .. }
             | Fault::MemberDown { for_ms, .. }
             | Fault::MemberPause { for_ms, .. } => Some(for_ms),
             _ => None,
@@ -392,7 +459,7 @@ pub enum Who {
 }
 
 /// The effect of an aimed fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Harm {
     /// The process ends.
     Process,
@@ -409,6 +476,26 @@ pub enum Harm {
 }
 
 impl Plan {
+    /// A broker gives up its partitions once its disk has hung for this long.
+    pub const HUNG_DISK_MS: u64 = 12_000;
+
+    /// How many nodes are controllers.
+    pub fn voters(&self) -> usize {
+        if self.voters == 0 { self.nodes } else { self.voters.min(self.nodes) }
+    }
+
+    /// The value that `settings` gives to a numeric setting of the brokers.
+    pub fn setting(&self, name: &str) -> Option<u64> {
+        self.settings.iter().rfind(|(given, _)| given == name)?.1.parse().ok()
+    }
+
+    /// The longest time for which a client may be without service while enough nodes are healthy. It covers the election of a
+    /// controller, the end of a broker's session, a change of the in-sync set, and the client's own timeouts.
+    pub fn service_bound_ms(&self) -> u64 {
+        let slow_links = 50 * self.latency_ms + if self.lost_one_in == 0 { 0 } else { 10_000 };
+        8_000 + self.session_ms + 2 * self.lag_ms + 2 * self.timeout_ms + slow_links
+    }
+
     /// How many replicas a partition has.
     pub fn replicas(&self) -> usize {
         self.nodes.min(self.replicas)

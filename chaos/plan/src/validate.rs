@@ -1,9 +1,57 @@
 //! Whether the numbers of a plan fit together.
 
-use super::{BrokerSetting, Event, Fault, Harm, Oracle, Plan, Setting, Who};
+use ottla_core::config::BrokerConfig;
+
+use super::{Api, BrokerSetting, Event, Fate, Fault, Harm, Plan, Setting, SharedPlan, Topic, Who};
 
 /// The longest time that a plan can have, in milliseconds: a day.
 const LONGEST_MS: u64 = 86_400_000;
+
+/// Settings that the checkers or the simulated addresses depend on, with the field of the plan that sets each.
+const RESERVED: [(&str, &str); 12] = [
+    ("min.insync.replicas", "min_in_sync"),
+    ("unclean.leader.election.enable", "unclean"),
+    ("log.flush.interval.messages", "flush"),
+    ("default.replication.factor", "replicas"),
+    ("broker.session.timeout.ms", "session_ms"),
+    ("replica.lag.time.max.ms", "lag_ms"),
+    ("broker.rack", "racks"),
+    ("process.roles", "voters"),
+    ("controller.quorum.voters", "voters"),
+    ("node.id", "nodes"),
+    ("listeners", "nodes"),
+    ("log.dirs", "nodes"),
+];
+
+fn within(bounds: &[(&str, u64, std::ops::RangeInclusive<u64>)]) -> Result<(), String> {
+    match bounds.iter().find(|(_, value, bound)| !bound.contains(value)) {
+        Some((name, value, bound)) => {
+            Err(format!("{name} is {value}: it is {} to {}", bound.start(), bound.end()))
+        }
+        None => Ok(()),
+    }
+}
+
+impl SharedPlan {
+    fn validate(&self) -> Result<(), String> {
+        within(&[
+            ("shared.partitions", self.partitions as u64, 1..=100),
+            (
+                "shared.producers + shared.transactional",
+                self.producers.saturating_add(self.transactional) as u64,
+                1..=100,
+            ),
+            ("shared.members", self.members as u64, 0..=100),
+            ("shared.keys", self.keys, 1..=u64::MAX),
+            ("shared.every_ms", self.every_ms, 1..=1_000),
+            ("shared.segment_ms", self.segment_ms, 1..=LONGEST_MS),
+            ("shared.retained_ms", self.retained_ms, 0..=LONGEST_MS),
+            ("shared.retained_bytes", self.retained_bytes, 0..=1 << 40),
+            ("shared.tombstone_ms", self.tombstone_ms, 0..=LONGEST_MS),
+            ("shared.compaction_lag_ms", self.compaction_lag_ms, 0..=LONGEST_MS),
+        ])
+    }
+}
 
 impl Plan {
     /// Looks whether its numbers fit together.
@@ -14,12 +62,7 @@ impl Plan {
         if !matches!(self.nodes, 1 | 3..=9) {
             return Err(format!("nodes is {}: a plan has 1 node, or 3 to 9", self.nodes));
         }
-        if !(1..=9).contains(&self.replicas) || self.replicas != 3 && self.oracle == Oracle::Promise {
-            return Err(format!(
-                "replicas is {}: it is 3, or 1 to 9 with the oracle Everything",
-                self.replicas
-            ));
-        }
+        within(&[("replicas", self.replicas as u64, 1..=9), ("voters", self.voters as u64, 0..=9)])?;
         if self.min_in_sync == 0 || self.replicas() < self.min_in_sync {
             let (min, replicas) = (self.min_in_sync, self.replicas());
             return Err(format!("min_in_sync is {min}: partitions have {replicas} replicas"));
@@ -44,7 +87,7 @@ impl Plan {
         if self.latency_ms == 0 {
             return Err("latency_ms is 1 at least".into());
         }
-        let bounds = [
+        within(&[
             ("seconds", self.seconds, 1..=86_400),
             ("transactional", self.transactional as u64, 0..=100),
             ("zombies", self.zombies as u64, 0..=100),
@@ -55,12 +98,17 @@ impl Plan {
             ("session_ms", self.session_ms, 100..=LONGEST_MS),
             ("lag_ms", self.lag_ms, 1..=LONGEST_MS),
             ("rebalance_s", self.rebalance_s, 1..=LONGEST_MS),
-        ];
-        for (name, value, bound) in bounds {
-            if !bound.contains(&value) {
-                let (least, most) = (bound.start(), bound.end());
-                return Err(format!("{name} is {value}: it is {least} to {most}"));
+            ("timeout_ms", self.timeout_ms, 100..=30_000),
+            ("fetch_bytes", self.fetch_bytes as u64, 1..=i32::MAX as u64),
+            ("group_session_ms", self.group_session_ms, 1_500..=60_000),
+            ("auditors", self.auditors as u64, 0..=100),
+        ])?;
+        self.shared.iter().try_for_each(SharedPlan::validate)?;
+        for (name, value) in &self.settings {
+            if let Some((_, field)) = RESERVED.iter().find(|(reserved, _)| reserved == name) {
+                return Err(format!("settings: {name} follows from the plan's field {field}"));
             }
+            BrokerConfig::default().set(name, value).map_err(|e| format!("settings: {e}"))?;
         }
         let ats = self.events.iter().filter(|event| matches!(event.fault, Fault::AtEvent { .. })).count();
         if 1 < ats {
@@ -75,7 +123,7 @@ impl Plan {
         self.events.iter().try_for_each(|event| self.validate_fault(event))
     }
 
-    fn validate_fault(&self, event: &Event) -> Result<(), String> {
+    pub(super) fn validate_fault(&self, event: &Event) -> Result<(), String> {
         let lasts_ms = { event.fault }.lasts_ms().map_or(0, |ms| *ms);
         if LONGEST_MS < event.at_ms.max(lasts_ms) {
             return Err(format!("{event:?}: at_ms and for_ms are {LONGEST_MS} at most"));
@@ -102,16 +150,45 @@ impl Plan {
                 };
                 is_there && (harm != Harm::Disk || 3 <= self.nodes)
             }
-            Fault::LoseDisk { node, .. }
-            | Fault::Damage { node, .. }
-            | Fault::Copy { node, .. }
-            | Fault::RemoveVoter { node } => nodes.contains(&node) && 3 <= self.nodes,
+            Fault::LoseDisk { node, .. } | Fault::Damage { node, .. } | Fault::Copy { node, .. } => {
+                nodes.contains(&node) && 3 <= self.nodes
+            }
+            Fault::RemoveVoter { node } => (1..=self.voters()).contains(&node) && 3 <= self.voters(),
+            Fault::Message { api, response, node, one_in, fate, .. } => {
+                let is_possible = match fate {
+                    Fate::Drop => true,
+                    Fate::Delay(ms) => ms <= LONGEST_MS,
+                    Fate::Repeat(ms) => ms <= LONGEST_MS && !response && Api::REPEATABLE.contains(&api.0),
+                };
+                is_possible && node <= self.nodes && 0 < one_in
+            }
+            Fault::Stall { node, by_ms, .. } => node <= self.nodes && by_ms <= LONGEST_MS,
+            Fault::AtStep { node, harm, times, .. } => {
+                node <= self.nodes
+                    && 0 < times
+                    && (!matches!(harm, Harm::Disk | Harm::Cut) || 3 <= self.nodes)
+            }
+            Fault::Corrupt { node, file, damage, .. } => {
+                nodes.contains(&node) && file.reveals(damage) && (file.is_derived() || 3 <= self.nodes)
+            }
+            Fault::Move { topic, partition, .. } => {
+                let count = match topic {
+                    Topic::History => self.partitions,
+                    Topic::Shared => self.shared.map_or(0, |shared| shared.partitions),
+                    Topic::Written | Topic::Offsets | Topic::Transactions => 2,
+                };
+                (0..count).contains(&partition) && 3 <= self.nodes
+            }
+            Fault::TrimShared { partition } => self
+                .shared
+                .is_some_and(|shared| (0..shared.partitions).contains(&partition) && shared.deletes()),
             Fault::Rot { node, partition } | Fault::BadSector { node, partition } => {
                 nodes.contains(&node) && partitions.contains(&partition) && 3 <= self.nodes
             }
             Fault::FailedSyncs { node, one_in }
             | Fault::FailedWrites { node, one_in }
             | Fault::TakenRoom { node, one_in, .. }
+            | Fault::FailingDisk { node, one_in, .. }
             | Fault::FailedReads { node, one_in } => nodes.contains(&node) && 0 < one_in,
             Fault::Block { from, to, .. } => nodes.contains(&from) && nodes.contains(&to) && from != to,
             Fault::Reassign { partition, .. } | Fault::GiveUp { partition } => {
@@ -148,7 +225,8 @@ impl Plan {
             | Fault::SideTopic { .. }
             | Fault::SideTopics { .. } => true,
             Fault::AtEvent { harm, .. } => harm != Harm::Disk && harm != Harm::Cut,
-            Fault::Elect | Fault::SplitVote { .. } | Fault::Swizzle { .. } => 3 <= self.nodes,
+            Fault::SplitVote { .. } => 3 <= self.voters(),
+            Fault::Elect | Fault::Swizzle { .. } => 3 <= self.nodes,
         };
         if fits {
             Ok(())
@@ -176,6 +254,21 @@ impl Plan {
                 self.replicas(),
                 self.nodes
             ),
+            Fault::RemoveVoter { .. } | Fault::SplitVote { .. } => {
+                format!("it needs 3 voters or more, and the voters are the nodes 1 to {}", self.voters())
+            }
+            Fault::Message { .. } | Fault::Stall { .. } | Fault::AtStep { .. } => format!(
+                "node is 0 to {}, one_in and times are 1 or more, and only these requests can be repeated: {}",
+                self.nodes,
+                Api::REPEATABLE.map(|api| api.spec().name).join(", ")
+            ),
+            Fault::Corrupt { file, damage, .. } if !file.reveals(damage) => {
+                "no node could notice this damage: see docs/reference/plans.md".into()
+            }
+            Fault::Move { topic: Topic::Shared, .. } | Fault::TrimShared { .. } => {
+                "it needs a shared topic with that partition, and a trim needs one that is not only compacted"
+                    .into()
+            }
             Fault::AtEvent { .. } => "its harm is Process, Power, Pause or Isolate".into(),
             _ => format!(
                 "nodes are 1 to {}, partitions 0 to {} with {} replicas each, and one_in is 1 or more",

@@ -4,7 +4,7 @@ use std::fmt;
 
 use ottla_sim::Crash;
 
-use super::{Event, Fault, Harm, Who};
+use super::{Damage, Event, Fate, Fault, Harm, Step, Who};
 
 impl fmt::Display for Who {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -29,6 +29,37 @@ impl fmt::Display for Harm {
             Harm::Cut => "is cut off from the other nodes",
         })
     }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Write(file) => write!(f, "writes to a {file:?} file"),
+            Step::Sync(file) => write!(f, "starts to sync a {file:?} file"),
+            Step::Synced(file) => write!(f, "has synced a {file:?} file"),
+            Step::Rename(file) => write!(f, "renames a {file:?} file"),
+            Step::Remove(file) => write!(f, "removes a {file:?} file"),
+            Step::Truncate(file) => write!(f, "truncates a {file:?} file"),
+            Step::Request(api) => write!(f, "sends a {api} request"),
+            Step::Response(api) => write!(f, "sends a {api} response"),
+            Step::Point(point) => write!(f, "is at the race point {point:?}"),
+        }
+    }
+}
+
+impl fmt::Display for Fate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Fate::Delay(ms) => write!(f, "is delayed by {ms} ms"),
+            Fate::Drop => f.write_str("is dropped"),
+            Fate::Repeat(ms) => write!(f, "arrives again after {ms} ms"),
+        }
+    }
+}
+
+/// A node of a fault in which 0 stands for any.
+fn any(node: usize) -> String {
+    if node == 0 { "any node".to_owned() } else { format!("b{node}") }
 }
 
 impl fmt::Display for Event {
@@ -153,6 +184,42 @@ impl fmt::Display for Fault {
                 write!(f, "member {member} of the group stands still for {for_ms} ms")
             }
             Fault::MemberReset { member } => write!(f, "all connections of member {member} are reset"),
+            Fault::Message { api, response, node, one_in, fate, for_ms } => {
+                let what = if *response { "responses" } else { "requests" };
+                write!(f, "for {for_ms} ms, one in {one_in} {api} {what} from or to {} {fate}", any(*node))
+            }
+            Fault::Stall { node, point, by_ms, for_ms } => {
+                write!(
+                    f,
+                    "for {for_ms} ms, tasks of {} wait {by_ms} ms at the race point {point:?}",
+                    any(*node)
+                )
+            }
+            Fault::AtStep { node, step, harm, for_ms, times } => {
+                let when = if *times == 1 { "time".to_owned() } else { format!("{times} times") };
+                write!(f, "the next {when} that {} {step}, it {harm} for {for_ms} ms", any(*node))
+            }
+            Fault::FailingDisk { node, fails, one_in, for_ms } => {
+                let fails = format!("{fails:?}").to_lowercase();
+                write!(
+                    f,
+                    "one in {one_in} {fails} of b{node} fails for {for_ms} ms, then the node is crashed"
+                )
+            }
+            Fault::Corrupt { node, file, damage, for_ms } => {
+                let how = match damage {
+                    Damage::Flip => "has a changed bit",
+                    Damage::Empty => "is empty",
+                    Damage::Remove => "is missing",
+                };
+                write!(f, "b{node} crashes, and when it starts {for_ms} ms later a {file:?} file {how}")
+            }
+            Fault::Move { topic, partition, .. } => {
+                write!(f, "an operator reassigns {}-{partition}", topic.name())
+            }
+            Fault::TrimShared { partition } => {
+                write!(f, "an operator removes the older half of the records of shared-{partition}")
+            }
         }
     }
 }
@@ -169,8 +236,9 @@ impl super::Plan {
             _ => "some",
         };
         format!(
-            "nodes={} partitions={} replicas={} acks={} idempotent={} min_in_sync={} flush={:?} checkpoint_ms={} unclean={} session_ms={} lag_ms={} latency_ms={} lost_one_in={} oracle={:?}",
+            "nodes={} voters={} partitions={} replicas={} acks={} idempotent={} min_in_sync={} flush={:?} checkpoint_ms={} unclean={} session_ms={} lag_ms={} latency_ms={} lost_one_in={} oracle={:?}{}",
             self.nodes,
+            self.voters(),
             self.partitions,
             self.replicas(),
             acks.map(|(_, name)| name).collect::<Vec<_>>().join(","),
@@ -183,7 +251,8 @@ impl super::Plan {
             self.lag_ms,
             self.latency_ms,
             self.lost_one_in,
-            self.oracle
+            self.oracle,
+            self.settings.iter().map(|(name, value)| format!(" {name}={value}")).collect::<String>()
         )
     }
 }

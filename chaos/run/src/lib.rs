@@ -3,12 +3,18 @@
 //! The broker's generic code is compiled here, and a run spends its time here.
 
 pub mod group;
+pub mod journal;
 pub mod live;
+pub mod logs;
 pub mod readers;
 pub mod run;
 pub mod transactions;
 
+mod auditor;
+mod notebook;
+mod operator;
 mod serve;
+mod shared;
 mod workload;
 
 pub use ottla_chaos_check::{history, records as check};

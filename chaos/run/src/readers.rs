@@ -7,26 +7,24 @@ use std::{
 
 pub use ottla_chaos_check::readers::{Allowed, Saw, check};
 use ottla_client::{
-    Client, ClientConfig,
-    consumer::{Consumer, ConsumerConfig, Position},
+    Client,
+    consumer::{Consumer, Position},
 };
 use ottla_core::env::Env;
 
 use crate::{
     NO_PANIC,
-    workload::{TOPIC, wait_for_topic},
+    workload::{TOPIC, Target, wait_for_topic},
 };
 
 /// The observations of each reader, in their order.
 pub type Readings = Arc<Vec<Mutex<Vec<Saw>>>>;
 
 /// Reads every partition from its start, until its node goes down.
-pub(crate) async fn read<E: Env>(env: E, bootstrap: String, partitions: i32, at: usize, readings: Readings) {
-    let mut config = ClientConfig::new(&bootstrap);
-    config.request_timeout = Duration::from_secs(2);
-    let client = Client::new(env.clone(), config);
+pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Readings) {
+    let (client, partitions) = (Client::new(env.clone(), from.client_config()), from.partitions);
     wait_for_topic(&client).await;
-    let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    let mut consumer = Consumer::new(client.clone(), from.consumer_config());
     consumer.set_patience(Duration::ZERO);
     for partition in 0..partitions {
         while consumer.assign(TOPIC, partition, Position::Earliest).await.is_err() {

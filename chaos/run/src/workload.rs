@@ -19,6 +19,7 @@ use ottla_core::{
     errors::ErrorCode,
     types::Timestamp,
 };
+use ottla_net::messages::ApiKey;
 use ottla_sim::World;
 
 pub use crate::history::name;
@@ -30,13 +31,13 @@ use crate::{
         generations::{Generations, generation_of},
     },
     history::{ClientHistory, Contents, Outcome, Sent},
-    plan::{ClientPlan, Event, Fault, Oracle, Plan, Setting, Timestamps},
+    plan::{ClientPlan, Event, Fate, Fault, Oracle, Plan, Setting, Timestamps, Topic},
 };
 
 /// The topic that is judged.
-pub const TOPIC: &str = "history";
+pub const TOPIC: &str = Topic::History.name();
 /// Where coordinators keep what they know.
-pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
+pub(crate) const OFFSETS_TOPIC: &str = Topic::Offsets.name();
 
 pub(crate) type Histories = Arc<Vec<Mutex<ClientHistory>>>;
 
@@ -112,9 +113,24 @@ pub(crate) struct Target {
     pub(crate) never_takes_oversized: bool,
     /// Producers drop futures at drawn moments.
     pub(crate) drops_futures: bool,
+    pub(crate) request_timeout: Duration,
+    pub(crate) group_session: Duration,
+    pub(crate) fetch_bytes: i32,
+    /// The longest latency of a link.
+    pub(crate) latency: Duration,
+    /// A transaction marker may arrive after its retry, which only version 2 of the transaction protocol survives (KAFKA-19446).
+    pub(crate) has_late_markers: bool,
 }
 
 impl Target {
+    pub(crate) fn client_config(&self) -> ClientConfig {
+        ClientConfig { request_timeout: self.request_timeout, ..ClientConfig::new(&self.bootstrap) }
+    }
+
+    pub(crate) fn consumer_config(&self) -> ConsumerConfig {
+        ConsumerConfig { partition_max_bytes: self.fetch_bytes, ..ConsumerConfig::default() }
+    }
+
     /// The topic of a plan.
     pub(crate) fn of(plan: &Plan) -> Target {
         let all: Vec<String> = (1..=plan.nodes).map(|node| format!("b{node}:9092")).collect();
@@ -148,6 +164,13 @@ impl Target {
             oversized_bytes,
             never_takes_oversized: plan.events.iter().all(is_too_little),
             drops_futures: plan.drops_futures,
+request_timeout: Duration::from_millis(plan.timeout_ms),
+group_session: Duration::from_millis(plan.group_session_ms),
+fetch_bytes: plan.fetch_bytes,
+latency: Duration::from_millis(plan.latency_ms),
+has_late_markers: plan.events.iter().any(|event| {
+    matches!(event.fault, Fault::Message { api, response: false, fate: Fate::Delay(_) | Fate::Repeat(_), .. } if api.0 == ApiKey::WriteTxnMarkers)
+}),
         }
     }
 }
@@ -195,9 +218,7 @@ pub(crate) async fn produce<E: Env>(
     histories: Histories,
     stop: Arc<AtomicBool>,
 ) {
-    let mut config = ClientConfig::new(&to.bootstrap);
-    config.request_timeout = Duration::from_secs(2);
-    let client = Client::new(env.clone(), config);
+    let client = Client::new(env.clone(), to.client_config());
     if at == 0 {
         wait_for_brokers(&client, to.brokers).await;
         // The others wait until it is there.
@@ -285,7 +306,7 @@ pub(crate) async fn maybe_dropped<E: Env, T>(
 }
 
 /// When the next record says that it was made: none of the mixed ones is left.
-fn made<E: Env>(timestamps: Timestamps, env: &E) -> Timestamps {
+pub(crate) fn made<E: Env>(timestamps: Timestamps, env: &E) -> Timestamps {
     const EACH: [Timestamps; 4] = [Timestamps::Now, Timestamps::Absent, Timestamps::Past, Timestamps::Future];
     match timestamps {
         Timestamps::Mixed => EACH[(env.random_u64() % 4) as usize],
@@ -294,7 +315,7 @@ fn made<E: Env>(timestamps: Timestamps, env: &E) -> Timestamps {
 }
 
 /// The timestamp of a record; the producer gives one that has none its own time.
-fn timestamp(made: Timestamps, now: Timestamp) -> Option<i64> {
+pub(crate) fn timestamp(made: Timestamps, now: Timestamp) -> Option<i64> {
     const TEN_YEARS_MS: i64 = 10 * 365 * 86_400_000;
     match made {
         Timestamps::Now | Timestamps::Mixed => None,
@@ -312,23 +333,18 @@ pub(crate) struct ReadBack {
     pub(crate) unreadable: Option<String>,
 }
 
-/// Reads every partition from its start to its end.
-pub(crate) async fn read_back(world: &World, from: &Target, has_group: bool) -> Result<ReadBack, String> {
-    let from = from.clone();
-    let env = world.boot("reader");
-    let (sender, mut receiver) = slot();
-    let reader_env = env.clone();
+/// Begins to read every partition from its start to its end, and returns how the result is taken.
+pub(crate) fn read_back(
+    world: &World,
+    from: &Target,
+    has_group: bool,
+) -> impl FnMut() -> Option<Result<ReadBack, String>> + use<> {
+    let (from, env, (sender, receiver)) = (from.clone(), world.boot("reader"), slot());
     world.spawn("reader", async move {
-        let result = read_all(reader_env, &from, has_group).await;
+        let result = read_all(env, &from, has_group).await;
         *sender.lock().expect(NO_PANIC) = Some(result);
     });
-    for _ in 0..60_000 {
-        if let Some(result) = receiver() {
-            return result;
-        }
-        world.sleep(Duration::from_millis(10)).await;
-    }
-    Err("STUCK: the records cannot be read back within ten minutes".into())
+    receiver
 }
 
 pub(crate) type Slot<T> = Arc<Mutex<Option<T>>>;

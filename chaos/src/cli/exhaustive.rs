@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
     Plan, Verdict,
-    plan::{Event, Fault, Harm},
+    plan::{Event, Fault, Harm, Mechanism},
     run,
 };
 
@@ -20,7 +20,13 @@ pub(super) struct Exhaustive {
     /// The plan file to add faults to. Defaults to a short built-in plan.
     #[arg(long)]
     plan: Option<PathBuf>,
-    /// The number of nodes in the built-in plan.
+    /// The built-in plan, by the mechanism that it exercises. `all` runs each in turn, and `--list` describes them.
+    #[arg(long, value_name = "NAME", conflicts_with = "plan")]
+    mechanism: Option<String>,
+    /// List the built-in plans without running anything.
+    #[arg(long)]
+    list: bool,
+    /// The number of nodes in the built-in plan. A mechanism that needs more gets them.
     #[arg(long, default_value_t = 1)]
     nodes: usize,
     /// The kinds of fault to inject, for example `power,pause`.
@@ -84,13 +90,55 @@ struct Total {
 
 impl Exhaustive {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
-        let base = self.base()?;
+        if self.list {
+            Mechanism::ALL
+                .iter()
+                .for_each(|mechanism| println!("{:<14} {}", mechanism.name, mechanism.description));
+            return Ok(ExitCode::SUCCESS);
+        }
+        let (is_time, is_told) = (is_over_after(self.time), stop_when_told());
+        let is_over = || is_time() || is_told();
+        let Some(name) = &self.mechanism else {
+            return self.sweep(self.base()?, "", &is_over).map(exit_code);
+        };
+        let chosen: Vec<&Mechanism> =
+            Mechanism::ALL.iter().filter(|mechanism| name == "all" || name == mechanism.name).collect();
+        if chosen.is_empty() {
+            return Err(format!("--mechanism {name}: there is none of that name; --list has all"));
+        }
+        let mut holds = true;
+        for (at, mechanism) in chosen.into_iter().enumerate() {
+            if 0 < at && is_over() {
+                eprintln!("chaos: the time is up, and --mechanism {} has not run", mechanism.name);
+                continue;
+            }
+            if !self.json {
+                println!("{}: {}", mechanism.name, mechanism.description);
+            }
+            holds &=
+                self.sweep(with_fields(&mechanism.plan(self.nodes), &self.set)?, mechanism.name, &is_over)?;
+        }
+        Ok(exit_code(holds))
+    }
+
+    /// Runs a plan with each fault, and says whether all runs hold. `mechanism` is the name of a built-in plan, or empty.
+    fn sweep(
+        &self,
+        base: Plan,
+        mechanism: &str,
+        is_over: &(impl Fn() -> bool + Sync),
+    ) -> Result<bool, String> {
         let alone = run(&base, 0);
         if alone.violation.is_some() {
-            self.tell_failure(0, "without any more fault", &base, &alone)?;
+            self.tell_failure(mechanism, 0, "without any more fault", &base, &alone)?;
             let (faults, missed, softened) = (base.events.len() as u64, alone.missed, alone.softened);
-            self.tell(&Total { runs: 1, failed: 1, faults, missed, softened }, alone.events_under_load, None);
-            return Ok(exit_code(false));
+            self.tell(
+                mechanism,
+                &Total { runs: 1, failed: 1, faults, missed, softened },
+                alone.events_under_load,
+                None,
+            );
+            return Ok(false);
         }
         let last = alone.events_under_load;
         let events = (self.from..=last).step_by(self.every.max(1));
@@ -102,8 +150,7 @@ impl Exhaustive {
         if let Some(kind) = self.kinds.first() {
             with(1, kind.harm()).validate()?;
         }
-        let (is_over, is_told) = (is_over_after(self.time), stop_when_told());
-        let in_time = events.clone().take_while(|_| !is_over() && !is_told());
+        let in_time = events.clone().take_while(|_| !is_over());
         let all = in_time.flat_map(|event| self.kinds.iter().map(move |kind| with(event, kind.harm())));
         let bar = ProgressBar::new((events.clone().count() * self.kinds.len()) as u64);
         let style = ProgressStyle::with_template("{bar:30} {pos}/{len} runs, {per_sec}, {msg}, {eta} left");
@@ -123,7 +170,7 @@ impl Exhaustive {
                     total.failed += 1;
                     let fault = plan.events.last().map(ToString::to_string).unwrap_or_default();
                     wrong = bar
-                        .suspend(|| self.tell_failure(total.failed, &fault, &plan, &verdict))
+                        .suspend(|| self.tell_failure(mechanism, total.failed, &fault, &plan, &verdict))
                         .err()
                         .or(wrong.take());
                 }
@@ -134,8 +181,8 @@ impl Exhaustive {
         if total.runs == 0 {
             return Err(format!("nothing ran: increase --time, and use a --from of 1 to {last}"));
         }
-        self.tell(&total, last, events.clone().nth(total.runs as usize / self.kinds.len()));
-        wrong.map_or(Ok(exit_code(total.failed == 0)), Err)
+        self.tell(mechanism, &total, last, events.clone().nth(total.runs as usize / self.kinds.len()));
+        wrong.map_or(Ok(total.failed == 0), Err)
     }
 
     fn base(&self) -> Result<Plan, String> {
@@ -147,8 +194,16 @@ impl Exhaustive {
         with_fields(&base, &self.set)
     }
 
-    fn tell_failure(&self, number: u64, fault: &str, plan: &Plan, verdict: &Verdict) -> Result<(), String> {
-        let file = self.failures.join(format!("exhaustive-{number}.ron"));
+    fn tell_failure(
+        &self,
+        mechanism: &str,
+        number: u64,
+        fault: &str,
+        plan: &Plan,
+        verdict: &Verdict,
+    ) -> Result<(), String> {
+        let name = if mechanism.is_empty() { "exhaustive" } else { mechanism };
+        let file = self.failures.join(format!("{name}-{number}.ron"));
         if self.json {
             let mut told = json(plan, verdict);
             told["command"] = super::explain::command(&file).into();
@@ -160,11 +215,12 @@ impl Exhaustive {
     }
 
     /// Prints the summary. The sweep has stopped before the event `next`.
-    fn tell(&self, total: &Total, events: u64, next: Option<u64>) {
+    fn tell(&self, mechanism: &str, total: &Total, events: u64, next: Option<u64>) {
         let Total { runs, failed, faults, missed, softened } = *total;
         if self.json {
             let told = serde_json::json!({
                 "commit": *COMMIT, "runs": runs, "runs_failed": failed, "events": events, "next": next,
+                "mechanism": Some(mechanism).filter(|name| !name.is_empty()),
                 "faults": faults, "faults_missed": missed, "faults_softened": softened,
             });
             return println!("{told}");

@@ -74,6 +74,7 @@ pub(super) fn explain_plan(
             println!("allowed:  without idempotence, {first}");
         }
         tell_faults(plan, &page);
+        page.finding.iter().for_each(|finding| println!("because:  {finding}"));
         if page.culprit.offset.is_some() {
             tell_life(&page);
         }
@@ -138,14 +139,19 @@ fn tell_faults(plan: &Plan, page: &Page) {
 /// Prints the steps around the guilty ones, or else around the record's first. Of like steps in a row one stands for all.
 fn tell_life(page: &Page) {
     let is_guilty = |step: &Step| page.guilty.contains(step);
-    let is_routine = |step: &Step| {
-        matches!(step.kind, Kind::Trouble | Kind::Proposal) || step.what.starts_with("has committed")
-    };
+    // Steps of one node and kind that differ only in their numbers.
+    let likeness = |step: &Step| (step.node.clone(), step.what.replace(|c: char| c.is_ascii_digit(), ""));
     let mut life: Vec<&Step> = page.life.iter().collect();
-    life.dedup_by(|next, first| !is_guilty(next) && is_routine(next) && is_routine(first));
+    life.dedup_by(|next, first| {
+        !is_guilty(next) && next.kind != Kind::Decision && likeness(next) == likeness(first)
+    });
     let Some(last) = life.len().checked_sub(1) else { return };
     let mut centres: Vec<usize> = (0..=last).filter(|at| is_guilty(life[*at])).collect();
     centres.extend(life.iter().position(|step| step.kind == Kind::Disk));
+    // Without a cause, the steps just before the violation are the evidence.
+    centres.extend(
+        page.guilty.is_empty().then(|| life.iter().rposition(|step| step.kind != Kind::End)).flatten(),
+    );
     let mut shown: Vec<usize> = (0..=last).collect();
     shown.sort_by_key(|at| centres.iter().map(|centre| centre.abs_diff(*at)).min().unwrap_or(last - at));
     shown.truncate(LIFE_LINES);

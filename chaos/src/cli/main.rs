@@ -11,6 +11,7 @@ mod live;
 mod mutants;
 mod progress;
 mod scenario;
+mod search;
 mod signals;
 mod telling;
 
@@ -64,6 +65,8 @@ enum Command {
     Explain(explain::Explain),
     /// Run many seeds and report the failures, with statistics.
     Hunt(hunt::Hunt),
+    /// Search for failures, preferring plans that reach rare states. What it learns is kept for the next search.
+    Search(search::Search),
     /// Run a short plan repeatedly, injecting a fault at each trace event in turn. The unsynced data that survives a
     /// power loss is chosen at random.
     Exhaustive(exhaustive::Exhaustive),
@@ -139,8 +142,8 @@ impl Draw {
     fn plan(&self, seed: u64) -> Result<Plan, String> {
         let drawn = match self.nodes {
             Nodes::Any => Plan::from_seed(seed),
-            Nodes::One => Plan::single(seed),
-            Nodes::Several => Plan::cluster(seed),
+            Nodes::One => Plan::single(seed).varied(),
+            Nodes::Several => Plan::cluster(seed).varied(),
         };
         self.change(drawn)
     }
@@ -245,6 +248,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         Command::Explain(explain) => explain.carry_out(),
         Command::Ask(ask) => ask.carry_out(),
         Command::Hunt(hunt) => hunt.carry_out(),
+        Command::Search(search) => search.carry_out(),
         Command::Exhaustive(exhaustive) => exhaustive.carry_out(),
         Command::Guarantees(guarantees) => guarantees.carry_out(),
         Command::Live(live) => live.carry_out(),

@@ -5,11 +5,14 @@ use std::{
     path::Path,
     process::{Command, ExitCode, Stdio},
     sync::OnceLock,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use clap::Args;
-use ottla_chaos::mutants::{ALL, Mutant};
+use ottla_chaos::{
+    mutants::{ALL, Mutant},
+    search::Corpus,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{exit_code, in_parallel, quoted};
@@ -22,6 +25,10 @@ pub(super) struct Mutants {
     /// The maximum number of seeds per range.
     #[arg(long, default_value_t = 300)]
     seeds: usize,
+    /// Search for each bug as `search` does, from an empty corpus and for this long, for example `2m`. This replaces `--ranges` and
+    /// `--seeds`, which try only the plans that suit the bug.
+    #[arg(long, value_parser = humantime::parse_duration)]
+    time: Option<Duration>,
     /// The number of processes to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
@@ -87,6 +94,7 @@ impl Mutants {
             let mut command = Command::new(&own);
             command.args(["mutants", "--search", &at.to_string()]);
             command.args(["--ranges", &self.ranges.to_string(), "--seeds", &self.seeds.to_string()]);
+            command.args(self.time.map(|time| format!("--time={}", humantime::format_duration(time))));
             let output = command.stderr(Stdio::null()).output().map_err(|e| e.to_string());
             let found: Result<Vec<Found>, String> =
                 output.and_then(|output| serde_json::from_slice(&output.stdout).map_err(|e| e.to_string()));
@@ -113,10 +121,26 @@ impl Mutants {
             });
             Found { seeds, seconds: began.elapsed().as_secs_f64(), what }
         };
-        let found: Vec<Found> = (0..self.ranges).map(range).collect();
+        let found: Vec<Found> = match self.time {
+            Some(time) => vec![search_for(time)],
+            None => (0..self.ranges).map(range).collect(),
+        };
         println!("{}", serde_json::to_string(&found).expect("numbers and texts"));
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Searches without any knowledge of the bug.
+fn search_for(time: Duration) -> Found {
+    let (mut corpus, began, mut seeds, mut what) = (Corpus::default(), Instant::now(), 0, None);
+    corpus.start_at(1);
+    while what.is_none() && began.elapsed() < time {
+        let (number, plan) = corpus.next_plan();
+        let verdict = ottla_chaos::run(&plan, 0);
+        corpus.learn(&plan, &verdict);
+        (seeds, what) = (seeds + 1, verdict.violation.map(|violation| (number, violation)));
+    }
+    Found { seeds, seconds: began.elapsed().as_secs_f64(), what }
 }
 
 /// The bug that `--plant` has put back in this process.

@@ -1,67 +1,113 @@
 //! The story of the group: who owns partitions, and who commits.
 
-use super::trace::{Event, Kind, Step, Story, crashes, numbers_after, remarks};
+use std::collections::BTreeMap;
+
+use ottla_client::{assignor::Partitions, group_admin::Offsets};
+
+use super::{
+    culprit::{Culprit, numbers_after},
+    nodes,
+    step::{Cause, Kind, Step, Story},
+};
+use crate::{
+    group::Told,
+    journal::{Entry, Fact},
+};
 
 /// How the violations of a group begin.
 const IDS: [&str; 6] = ["GROUP-", "TWO OWNERS", "COMMIT ", "SKIPPED", "GENERATION", "UNSTABLE"];
 
-const LAST_HEARTBEAT: &str = "sends the last heartbeat before the coordinator's assertion fails";
-
-/// The story of a violation, if that is one of the group.
-pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
-    IDS.iter().any(|id| violation.starts_with(id)).then(|| {
-        let is_heartbeat = |event: &&Event<'_>| {
-            violation.starts_with("GROUP-") && event.what.contains(": ConsumerGroupHeartbeat")
-        };
-        let last = events.iter().rfind(is_heartbeat).map(|event| event.step(Kind::Client, LAST_HEARTBEAT));
-        let life = [
-            Vec::from_iter(last),
-            remarks(events, "coordinator", Kind::Decision),
-            remarks(events, "member", Kind::Client),
-            crashes(events),
-        ];
-        Story::new("the group", life.concat(), |life| guilty(violation, life))
-    })
+/// A member's assignment, or its confirmed commit.
+struct Act {
+    member: String,
+    generation: i64,
+    is_commit: bool,
+    partitions: Vec<i32>,
+    step: Step,
 }
 
-fn guilty<'a>(violation: &str, life: &'a [Step]) -> Vec<&'a Step> {
-    let numbers = |word| numbers_after(violation, word).collect::<Vec<_>>();
-    let (members, generations) = (numbers("member"), numbers("generation"));
-    let is_of = |step: &Step, start: &str, generation: i64| {
-        step.what.starts_with(start) && numbers_after(&step.what, "generation").eq([generation])
-    };
-    let partition =
-        violation.split(' ').find(|word| word.starts_with(ottla_chaos_run::TOPIC)).unwrap_or_default();
-    let found = match (&members[..], &generations[..]) {
-        (&[one, other], &[generation]) => [one, other].map(|member| {
-            life.iter().find(|s| {
-                s.node == format!("m{member}") && is_of(s, "owns", generation) && s.what.contains(partition)
-            })
-        }),
-        (&[member], &[old, new]) => [
-            life.iter().find(|s| is_of(s, "has committed", new)),
-            life.iter().rfind(|s| s.node == format!("m{member}") && is_of(s, "has committed", old)),
-        ],
-        _ if violation.starts_with("COMMIT LOST") => {
-            let offset = numbers("to").into_iter().chain(numbers("and")).next();
-            let place = format!("{partition} at {} ", offset.unwrap_or_default());
-            let commit = life.iter().find(|s| s.what.contains(&place));
-            let is_later = |s: &&Step| commit.is_some_and(|commit| commit.at < s.at);
-            [commit, life.iter().filter(is_later).find(|s| matches!(s.kind, Kind::Fault | Kind::End))]
+fn indexes(partitions: &Partitions) -> Vec<i32> {
+    partitions.values().flatten().copied().collect()
+}
+
+/// The story of a violation, if that is one of the group.
+pub(super) fn story(violation: &str, culprit: &Culprit, journal: &[Entry]) -> Option<Story> {
+    IDS.iter().find(|id| violation.starts_with(**id))?;
+    let mut life = [nodes::faults(journal), nodes::logs(journal, "")].concat();
+    let (mut acts, mut pending) = (Vec::new(), BTreeMap::<&str, (i32, &Offsets)>::new());
+    for entry in journal.iter().filter(|entry| entry.node.starts_with('m')) {
+        let mut act = |generation: i32, is_commit, partitions, what: String| {
+            let step = Step::of(entry, Kind::Client, format!("{what} in generation {generation}"));
+            acts.push(Act {
+                member: entry.node.clone(),
+                generation: generation.into(),
+                is_commit,
+                partitions,
+                step,
+            });
+        };
+        match &entry.fact {
+            Fact::Member(Told::Owns(generation, owned)) => {
+                act(*generation, false, indexes(owned), format!("owns the partitions {:?}", indexes(owned)))
+            }
+            Fact::Member(Told::Commits(_, generation, offsets)) => {
+                _ = pending.insert(&entry.node, (*generation, offsets))
+            }
+            Fact::Member(Told::Committed(_)) => {
+                let Some((generation, offsets)) = pending.remove(&*entry.node) else { continue };
+                let places: Vec<String> =
+                    offsets.iter().map(|((topic, index), at)| format!("{topic}-{index} at {at}")).collect();
+                act(
+                    generation,
+                    true,
+                    offsets.keys().map(|(_, index)| *index).collect(),
+                    format!("has committed {}", places.join(" and ")),
+                );
+            }
+            Fact::Member(Told::GaveUp(given)) => life.push(Step::of(
+                entry,
+                Kind::Client,
+                format!("gives up the partitions {:?}", indexes(given)),
+            )),
+            Fact::Member(Told::Lost) => {
+                life.push(Step::of(entry, Kind::Client, "learns that it has lost its partitions"))
+            }
+            Fact::Held(is_held) => {
+                life.push(Step::of(entry, Kind::Fault, if *is_held { "is suspended" } else { "goes on" }))
+            }
+            Fact::Crashed(_) => life.push(Step::of(entry, Kind::Fault, "crashes")),
+            _ => {}
         }
-        // An assertion ends the run at once.
-        _ if violation.starts_with("GROUP-") => [
-            life.iter().rfind(|s| s.what.starts_with("owns")),
-            life.iter().rfind(|s| s.kind == Kind::Decision),
-        ],
-        _ => [None, None],
+    }
+    let cause = cause(violation, culprit, &acts);
+    life.extend(acts.into_iter().map(|act| act.step));
+    Some(Story::new("the group", life, cause))
+}
+
+fn cause(violation: &str, culprit: &Culprit, acts: &[Act]) -> Option<Cause> {
+    let numbers = |word| numbers_after(violation, word).collect::<Vec<_>>();
+    let of = |member: i64, generation: i64, is_commit: bool| {
+        let is_it = move |act: &&Act| {
+            act.member == format!("m{member}") && (act.generation, act.is_commit) == (generation, is_commit)
+        };
+        acts.iter()
+            .filter(is_it)
+            .filter(|act| culprit.partition.is_none_or(|partition| act.partitions.contains(&partition)))
     };
-    // A rebalance between two owners should have begun a generation.
-    let between = found[0].zip(found[1]).map(|(one, other)| one.at.min(other.at)..other.at.max(one.at));
-    let given_up = between.filter(|_| members.len() == 2).and_then(|between| {
-        life.iter().rfind(|s| {
-            between.contains(&s.at) && s.what.starts_with("gives up") && s.what.contains(partition)
-        })
-    });
-    found.into_iter().chain([given_up, life.iter().find(|s| s.what == LAST_HEARTBEAT)]).flatten().collect()
+    match (&numbers("member")[..], &numbers("generation")[..]) {
+        (&[one, other], &[generation]) => {
+            let steps = [of(one, generation, false).next()?, of(other, generation, false).next()?]
+                .map(|act| act.step.clone());
+            Cause::new(
+                "the coordinator has given the partition to two members without a new generation",
+                steps,
+            )
+        }
+        (&[member], &[old, new]) if violation.starts_with("TWO OWNERS") => {
+            let newer = acts.iter().find(|act| act.is_commit && act.generation == new)?;
+            let steps = [newer.step.clone(), of(member, old, true).next_back()?.step.clone()];
+            Cause::new("the coordinator has accepted a commit of an outdated generation", steps)
+        }
+        _ => None,
+    }
 }

@@ -1,24 +1,28 @@
 //! A run that failed, as a page: its verdict, the life of the record that is to blame, the space-time diagram of nodes and
 //! messages, the plan, and how to replay it.
+//!
+//! All of it comes from the run's [journal](crate::journal). A story names a cause only if the journal proves it.
 
-mod files;
+mod copies;
+mod culprit;
 mod group;
-mod guilty;
-mod life;
+mod nodes;
 mod quorum;
-mod trace;
+mod record;
+mod step;
 mod transaction;
 
-pub use life::Culprit;
-pub use trace::{Kind, Step};
+pub use culprit::Culprit;
+pub use step::{Kind, Step};
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use self::trace::{Event, Story, numbers_after, remarks};
+use self::step::Story;
 use crate::{
     Verdict,
+    journal::{Entry, Fact},
     plan::Plan,
     promises::promise,
     run::{Moment, observe},
@@ -54,6 +58,7 @@ struct Data<'a> {
     /// When, lane, and what happened to the record that is to blame, or to its partition.
     life: &'a [Step],
     guilty: &'a [Step],
+    finding: Option<&'a str>,
     subject: &'a str,
     deviations: &'a [Step],
 }
@@ -72,8 +77,10 @@ pub struct Page {
     pub deviations: Vec<Step>,
     /// The life of the subject, by time.
     pub life: Vec<Step>,
-    /// The step of that life that broke the promise, behind those that led to it.
+    /// The steps of that life that prove the `finding`.
     pub guilty: Vec<Step>,
+    /// The cause as a sentence; `None` if the run's journal proves none.
+    pub finding: Option<String>,
     /// The record that is to blame.
     pub culprit: Culprit,
     /// When the run ended, in microseconds.
@@ -83,17 +90,15 @@ pub struct Page {
 /// Runs a plan, and writes what it comes to as a page of HTML.
 pub fn report(plan: &Plan, replay: &str) -> Page {
     let (verdict, observed) = observe(plan);
-    let events: Vec<Event<'_>> = verdict.trace.iter().filter_map(|line| Event::parse(line)).collect();
-    let end = events.last().map_or(1, |event| event.at).max(verdict.simulated.as_micros() as u64);
-    let mut lanes: Vec<&str> = events
-        .iter()
-        .filter(|event| order(event.node) == 0 || event.what.starts_with("send "))
-        .map(|event| event.node)
-        .collect();
+    let end = (verdict.simulated.as_micros() as u64).max(1);
+
+    let journal = &observed.journal[..];
+    let is_lane = |entry: &&Entry| order(&entry.node) == 0 || matches!(entry.fact, Fact::Sent { .. });
+    let mut lanes: Vec<&str> = journal.iter().filter(is_lane).map(|entry| &*entry.node).collect();
     lanes.sort_unstable_by_key(|lane| (order(lane), lane.len(), *lane));
     lanes.dedup();
     let lane_of: BTreeMap<&str, usize> = lanes.iter().enumerate().map(|(at, lane)| (*lane, at)).collect();
-    let topics: Vec<&str> = observed.moments.keys().map(String::as_str).collect();
+    let topics: Vec<&str> = observed.moments.keys().map(String::as_str).chain([quorum::TOPIC]).collect();
     let violation = verdict.violation.as_deref().unwrap_or_default();
     let sentence = verdict.violation.as_ref().or(verdict.misplaced.first.as_ref()).map_or("", |text| text);
     let culprit = Culprit::of(sentence, &topics);
@@ -104,24 +109,17 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let moments: Vec<&Moment> = of_topic.filter(|m| m.partition == partition).collect();
     let lane_of_node = |node: usize| lane_of.get(&*format!("b{node}")).copied().unwrap_or(0);
     let name = format!("{}-{partition}", culprit.topic());
-    let story = quorum::story(violation, &events)
-        .or_else(|| files::story(violation, &events, &topics))
-        .or_else(|| group::story(violation, &events))
-        .or_else(|| transaction::story(violation, &events));
-    let Story { subject, life, guilty } = story.unwrap_or_else(|| {
-        let subject = if culprit.offset.is_some() { "the record" } else { &name };
-        let mut life = life::of(&culprit, partition, &observed, &moments, &events);
-        life.extend(
-            remarks(&events, "stuck", Kind::Trouble).pop().filter(|_| violation.starts_with("STUCK")),
-        );
-        // A repeated record has a first copy.
-        if let Some(first) = numbers_after(sentence, "offset").nth(1) {
-            life.extend(life::of_files(&name, first, &events));
-        }
-        Story::new(subject, life, |life| guilty::of(violation, &culprit, life))
-    });
-    let deviations = remarks(&events, "fault", Kind::Fault);
-    let spans = spans(&events, &lane_of, end);
+    let Story { subject, life, cause } = quorum::story(violation, &culprit, journal)
+        .or_else(|| group::story(violation, &culprit, journal))
+        .or_else(|| transaction::story(violation, &culprit, &name, journal))
+        .unwrap_or_else(|| record::story(sentence, &culprit, &name, &observed, &moments));
+    let (finding, guilty) = cause.map_or((None, Vec::new()), |cause| (Some(cause.finding), cause.steps));
+    let deviation = |entry: &Entry| match &entry.fact {
+        Fact::Deviated(what) => Some(Step::of(entry, Kind::Fault, what)),
+        _ => None,
+    };
+    let deviations: Vec<Step> = journal.iter().filter_map(deviation).collect();
+    let spans = spans(journal, &lane_of, end);
     let data = Data {
         holds: verdict.violation.is_none(),
         verdict: verdict.violation.clone().unwrap_or_else(|| "Everything that was promised holds.".into()),
@@ -132,7 +130,7 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         leaders: leaders(&moments, lane_of_node, &spans, end),
         spans,
         faults: plan.events.iter().map(|event| (1_000 * event.at_ms, event.fault.to_string())).collect(),
-        messages: messages(&events, &lane_of),
+        messages: journal.iter().filter_map(|entry| message(entry, &lane_of)).collect(),
         partition: name,
         moments: moments
             .iter()
@@ -145,13 +143,14 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         deviations: &deviations,
         life: &life,
         guilty: &guilty,
+        finding: finding.as_deref(),
         lanes,
         end,
     };
     let json = serde_json::to_string(&data).expect("numbers and texts");
     // A text of the run must not end the script.
     let html = PAGE.replace("\"DATA\"", &json.replace("</", "<\\/"));
-    Page { verdict, html, subject, deviations, life, guilty, culprit, end }
+    Page { verdict, html, subject, deviations, life, guilty, finding, culprit, end }
 }
 
 /// Brokers come first, then clients and members, then the others.
@@ -160,17 +159,18 @@ fn order(lane: &str) -> usize {
     ["b", "c", "m"].iter().position(|known| *known == kind).unwrap_or(3)
 }
 
-fn messages<'a>(events: &[Event<'a>], lane_of: &BTreeMap<&str, usize>) -> Vec<Message<'a>> {
-    let message = |event: &Event<'a>| {
-        let mut words = event.what.strip_prefix("send ")?.split(' ');
-        let to = *lane_of.get(words.next()?)?;
-        let number = |word: Option<&str>, name: &str| word?.strip_prefix(name)?.parse::<u64>().ok();
-        let bytes = number(words.next(), "len=")?;
-        let takes = number(words.nth(1), "takes=")?;
-        let request = event.what.split_once(": ").and_then(|(_, api)| api.split(' ').next());
-        Some((event.at, *lane_of.get(event.node)?, to, takes, bytes, request.unwrap_or_default()))
-    };
-    events.iter().filter_map(message).collect()
+fn message(entry: &Entry, lane_of: &BTreeMap<&str, usize>) -> Option<Message<'static>> {
+    let Fact::Sent { to, bytes, takes, request } = &entry.fact else { return None };
+    let (takes, request) =
+        (takes.unwrap_or_default().as_micros() as u64, request.map_or("", |api| api.0.spec().name));
+    Some((
+        entry.at.as_micros() as u64,
+        *lane_of.get(&*entry.node)?,
+        *lane_of.get(&**to)?,
+        takes,
+        *bytes as u64,
+        request,
+    ))
 }
 
 /// When nodes led: until they knew otherwise, or were down.
@@ -194,56 +194,27 @@ fn leaders(
 
 /// When lanes were down, or held.
 fn spans(
-    events: &[Event<'_>],
+    journal: &[Entry],
     lane_of: &BTreeMap<&str, usize>,
     end: u64,
 ) -> Vec<(usize, u64, u64, &'static str)> {
-    let mut since: BTreeMap<(usize, &'static str), u64> = BTreeMap::new();
-    let mut spans = Vec::new();
-    for event in events {
-        let named = |what: &str, kind: char| {
-            let number = event.what.strip_prefix(what)?.strip_suffix(')')?;
-            lane_of.get(&*format!("{kind}{number}")).copied()
+    let (mut since, mut spans) = (BTreeMap::new(), Vec::new());
+    for entry in journal {
+        let (kind, begins) = match entry.fact {
+            Fact::Crashed(_) => ("down", true),
+            Fact::Booted => ("down", false),
+            Fact::Held(is_held) => ("held", is_held),
+            _ => continue,
         };
-        let own = lane_of.get(event.node).copied();
-        let begins = match event.what {
-            what if what.starts_with("crash ") => own.map(|lane| (lane, "down")),
-            _ => named("Hold(", 'b').or(named("MemberHold(", 'm')).map(|lane| (lane, "held")),
-        };
-        let ends = match event.what {
-            what if what.starts_with("boot ") => own.map(|lane| (lane, "down")),
-            _ => named("Release(", 'b').or(named("MemberRelease(", 'm')).map(|lane| (lane, "held")),
-        };
-        if let Some(begins) = begins {
-            since.entry(begins).or_insert(event.at);
-        }
-        if let Some((lane, kind)) = ends
-            && let Some(from) = since.remove(&(lane, kind))
-        {
-            spans.push((lane, from, event.at, kind));
+        let (Some(&lane), at) = (lane_of.get(&*entry.node), entry.at.as_micros() as u64) else { continue };
+        if begins {
+            since.entry((lane, kind)).or_insert(at);
+        } else if let Some(from) = since.remove(&(lane, kind)) {
+            spans.push((lane, from, at, kind));
         }
     }
     spans.extend(since.into_iter().map(|((lane, kind), from)| (lane, from, end, kind)));
     spans
-}
-
-#[cfg(test)]
-mod culprit_tests {
-    use super::Culprit;
-
-    #[test]
-    fn a_sentence_says_what_it_is_about() {
-        let lost =
-            Culprit::of("LOST: partition 2 lacks offset 17, acknowledged for c2-000017-; it ends at 9", &[]);
-        assert_eq!((lost.partition, lost.offset), (Some(2), Some(17)));
-        assert_eq!(Culprit::of("STUCK: nothing", &[]), Culprit::default());
-        let named =
-            Culprit::of("REPL-6: node 3 could lead a-b-1 after epoch 2, lacks offset 4 on disk", &["a-b"]);
-        assert_eq!(
-            named,
-            Culprit { topic: Some("a-b".into()), partition: Some(1), offset: Some(4), node: Some(3) }
-        );
-    }
 }
 
 #[cfg(test)]

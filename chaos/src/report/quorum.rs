@@ -1,85 +1,94 @@
-//! The story of the quorum: votes, leaders and commits.
+//! The story of the quorum: votes, leaders, and the copies of the metadata log.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use ottla_chaos_run::is_invariant;
+use ottla_core::record::varint::read_unsigned;
 
 use super::{
-    life,
-    trace::{Event, Kind, Step, Story, crashes, number_after, numbers_after, remarks},
+    copies::{Copy, copies},
+    culprit::{Culprit, number_after},
+    nodes,
+    step::{Cause, Kind, Step, Story},
+};
+use crate::{
+    journal::{Entry, Fact},
+    plan::File,
 };
 
+pub(super) const TOPIC: &str = "__cluster_metadata";
+const LOG: &str = "__cluster_metadata-0";
+
+/// A vote that a node has written to its disk.
+struct Vote {
+    epoch: i64,
+    candidate: u64,
+    step: Step,
+}
+
+/// Reads a `quorum-state`: a frame of eight bytes, the epoch as field 1, and the candidate as field 2 if there is one.
+fn vote(entry: &Entry) -> Option<Vote> {
+    let Fact::Wrote { path, bytes, .. } = &entry.fact else { return None };
+    let body = bytes.get(8..).filter(|_| File::of(path) == File::Vote)?.strip_prefix(&[0x08])?;
+    let (epoch, len) = read_unsigned(body)?;
+    let (candidate, _) = read_unsigned(body[len..].strip_prefix(&[0x10])?)?;
+    let step = Step::of(entry, Kind::Decision, format!("votes for b{candidate} in epoch {epoch}"));
+    Some(Vote { epoch: epoch as i64, candidate, step })
+}
+
 /// The story of a violation, if that is one of the quorum.
-pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
-    let life = [remarks(events, "quorum", Kind::Decision), crashes(events)].concat();
-    // Nodes that disagree about committed metadata break other invariants too.
-    let is_caused =
-        (is_invariant(violation) || violation.starts_with("STUCK")) && lost_commit(&life).is_some();
-    if !["RAFT", "META", "REPL-1: the quorum"].iter().any(|id| violation.starts_with(id)) && !is_caused {
-        return None;
-    }
-    let story = Story::new("the quorum", life, |life| match number_after(violation, "epoch") {
-        Some(epoch) if violation.starts_with("RAFT-2") => two_leaders(life, epoch),
-        _ => lost_commit(life).unwrap_or_else(|| {
-            life.iter().rfind(|step| step.what.starts_with("leads")).into_iter().collect()
-        }),
-    });
-    Some(with_copies(story, events))
-}
-
-/// Adds to each guilty commit of the quorum who had written it: that tells a wrong commit from a wrong vote.
-fn with_copies(mut story: Story, events: &[Event<'_>]) -> Story {
-    for commit in story.guilty.iter_mut().filter(|step| step.what.starts_with("commits")) {
-        let last = numbers_after(&commit.what, "offset").next().unwrap_or_default() - 1;
-        let writes = life::of_files("__cluster_metadata-0", last, events);
-        let nodes: BTreeSet<&str> =
-            writes.iter().filter(|write| write.at <= commit.at).map(|write| &*write.node).collect();
-        let what = format!("{}, which {} had written", commit.what, Vec::from_iter(nodes).join(", "));
-        story.life.iter_mut().filter(|step| *step == commit).for_each(|step| step.what.clone_from(&what));
-        commit.what = what;
-    }
-    story
-}
-
-/// The votes and leaders of an epoch, and a crash between two votes of one node.
-fn two_leaders(life: &[Step], epoch: i64) -> Vec<&Step> {
-    let of_epoch = |start: &'static str| {
-        life.iter().filter(move |step| {
-            step.what.starts_with(start) && number_after(&step.what, "epoch") == Some(epoch)
-        })
+pub(super) fn story(violation: &str, culprit: &Culprit, journal: &[Entry]) -> Option<Story> {
+    ["RAFT", "META", "REPL-1: the quorum", "NOT DONE"].iter().find(|id| violation.starts_with(**id))?;
+    let votes: Vec<Vote> =
+        journal.iter().filter(|entry| entry.node.starts_with('b')).filter_map(vote).collect();
+    let lead = |entry: &Entry| match entry.fact {
+        Fact::LeadsQuorum(epoch) => Some((
+            i64::from(epoch),
+            Step::of(entry, Kind::Replica, format!("leads the quorum in epoch {epoch}")),
+        )),
+        _ => None,
     };
-    let twice = of_epoch("votes").find_map(|first| {
-        Some((first, of_epoch("votes").find(|other| other.node == first.node && other.what != first.what)?))
-    });
-    let Some((first, second)) = twice else { return of_epoch("votes").chain(of_epoch("leads")).collect() };
-    let crash = life
-        .iter()
-        .find(|s| s.kind == Kind::Fault && s.node == first.node && (first.at..second.at).contains(&s.at));
-    [first, second].into_iter().chain(crash).collect()
+    let (leaders, faults): (Vec<(i64, Step)>, _) =
+        (journal.iter().filter_map(lead).collect(), nodes::faults(journal));
+    let copies = culprit
+        .offset
+        .filter(|_| violation.starts_with("RAFT-9"))
+        .map(|offset| copies(journal, LOG, offset))
+        .unwrap_or_default();
+    let cause = match number_after(violation, "epoch").filter(|_| violation.starts_with("RAFT-2")) {
+        Some(epoch) => {
+            let leads = leaders.iter().filter(|(led, _)| *led == epoch).map(|(_, step)| step.clone());
+            two_leaders(&votes.iter().filter(|vote| vote.epoch == epoch).collect::<Vec<_>>(), leads, &faults)
+        }
+        None if copies.is_empty() => None,
+        None => Cause::new(
+            "the record was committed before a majority had synced it",
+            copies.iter().flat_map(Copy::steps),
+        ),
+    };
+    let mut life = [faults, nodes::logs(journal, LOG), nodes::files(journal, LOG, None)].concat();
+    life.extend(votes.into_iter().map(|vote| vote.step).chain(leaders.into_iter().map(|(_, step)| step)));
+    Some(Story::new("the quorum", life, cause))
 }
 
-/// A leader that lacks what another node commits, with that commit and the votes of others.
-fn lost_commit(life: &[Step]) -> Option<Vec<&Step>> {
-    let all = |start: &'static str| life.iter().filter(move |step| step.what.starts_with(start));
-    let [epoch, offset] = ["epoch", "offset"].map(|word| move |step: &Step| number_after(&step.what, word));
-    all("leads").find_map(|lead| {
-        let commit =
-            all("commits").find(|commit| epoch(commit) < epoch(lead) && offset(lead) < offset(commit))?;
-        let for_it = format!("votes for {} ", lead.node);
-        let votes = all("votes").filter(|vote| epoch(vote) == epoch(lead) && vote.what.starts_with(&for_it));
-        Some(votes.filter(|vote| vote.node != lead.node).chain([commit, lead]).collect())
-    })
-}
-
-/// Whether the controller saw the commit of the decision with which `events` begin.
-pub(super) fn is_committed(events: &[Event<'_>]) -> bool {
-    let own = events.iter().filter(|event| event.node == events[0].node);
-    let mut remarks =
-        own.take_while(|event| !event.what.starts_with("crash ")).filter_map(|event| event.remark("quorum"));
-    let appended = remarks.next().unwrap_or_default();
-    remarks.any(|what| {
-        what.starts_with("commits")
-            && number_after(what, "epoch") == number_after(appended, "epoch")
-            && number_after(appended, "offset") <= number_after(what, "offset")
-    })
+/// Why an epoch with these votes has two leaders.
+fn two_leaders(votes: &[&Vote], leads: impl Iterator<Item = Step>, faults: &[Step]) -> Option<Cause> {
+    let mut first = BTreeMap::<&str, &Vote>::new();
+    for vote in votes {
+        let earlier = *first.entry(&vote.step.node).or_insert(vote);
+        if earlier.candidate != vote.candidate {
+            let between = faults.iter().filter(|step| {
+                step.node == vote.step.node && (earlier.step.at..vote.step.at).contains(&step.at)
+            });
+            let steps = between.chain([&earlier.step, &vote.step]).cloned();
+            return Cause::new(
+                format!("{} has voted twice in one epoch", vote.step.node),
+                steps.chain(leads),
+            );
+        }
+    }
+    let steps = first.into_values().map(|vote| vote.step.clone()).chain(leads);
+    Cause::new(
+        "no node has written two votes, so one of the leaders lacks a majority of written votes",
+        steps,
+    )
 }

@@ -1,202 +1,207 @@
-//! The story of a transaction: what its client was told, and the records and markers in the logs.
+//! The story of a transaction: its records and markers in the logs, its coordinator's states, and what its client was told.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use super::trace::{Event, Kind, Step, Story, crashes, logs, number_after, remarks, words};
+use ottla_core::{
+    env::disk::parent,
+    record::{
+        BatchView,
+        batch::{batches, records},
+        marker::Marker,
+        retain::plain,
+    },
+    shard::LogRecord,
+    transaction::Record,
+};
 
-/// The markers among which the replacement of a lost one is looked for.
-const REPLACED_WITHIN: usize = 32;
+use super::{
+    culprit::{Culprit, words},
+    nodes,
+    step::{Cause, Kind, Step, Story},
+};
+use crate::{
+    journal::{Entry, Fact},
+    plan::Topic,
+};
 
-/// The writes of one record that are followed. A copier that is stuck repeats them without end.
-const STEPS_MAX: usize = 40;
-const UNENDED: &str = ", and no marker ever follows";
-
-/// The story of a violation, if that names a record of a transaction, or a transaction is stuck.
-pub(super) fn story(violation: &str, events: &[Event<'_>]) -> Option<Story> {
-    let mut seen = BTreeSet::new();
-    let mut writes = remarks(events, "batch", Kind::Disk);
-    // The leader writes first. Followers and compaction write the same again.
-    writes.retain(|write| seen.insert(write.what.clone()));
-    let is_stuck = violation.starts_with("STUCK") && !violation.contains("after the last fault");
-    let open = |of: Option<i64>| {
-        let mut ended = BTreeSet::new();
-        let open = writes.iter().rev().filter(|write| {
-            let place = (producer(write), partition(write));
-            if is_marker(write) {
-                ended.insert(place);
-            }
-            !ended.contains(&place) && (of.is_none() || of == place.0)
-        });
-        open.min_by_key(|write| write.at)
-    };
-    let last = || {
-        let writer = format!("writes t{}-", words(violation).find_map(|word| word.strip_prefix("writer-"))?);
-        writes.iter().rfind(|write| write.what.starts_with(&writer) && !write.what.contains(" to copied-"))
-    };
-    let open = if is_stuck { open(last().and_then(producer)) } else { None };
-    let records = records_in(if is_stuck { &open.or_else(last)?.what } else { violation });
-    let transactions: Vec<&str> =
-        records.iter().filter_map(|record| Some(record.rsplit_once('-')?.0)).collect();
-    let is_part = |step: &&Step| transactions.iter().any(|name| step.what.contains(name));
-    let told = remarks(events, "transaction", Kind::Client);
-    let own = [&writes, &told].into_iter().flat_map(|steps| steps.iter().filter(is_part).take(STEPS_MAX));
-    let own: Vec<&Step> = own.chain(open).collect();
-    let producers: BTreeSet<_> = own.iter().map(|own| producer(own)).collect();
-    let markers = own.iter().filter_map(|write| marker_of(write, &writes));
-    let times =
-        || own.iter().copied().filter(|step| !is_read(step)).chain(markers.clone()).map(|step| step.at);
-    let during = times().min()?..=times().max()?;
-    let is_beside = |step: &&Step| {
-        let is_alike = || match step.kind {
-            Kind::Disk => producers.contains(&producer(step)),
-            _ => own.iter().any(|own| own.node == step.node),
-        };
-        own.contains(step) || !is_read(step) && during.contains(&step.at) && is_alike()
-    };
-    let mut life: Vec<Step> = writes.iter().chain(&told).filter(is_beside).cloned().collect();
-    let is_of_them = |state: &Step| {
-        let is_late = *during.end() < state.at && !is_stuck;
-        *during.start() <= state.at && !is_late && producers.contains(&producer(state))
-    };
-    life.extend(remarks(events, "state", Kind::Decision).into_iter().filter(is_of_them));
-    life.extend(crashes(events).into_iter().filter(|crash| *during.start() <= crash.at));
-    life.extend(troubles(violation, events).into_iter().filter(|step| during.contains(&step.at)));
-    let Some(open) = open else {
-        return Some(Story::new("the transaction", life, |life| guilty(violation, &records, life)));
-    };
-    life.iter_mut().filter(|step| *step == open).for_each(|step| step.what += UNENDED);
-    Some(Story::new("the transaction", life, |life| {
-        let state = life.iter().rfind(|step| step.kind == Kind::Decision && producer(step) == producer(open));
-        let is_later =
-            |step: &&Step| state.is_some_and(|state| state.node == step.node && state.at < step.at);
-        let crash = life.iter().filter(is_later).find(|step| matches!(step.kind, Kind::Fault | Kind::End));
-        life.iter().filter(|step| step.what.ends_with(UNENDED)).chain(state).chain(crash).collect()
-    }))
+/// A record or a marker of a transaction, as its leader has appended it.
+struct Append {
+    partition: String,
+    offset: i64,
+    producer: i64,
+    /// The record's value, or whether the marker commits.
+    content: Result<String, bool>,
+    step: Step,
 }
 
-/// The errors of brokers. For a wrong copy also the changes to the logs that hold the copier's offsets.
-fn troubles(violation: &str, events: &[Event<'_>]) -> Vec<Step> {
-    let mut steps = logs(events);
-    steps.retain(|log| log.what.starts_with("logs ERROR"));
-    steps.extend(events.iter().filter(|_| violation.starts_with("COPIED")).filter_map(|event| {
-        let (index, what) = event.what.strip_prefix("# __consumer_offsets-")?.split_once(": ")?;
-        match words(what).next()? {
-            "loses" => Some(event.step(Kind::Damage, what)),
-            "compacts" | "truncates" => {
-                Some(event.step(Kind::Trouble, format!("{what} in __consumer_offsets-{index}")))
+/// The batches that leaders have appended. Of several at one offset only the last stays: the others were truncated.
+fn appended(journal: &[Entry]) -> Vec<(&Entry, &str, BatchView<'_>)> {
+    let mut found = BTreeMap::<(&str, i64), (usize, &Entry, BatchView<'_>)>::new();
+    for (number, entry) in journal.iter().enumerate().filter(|(_, entry)| entry.node.starts_with('b')) {
+        let Fact::Wrote { path, bytes, .. } = &entry.fact else { continue };
+        for (_, batch) in batches(if path.ends_with(".log") { bytes } else { &[] }) {
+            let place = (parent(path), batch.base_offset().0);
+            if found.get(&place).is_none_or(|(.., known)| known.leader_epoch() < batch.leader_epoch()) {
+                found.insert(place, (number, entry, batch));
             }
-            _ => None,
         }
-    }));
-    steps
-}
-
-/// The values of records in a sentence, such as `t0-00013-2`: writer, transaction and record.
-fn records_in(sentence: &str) -> Vec<&str> {
-    let is_record = |word: &&str| {
-        let numbers = word.strip_prefix(['t', 'z']).unwrap_or_default().split('-');
-        numbers.map(|number| number.parse::<u32>().is_ok()).eq([true; 3])
-    };
-    words(sentence).filter(is_record).collect()
-}
-
-fn producer(write: &Step) -> Option<i64> {
-    number_after(&write.what, "producer")
-}
-
-fn partition(write: &Step) -> Option<&str> {
-    words(write.what.split_once(" to ")?.1).next()
-}
-
-fn is_read(step: &Step) -> bool {
-    step.what.starts_with("reads")
-}
-
-fn is_marker(write: &Step) -> bool {
-    write.kind == Kind::Disk && write.what.contains(" marker ")
-}
-
-/// The marker that decides the fate of a write: its producer's next in the partition.
-fn marker_of<'a>(write: &Step, steps: &'a [Step]) -> Option<&'a Step> {
-    let later = &steps[steps.partition_point(|step| step.at < write.at)..];
-    let first = later.iter().find(|s| {
-        is_marker(s)
-            && (producer(s), partition(s)) == (producer(write), partition(write))
-            && number_after(&write.what, "offset") < number_after(&s.what, "offset")
-    })?;
-    // Another marker may take the place of one that was lost.
-    let place = |s: &'a Step| (producer(s), partition(s), number_after(&s.what, "offset"));
-    later
-        .iter()
-        .filter(|s| is_marker(s))
-        .take(REPLACED_WITHIN)
-        .filter(|s| place(s) == place(first))
-        .last()
-        .or(Some(first))
-}
-
-/// A state that the coordinator has forgotten or left unfinished, with the one that followed.
-fn unfinished(life: &[Step], is_stuck: bool) -> Vec<&Step> {
-    let states = || life.iter().filter(|step| step.kind == Kind::Decision);
-    if is_stuck {
-        return states().next_back().into_iter().collect();
     }
-    let broken = states().enumerate().find_map(|(at, state)| {
-        let next = states().skip(at + 1).find(|next| producer(next) == producer(state))?;
-        let follows = match words(&state.what).nth(2)? {
-            "Ongoing" => next.what.contains("Ongoing") || next.what.contains("Prepare"),
-            status => next.what.contains(status.strip_prefix("Prepare")?),
-        };
-        (!follows).then(|| vec![state, next])
-    });
-    broken.unwrap_or_default()
+    let mut all: Vec<_> = found.into_iter().collect();
+    all.sort_by_key(|(place, (number, ..))| (*number, place.1));
+    all.into_iter().map(|((partition, _), (_, entry, batch))| (entry, partition, batch)).collect()
 }
 
-fn guilty<'a>(violation: &str, records: &[&str], life: &'a [Step]) -> Vec<&'a Step> {
-    let id = violation.split(':').next().unwrap_or_default();
-    let names = |step: &&Step| records.iter().any(|record| step.what.contains(record));
-    let told = || life.iter().filter(|step| step.kind == Kind::Client);
-    let writes = life.iter().filter(|step| step.kind == Kind::Disk).filter(names);
-    let writes = writes.filter(|write| (id == "COPIED") == write.what.contains(" to copied-"));
-    match id {
-        "READ OPEN" => {
-            let read = told().filter(names).find(|step| is_read(step));
-            let markers = writes.clone().filter_map(|write| marker_of(write, life));
-            markers
-                .filter(|marker| read.is_some_and(|read| marker.at <= read.at))
-                .chain(writes)
-                .chain(read)
-                .collect()
-        }
-        "ZOMBIE" => {
-            let accepted = told().rfind(|step| step.what.starts_with("has succeeded"));
-            let before = || told().filter(|step| accepted.is_some_and(|accepted| step.at <= accepted.at));
-            before().rfind(|step| step.what.starts_with("starts")).into_iter().chain(accepted).collect()
-        }
-        _ => {
-            let mut steps: Vec<&Step> =
-                writes.flat_map(|write| [Some(write), marker_of(write, life)]).flatten().collect();
-            let is_own = |step: &&Step| {
-                words(&step.what)
-                    .any(|word| records[0].rsplit_once('-').is_some_and(|(name, _)| name == word))
+/// The transactional records and markers of all logs, and the states of the coordinators with their producers.
+fn read(journal: &[Entry]) -> (Vec<Append>, Vec<(i64, Step)>) {
+    let (mut appends, mut states) = (Vec::new(), Vec::new());
+    for (entry, partition, batch) in appended(journal) {
+        let is_state = partition.starts_with(Topic::Transactions.name());
+        let plain =
+            if is_state || batch.is_transactional() { plain(&batch).unwrap_or_default() } else { continue };
+        for record in records(&plain) {
+            if is_state {
+                if let Ok(Some(Record { id, value: Some(state) })) = Record::decode(record.key, record.value)
+                {
+                    let what = format!("coordinates {id}: {:?} in epoch {}", state.status, state.epoch);
+                    states.push((state.producer.0, Step::of(entry, Kind::Decision, what)));
+                }
+                continue;
+            }
+            let (offset, producer) =
+                (batch.base_offset().0 + record.offset_delta, batch.producer_id().map_or(-1, |id| id.0));
+            let text =
+                record.value.filter(|value| value.iter().all(u8::is_ascii_graphic)).unwrap_or_default();
+            let content = Marker::of(&batch)
+                .map_or(Ok(String::from_utf8_lossy(text).into_owned()), |marker| Err(marker.is_committed));
+            let what = match &content {
+                Ok(value) if value.is_empty() => "a record",
+                Ok(value) => value,
+                Err(true) => "a commit marker",
+                Err(false) => "an abort marker",
             };
-            steps.extend(
-                told().filter(is_own).filter(|step| id != "COPIED" && !step.what.starts_with("begins")),
+            let what = format!(
+                "writes {what} to {partition} at offset {offset}, for producer {producer} in epoch {}",
+                batch.producer_epoch()
             );
-            if id == "ABORTED" || id == "COPIED" {
-                steps.extend(told().filter(names).find(|step| is_read(step)));
-            }
-            steps.extend(unfinished(life, id == "STUCK"));
-            steps.extend(life.iter().find(|step| step.kind == Kind::Damage));
-            // A node that starts again rebuilds what it knows of transactions.
-            let last = steps.iter().map(|step| step.at).max().filter(|_| id != "STUCK").unwrap_or(u64::MAX);
-            let is_of_a_writer =
-                |crash: &&Step| steps.iter().any(|s| s.node == crash.node && s.at < crash.at);
-            let crash = life
-                .iter()
-                .filter(|s| matches!(s.kind, Kind::Fault | Kind::End) && s.at < last)
-                .find(is_of_a_writer);
-            steps.into_iter().chain(crash).collect()
+            appends.push(Append {
+                partition: partition.to_owned(),
+                offset,
+                producer,
+                content,
+                step: Step::of(entry, Kind::Disk, what),
+            });
         }
     }
+    (appends, states)
+}
+
+/// The story of a violation, if that names a record of a transaction.
+pub(super) fn story(violation: &str, culprit: &Culprit, partition: &str, journal: &[Entry]) -> Option<Story> {
+    let id = violation.split(':').next()?;
+    let is_by_place = match id {
+        "ABORTED" | "WRONG FETCH" => true,
+        "LOST" => violation.contains("transaction"),
+        "STUCK" => violation.contains("stays open"),
+        _ => false,
+    };
+    let (appends, states) = read(journal);
+    let is_named = |append: &&Append| {
+        let is_of_topic = (id == "COPIED") == append.partition.starts_with("copied");
+        let has_value = is_of_topic
+            && append.content.as_ref().is_ok_and(|value| words(violation).any(|word| word == value));
+        has_value
+            || is_by_place
+                && append.content.is_ok()
+                && append.partition == partition
+                && Some(append.offset) == culprit.offset
+    };
+    let named: Vec<&Append> = appends.iter().filter(is_named).collect();
+    let marker_of = |record: &Append| {
+        let is_later = |other: &&Append| {
+            (other.producer, &other.partition) == (record.producer, &record.partition)
+                && record.offset < other.offset
+        };
+        appends
+            .iter()
+            .filter(is_later)
+            .filter(|other| other.content.is_err())
+            .min_by_key(|marker| marker.offset)
+    };
+    let (first, markers) =
+        (*named.first()?, named.iter().map(|record| marker_of(record)).collect::<Vec<_>>());
+    let until =
+        markers.iter().map(|marker| marker.map_or(u64::MAX, |marker| marker.step.at + 50_000)).max()?;
+    let is_during = |step: &Step| (first.step.at.saturating_sub(50_000)..=until).contains(&step.at);
+    let is_of_them = |producer: i64| named.iter().any(|record| record.producer == producer);
+    let states: Vec<&Step> = states
+        .iter()
+        .filter(|(producer, step)| is_of_them(*producer) && is_during(step))
+        .map(|(_, step)| step)
+        .collect();
+    let outcome = outcome(journal, first);
+    let mut life = [nodes::faults(journal), nodes::logs(journal, &first.partition)].concat();
+    life.extend(
+        appends
+            .iter()
+            .filter(|append| is_of_them(append.producer) && is_during(&append.step))
+            .map(|append| append.step.clone()),
+    );
+    life.extend(states.iter().copied().chain(&outcome).cloned());
+
+    let fates: Vec<Option<bool>> = markers
+        .iter()
+        .map(|marker| marker.and_then(|marker| marker.content.as_ref().err().copied()))
+        .collect();
+    let finding = match (id, &fates[..]) {
+        ("STUCK" | "LOST", [None]) => Some("no marker ever follows the record"),
+        ("LOST", [Some(false)]) => {
+            Some("an abort marker ends the transaction, which its client has committed")
+        }
+        ("ABORTED", [Some(true)]) => {
+            Some("a commit marker ends the transaction, which its client has not committed")
+        }
+        ("ABORTED", [Some(false)]) => {
+            Some("the log has an abort marker for the record, so the reader was not told of that")
+        }
+        ("WRONG FETCH", [Some(false)]) if violation.contains("shows the aborted") => {
+            Some("the log has an abort marker for the record, and the response does not list its transaction")
+        }
+        ("TORN", [one, other]) if one != other => {
+            Some("the records of one transaction have different markers")
+        }
+        ("TWICE" | "COPIED", [Some(true), Some(true)]) if named[0].content == named[1].content => {
+            Some("the record was written and committed twice")
+        }
+        ("ZOMBIE", [_])
+            if states.iter().any(|state| state.at < first.step.at && state.what.contains("PrepareAbort")) =>
+        {
+            Some("the record was appended after its coordinator had aborted the transaction")
+        }
+        _ => None,
+    };
+    let last_state = states.last().filter(|_| fates.contains(&None)).copied();
+    let steps = named
+        .iter()
+        .chain(markers.iter().flatten())
+        .map(|append| &append.step)
+        .chain(last_state)
+        .chain(&outcome)
+        .cloned();
+    let cause = finding.and_then(|finding| Cause::new(finding, steps));
+    life.extend(cause.is_none().then(|| nodes::files(journal, &first.partition, None)).into_iter().flatten());
+    Some(Story::new("the transaction", life, cause))
+}
+
+/// The last that the client of a record has learned about its transaction.
+fn outcome(journal: &[Entry], record: &Append) -> Option<Step> {
+    let (name, _) = record.content.as_ref().ok()?.rsplit_once('-')?;
+    journal.iter().rev().find_map(|entry| {
+        let Fact::Outcome { transaction, is_committed } = &entry.fact else { return None };
+        let what = match is_committed {
+            Some(true) => "takes {} for committed",
+            Some(false) => "takes {} for not committed",
+            None => "does not know the outcome of {}",
+        };
+        (transaction == name).then(|| Step::of(entry, Kind::Client, what.replace("{}", name)))
+    })
 }

@@ -16,7 +16,10 @@ use ottla_client::{
 };
 use ottla_core::env::{Env, until};
 
-use crate::{plan::MemberPlan, workload::maybe_dropped};
+use crate::{
+    plan::MemberPlan,
+    workload::{TOPIC, Target, maybe_dropped},
+};
 
 /// The group of all members.
 pub const GROUP: &str = "readers";
@@ -40,6 +43,39 @@ pub async fn member<E: Env>(
     drops_commits: bool,
     history: GroupHistory,
 ) {
+    let config = ClientConfig { request_timeout: Duration::from_secs(2), ..ClientConfig::new(&bootstrap) };
+    run_member(Client::new(env, config), SESSION, topic, at, plan, drops_commits, history).await;
+}
+
+/// A member of a plan's group, until its node goes down.
+pub(crate) fn member_of<E: Env>(
+    env: E,
+    of: &Target,
+    at: usize,
+    plan: MemberPlan,
+    history: GroupHistory,
+) -> impl Future<Output = ()> + use<E> {
+    run_member(
+        Client::new(env, of.client_config()),
+        of.group_session,
+        TOPIC,
+        at,
+        plan,
+        of.drops_futures,
+        history,
+    )
+}
+
+async fn run_member<E: Env>(
+    client: Client<E>,
+    session_timeout: Duration,
+    topic: &'static str,
+    at: usize,
+    plan: MemberPlan,
+    drops_commits: bool,
+    history: GroupHistory,
+) {
+    let env = client.env().clone();
     let traced = env.clone();
     let note = |told: Told| {
         if !matches!(told, Told::Read(..)) {
@@ -47,9 +83,7 @@ pub async fn member<E: Env>(
         }
         history.lock().expect(NO_PANIC).push((at, told));
     };
-    let mut config = ClientConfig::new(&bootstrap);
-    config.request_timeout = Duration::from_secs(2);
-    let client = Client::new(env.clone(), config);
+
     let (changes, listening) = (history.clone(), env.clone());
     let listener = move |change: Change<'_>| {
         let told = match change {
@@ -77,7 +111,7 @@ pub async fn member<E: Env>(
                 (false, false) => Assignor::Range,
             },
             remote_assignor: plan.takes_turns.then(|| "range".to_owned()),
-            session_timeout: SESSION,
+            session_timeout,
             rebalance_timeout: REBALANCE,
             heartbeat_interval: Duration::from_millis(plan.heartbeat_ms),
             auto_commit: None,

@@ -24,12 +24,13 @@ use tokio_util::sync::CancellationToken;
 use self::nodes::Nodes;
 use crate::{
     NO_PANIC,
-    group::{self, GroupHistory, REBALANCE, SESSION},
+    group::{self, GroupHistory, REBALANCE},
+    operator::{Trimmed, operate},
     plan::{Fault, Plan},
     readers::{self, Readings},
     run::{
         Told, judge,
-        nemesis::{Action, Trimmed, operate, timeline},
+        nemesis::{Action, timeline},
     },
     workload::{Histories, TOPIC, Target, acknowledged, histories, produce, read_all, sent, stuck},
 };
@@ -129,7 +130,7 @@ struct Live<'a, F> {
 impl<'a, F: FnMut(&str)> Live<'a, F> {
     fn new(env: TokioEnv, plan: &'a Plan, options: &Options, told: F) -> Result<Live<'a, F>, String> {
         let nodes = Nodes::new(plan, options)?;
-        let (began, timeline) = (env.now(), timeline(plan));
+        let (began, timeline) = (env.now(), timeline(plan, false));
         Ok(Live {
             env,
             plan,
@@ -193,7 +194,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
             Ok(read) => {
                 verdict.violations.extend(read.unreadable.clone());
                 let (histories, group, readings) = (&known, &self.group, &self.readings);
-                let trimmed = self.trimmed.lock().expect(NO_PANIC).clone();
+                let trimmed = self.trimmed.of(TOPIC);
                 // Clocks and segments are the machine's: what retention must leave is not known.
                 let young = (0 < self.plan.retained_ms).then(BTreeMap::new);
                 let told = Told { histories, group, readings, trimmed, young };
@@ -216,23 +217,15 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
             self.spawn(&self.clients, client);
         }
         for at in 0..self.plan.readers {
-            let (bootstrap, readings) = (self.nodes.bootstrap(), self.readings.clone());
-            let reader = readers::read(self.env.clone(), bootstrap, self.plan.partitions, at, readings);
+            let reader = readers::read(self.env.clone(), self.target(), at, self.readings.clone());
             self.spawn(&self.clients, reader);
         }
     }
 
     fn start_member(&mut self, at: usize) {
         self.members[at] = CancellationToken::new();
-        let member = group::member(
-            self.env.clone(),
-            self.nodes.bootstrap(),
-            TOPIC,
-            at,
-            self.plan.members[at],
-            self.plan.drops_futures,
-            self.group.clone(),
-        );
+        let member =
+            group::member_of(self.env.clone(), &self.target(), at, self.plan.members[at], self.group.clone());
         self.spawn(&self.members[at], member);
     }
 
@@ -264,8 +257,8 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
             Action::BlockClients(links) => self.nodes.block_clients(links, true)?,
             Action::UnblockClients(links) => self.nodes.block_clients(links, false)?,
             Action::Operate(operation) => {
-                let (bootstrap, trimmed) = (self.nodes.bootstrap(), self.trimmed.clone());
-                self.spawn(&self.clients, operate(self.env.clone(), bootstrap, operation, trimmed));
+                let (config, trimmed) = (self.target().client_config(), self.trimmed.clone());
+                self.spawn(&self.clients, operate(self.env.clone(), config, operation, trimmed, |_, _| ()));
             }
             Action::MemberDown(member) => {
                 self.member_downs[member] += 1;
@@ -319,7 +312,9 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
     /// The members share all partitions.
     async fn settle_group(&mut self) -> Result<(), String> {
         let up: Vec<usize> = (0..self.members.len()).collect();
-        let until = self.elapsed() + 3 * (SESSION + REBALANCE) + Duration::from_secs(10);
+        let until = self.elapsed()
+            + 3 * (Duration::from_millis(self.plan.group_session_ms) + REBALANCE)
+            + Duration::from_secs(10);
         while !up.is_empty()
             && !group::is_stable(&self.group.lock().expect(NO_PANIC), &up, TOPIC, self.plan.partitions)
         {

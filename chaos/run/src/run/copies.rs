@@ -47,7 +47,7 @@ impl Run<'_> {
     }
 
     /// Whether every node is up, serves, and hears the others.
-    fn is_calm(&self) -> bool {
+    pub(super) fn is_calm(&self) -> bool {
         let is_well = |node: usize| {
             let serves = self.served[node].lock().expect(crate::NO_PANIC).is_some();
             serves && self.downs[node] == 0 && !self.held.contains(&node)
@@ -55,6 +55,8 @@ impl Run<'_> {
         (1..=self.plan.nodes).all(is_well)
             && self.blocks.values().all(|count| *count == 0)
             && self.copied.is_empty()
+            && !self.monitor.watch().aims.is_armed(self.world.elapsed())
+            && self.failing.is_empty()
             && SESSION_MIN_MS <= self.plan.session_ms
             && self.plan.lost_one_in == 0
     }

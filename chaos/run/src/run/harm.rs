@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     NO_PANIC,
+    journal::Fact,
     plan::{Event, Fault, Flush, Harm, Oracle},
 };
 
@@ -66,16 +67,45 @@ impl Run<'_> {
         if self.plan.oracle == Oracle::Everything {
             return true;
         }
-        let now = self.world.elapsed();
-        // Five seconds later the other nodes know of the last loss, as far as they hear of each other.
-        let is_settled = self.plan.flush == Flush::Each || self.harmed_at + Duration::from_secs(5) < now;
-        let may = is_settled && self.may_lose_disk();
+        let may = self.can_harm();
         if may {
-            self.harmed_at = now;
+            self.harmed_at = self.world.elapsed();
         } else {
             self.soften();
         }
         may
+    }
+
+    /// Whether a node could lose what it has acknowledged now.
+    pub(super) fn can_harm(&self) -> bool {
+        // Five seconds later the other nodes know of the last loss, as far as they hear of each other.
+        let is_settled = self.harmed_at + Duration::from_secs(5) < self.world.elapsed();
+        (is_settled || self.plan.flush == Flush::Each) && self.may_lose_disk()
+    }
+
+    /// Whether the configuration keeps records and metadata on more than one disk.
+    pub(super) fn survives_a_lost_disk(&self) -> bool {
+        2 <= self.plan.min_in_sync && 3 <= self.plan.voters()
+    }
+
+    /// Whether a node has damage that it may not have noticed, or a disk that keeps failing.
+    pub(super) fn has_damage(&self) -> bool {
+        !self.rotten.is_empty() || !self.failing.is_empty()
+    }
+
+    /// Replaces the disk of a node that is down by an empty one.
+    pub(super) fn lose_disk(&mut self, node: usize) {
+        self.world.lose_disks(&name(node));
+        self.monitor.watch().writes.forget(node);
+        self.record(&name(node), Fact::DiskLost);
+        self.refusals.remove(&node);
+        self.lost.extend((node <= self.plan.voters()).then_some(node));
+    }
+
+    /// Notes how a fault differs from what the plan says.
+    fn deviate(&self, words: &str) {
+        self.world.remark("plan", format_args!("fault: {words}"));
+        self.record("plan", Fact::Deviated(words.to_owned()));
     }
 
     /// Counts a fault that does less harm than the plan says.
@@ -86,16 +116,13 @@ impl Run<'_> {
             return;
         }
         self.softened += 1;
-        self.world.remark(
-            "plan",
-            format_args!("fault: weakens this fault to a restart or to nothing, as no promise covers it"),
-        );
+        self.deviate("weakens this fault to a restart or to nothing, as no promise covers it");
     }
 
     /// Counts a fault that has nobody to hit.
     pub(super) fn miss(&mut self) {
         self.missed += 1;
-        self.world.remark("plan", format_args!("fault: finds nobody to hit"));
+        self.deviate("finds nobody to hit");
     }
 
     /// Whether the cluster stands the loss of any one disk: what is committed is on two at least, everybody is there, every
@@ -104,14 +131,14 @@ impl Run<'_> {
     fn may_lose_disk(&self) -> bool {
         // A removal that is asked for and not seen yet would leave voters who need everybody.
         let asked = self.removal_at.is_some_and(|at| self.world.elapsed() < at + REMOVAL);
-        if self.plan.min_in_sync < 2 || asked || !self.rotten.is_empty() {
+        if !self.survives_a_lost_disk() || asked || self.has_damage() {
             return false;
         }
         let views: Vec<QuorumView> = self.quorum().into_iter().map(|(_, view)| view).collect();
         let Some(newest) = views.iter().max_by_key(|view| view.replayed) else { return false };
         let votes = |view: &QuorumView| {
             let is_voter = |other: &QuorumView| view.members.voters.has(other.replica);
-            view.members.is_formed && views.iter().all(is_voter)
+            view.members.is_formed && views.iter().take(self.plan.voters()).all(is_voter)
         };
         let is_whole = |p: &PartitionImage| {
             p.in_sync.len() == p.replicas.len() && p.adding.is_empty() && p.removing.is_empty()
@@ -193,6 +220,8 @@ impl Run<'_> {
 
     /// Goes on with what a trap has begun.
     pub(super) fn spring(&mut self) {
+        let struck = std::mem::take(&mut self.monitor.watch().aims.struck);
+        struck.into_iter().for_each(|(node, harm, for_ms)| self.harm(node, harm, for_ms));
         let Some(node) = self.trapped.lock().expect(NO_PANIC).take() else { return };
         let mut faults = self.plan.events.iter().map(|event| event.fault);
         let Some((harm, for_ms)) = faults.find_map(|fault| match fault {
@@ -207,7 +236,7 @@ impl Run<'_> {
 
     /// A node meets a harm now.
     pub(super) fn harm(&mut self, node: usize, harm: Harm, for_ms: u64) {
-        self.world.remark("plan", format_args!("fault: hits b{node}"));
+        self.deviate(&format!("hits b{node}"));
         let now = self.world.elapsed().as_millis() as u64;
         for (at, action) in moments(self.plan, now, aimed(node, harm, for_ms)) {
             self.schedule(at, action);
@@ -216,13 +245,16 @@ impl Run<'_> {
 
     /// Empties the first segment of every partition of which something was durable. Where nothing is known to have been,
     /// damage cannot be told from a torn tail.
-    pub(super) fn damage(&self, node: usize) {
+    pub(super) fn damage(&mut self, node: usize) {
         let (world, name) = (self.world, name(node));
         let text = world.read_file(&name, checkpoint::RECOVERY_POINT_FILE).unwrap_or_default();
         let offsets = String::from_utf8(text).ok().and_then(|text| checkpoint::parse(&text));
         let places = offsets.unwrap_or_default().into_keys().filter(|(topic, _)| topic != METADATA_TOPIC);
         for (topic, index) in places {
-            world.empty_file(&name, &format!("{topic}-{index}/00000000000000000000.log"));
+            let path = format!("{topic}-{index}/00000000000000000000.log");
+            if world.empty_file(&name, &path) {
+                self.note_damage(node, &path);
+            }
         }
     }
 

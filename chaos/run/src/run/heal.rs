@@ -12,13 +12,13 @@ use ottla_sim::{disk::DiskFaults, net::LinkFaults};
 use super::{Run, links, member_name, name};
 use crate::{
     NO_PANIC,
-    group::{self, REBALANCE, SESSION},
+    group::{self, REBALANCE},
     plan::Oracle,
     workload::{TOPIC, sent, slot, stuck},
 };
 
 /// How long a cluster has, once nothing goes wrong any more, to serve everything again.
-const HEAL: Duration = Duration::from_secs(60);
+pub(super) const HEAL: Duration = Duration::from_secs(60);
 /// The same where it need not: who is stuck then mostly stays so.
 pub(super) const HEAL_SOON: Duration = Duration::from_secs(15);
 
@@ -48,7 +48,8 @@ impl Run<'_> {
     /// Ends all faults, and boots every node and member that is down.
     pub(super) async fn heal(&mut self) {
         self.world.trace("plan", format_args!("heal"));
-        self.split = None;
+        (self.split, self.has_healed) = (None, true);
+        self.missed += self.monitor.watch().aims.disarm();
         self.world.at_event(u64::MAX, |_, _| true);
         self.end_copies().await;
         self.world.set_link_faults(LinkFaults { loss: 0, ..links(self.plan) });
@@ -124,7 +125,8 @@ impl Run<'_> {
         }
         let Some(newest) = views.iter().max_by_key(|view| view.replayed) else { return missing };
         for view in &views {
-            if !newest.members.voters.has(view.replica) {
+            if view.replica.node.0 as usize <= self.plan.voters() && !newest.members.voters.has(view.replica)
+            {
                 missing.push(format!("b{} is no voter with its present disk", view.replica.node));
             }
         }
@@ -149,7 +151,9 @@ impl Run<'_> {
             return Ok(());
         }
         let up: Vec<usize> = (0..self.plan.members.len()).collect();
-        let until = self.world.elapsed() + 3 * (SESSION + REBALANCE) + Duration::from_secs(10);
+        let until = self.world.elapsed()
+            + 3 * (Duration::from_millis(self.plan.group_session_ms) + REBALANCE)
+            + Duration::from_secs(10);
         while !group::is_stable(&self.group.lock().expect(NO_PANIC), &up, TOPIC, self.plan.partitions) {
             if until < self.world.elapsed() {
                 return Err("UNSTABLE: the members do not share all partitions in time".into());

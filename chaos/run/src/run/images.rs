@@ -97,7 +97,7 @@ fn is_kept(kept: &Kept, log: Option<&RecoveredLog>, is_durable: bool) -> Result<
     let mut known = kept.units.iter().skip_while(|unit| unit.end <= log.start);
     let first = kept.units.first().map_or(Offset(0), |unit| unit.base);
     let found = log.batches.iter().flat_map(|bytes| units(bytes, kept.is_compacted));
-    for found in found.filter(|found| first <= found.base) {
+    for found in found.filter(|found| first <= found.base && log.start < found.end) {
         match known.next() {
             Some(unit) if unit.agrees(&found) => {}
             Some(unit) if kept.end < unit.end => return Ok(()),

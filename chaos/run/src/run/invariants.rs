@@ -47,6 +47,8 @@ struct Log {
     units: Vec<Unit>,
     /// How many of them were compared with what is committed.
     compared: usize,
+    /// How many of them were compared because they are below its high watermark.
+    vouched: usize,
     /// The epoch and the high watermark that it had last.
     watermark: (LeaderEpoch, Offset),
 }
@@ -74,6 +76,24 @@ struct Seen {
 /// A replica in one look, with its node.
 type Replica<'a> = (&'a Up<'a>, ReplicaState);
 
+/// The nodes that serve at one moment.
+pub(super) struct Look<'a> {
+    pub(super) up: &'a [Up<'a>],
+    /// One for each of them.
+    pub(super) views: Vec<QuorumView>,
+    pub(super) replicas: Vec<Replica<'a>>,
+}
+
+impl<'a> Look<'a> {
+    pub(super) fn at(up: &'a [Up<'a>]) -> Look<'a> {
+        let views = up.iter().map(|(.., running)| running.quorum()).collect();
+        let replicas = up
+            .iter()
+            .flat_map(|node @ (.., running)| running.replicas().into_iter().map(move |state| (node, state)));
+        Look { up, views, replicas: replicas.collect() }
+    }
+}
+
 /// The memory of a run.
 #[derive(Default)]
 pub(super) struct Invariants {
@@ -90,7 +110,7 @@ pub(super) struct Invariants {
     /// The latest of them, whether anybody who has it is up or not.
     newest: (Offset, Arc<Image>),
     /// Replicas whose disks have changed what was written: what they hold is not compared.
-    pub(super) rotten: BTreeSet<(usize, i32)>,
+    pub(super) rotten: BTreeSet<(usize, String)>,
     /// How often something was looked at.
     pub(super) looks: u64,
 }
@@ -144,23 +164,19 @@ impl Invariants {
     ///
     /// # Errors
     /// The violation, as a sentence that begins with its id.
-    pub(super) fn check(&mut self, up: &[Up<'_>]) -> Result<(), String> {
+    pub(super) fn check(&mut self, Look { up, views, replicas: states }: &Look<'_>) -> Result<(), String> {
         self.looks += 1;
-        let views: Vec<QuorumView> = up.iter().map(|(_, _, running)| running.quorum()).collect();
-        for ((node, ..), view) in up.iter().zip(&views) {
+        for ((node, ..), view) in up.iter().zip(views) {
             self.check_quorum(*node, view)?;
         }
-        self.forget_images(&views);
-        for view in &views {
+        self.forget_images(views);
+        for view in views {
             if self.newest.0 < view.replayed {
                 self.newest = (view.replayed, view.image.clone());
             }
         }
-        let mut states: Vec<Replica<'_>> = Vec::with_capacity(self.logs.len());
-        for node @ (.., running) in up {
-            states.extend(running.replicas().into_iter().map(|state| (node, state)));
-        }
-        self.line_up(&states);
+
+        self.line_up(states);
         for (number, replica) in states.iter().enumerate() {
             self.read_log(number, replica)?;
         }
@@ -180,16 +196,17 @@ impl Invariants {
                 }
                 let own =
                     up.iter().find(|(other, ..)| *other == node).map(|(.., running)| running.broker_epoch());
-                let view = up.iter().zip(&views).find(|((node, ..), _)| node == leader);
+                let view = up.iter().zip(views).find(|((node, ..), _)| node == leader);
                 view.is_some_and(|(_, view)| is_counted(&view.image, state, NodeId(node as i32), own))
             };
-            self.commit(&states, number, counts)?;
+            self.commit(states, number, counts)?;
         }
         if self.unclean {
             return Ok(());
         }
 
-        self.check_candidates(&newest, &states)
+        self.check_followers(&newest, states)?;
+        self.check_candidates(&newest, states)
     }
 
     /// Gives each replica's log the number that the replica has in this look. A replica that moved away and comes back has a
@@ -258,12 +275,14 @@ impl Invariants {
         if log.read_in != (incarnation, state.cuts) || is_replaced {
             log.read_in = (incarnation, state.cuts);
             log.units.clear();
-            log.compared = 0;
+            (log.compared, log.vouched) = (0, 0);
             log.watermark = (LeaderEpoch(-1), Offset(0));
         }
-        if self.rotten.contains(&(node, state.index.0)) {
+        if !self.rotten.is_empty()
+            && self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)))
+        {
             log.units.clear();
-            log.compared = 0;
+            (log.compared, log.vouched) = (0, 0);
             return Ok(());
         }
         let from = log.units.last().map_or(state.log_start, |unit| unit.end);
@@ -367,6 +386,50 @@ impl Invariants {
         for unit in log.units[from..].iter().take_while(|unit| unit.end <= leader.high_watermark) {
             committed.units.push(*unit);
             committed.end = unit.end;
+        }
+        Ok(())
+    }
+
+    /// REPL-7: what is below a follower's high watermark is committed. It serves those records, and keeps them if it leads.
+    fn check_followers(&mut self, image: &Image, states: &[Replica<'_>]) -> Result<(), String> {
+        for (((node, ..), state), (_, log)) in
+            states.iter().zip(&mut self.logs).filter(|((_, state), _)| !state.leads)
+        {
+            let (committed, end) = (&self.partitions[log.partition].committed, state.high_watermark);
+            let violation = |what: String| {
+                Err(format!(
+                    "REPL-7: node {node} has the high watermark {end} for {}-{}, and {what}",
+                    state.topic, state.index
+                ))
+            };
+            while let Some(unit) =
+                log.units.get(log.vouched).filter(|unit| unit.end <= end.min(committed.end))
+            {
+                let known =
+                    committed.units.get(committed.units.partition_point(|known| known.end <= unit.base));
+                if known.is_some_and(|known| known.base < unit.end && !known.agrees(unit)) {
+                    return violation(format!("another record at offset {} than was committed", unit.base));
+                }
+                log.vouched += 1;
+            }
+            // A leader may have committed more than it was seen to, just before it went down. All in-sync replicas have that.
+            let same = || {
+                states.iter().filter(|(_, other)| {
+                    (other.topic_id, other.index, other.epoch) == (state.topic_id, state.index, state.epoch)
+                })
+            };
+            if committed.end < end
+                && let Some((_, leader)) = same().find(|(_, other)| other.leads)
+                && let Some(partition) = image.partition(state.topic_id, state.index)
+                && let Some(((lacking, ..), other)) = same().find(|((other, ..), state)| {
+                    let id = *other as i32;
+                    state.kept_end < end
+                        && partition.in_sync.contains(&id)
+                        && leader.maximal_in_sync.contains(&id)
+                })
+            {
+                return violation(format!("b{lacking}, which is in sync, lacks offset {}", other.kept_end));
+            }
         }
         Ok(())
     }

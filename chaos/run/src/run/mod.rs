@@ -1,16 +1,23 @@
 //! Carries a plan out: nodes, clients, what goes wrong, and what must hold meanwhile and in the end.
 
 mod assertion;
+mod catch_up;
 mod copies;
 mod harm;
 mod heal;
 mod images;
 mod invariants;
+mod judge;
+mod model;
+mod monitor;
 pub(crate) mod nemesis;
 mod observed;
+mod postponed;
 mod remains;
 mod retained;
 mod rot;
+mod service;
+mod settings;
 mod spent;
 mod units;
 pub(crate) mod verdict;
@@ -26,7 +33,7 @@ use std::{
 };
 
 use ottla_broker::{Broker, GroupStats, Running};
-use ottla_core::{config::BrokerConfig, env::Env, situations};
+use ottla_core::{env::Env, situations};
 use ottla_net::messages::ApiKey;
 use ottla_sim::{
     Crash, SimEnv, World, disk::DiskFaults, draw::Stream, media::Disks, net::LinkFaults, trace::Lines,
@@ -35,23 +42,34 @@ use tokio_util::sync::CancellationToken;
 
 use self::{
     harm::Split,
-    invariants::Invariants,
-    nemesis::{Action, Trimmed, timeline},
-    observed::Observer,
+    invariants::{Invariants, Look},
+    model::{Context, Models},
+    monitor::Monitor,
+    nemesis::{Action, timeline},
+    observed::{Changes, Recorder},
     rot::Rotten,
-    verdict::{gravity, is_invariant},
+    service::Service,
+    settings::{config, config_at, remembers_producers},
+    verdict::{gravity, is_late},
+};
+pub(crate) use self::{
+    judge::{Told, judge},
+    settings::settings,
 };
 use crate::{
-    NO_PANIC,
-    check::{Misplaced, Removed, check},
-    group::{self, GroupHistory, SESSION, check::Seen},
-    history::{ClientHistory, Contents, Outcome, Sent},
-    plan::{ClientPlan, Fault, Flush, Harm, Oracle, Plan},
-    readers::{self, Allowed, Readings},
+    NO_PANIC, auditor,
+    check::Misplaced,
+    group::{self, GroupHistory, check::Seen},
+    history::Contents,
+    journal::Fact,
+    logs::LOGGER,
+    notebook::Notebook,
+    operator::Trimmed,
+    plan::{Flush, Harm, Oracle, Plan},
+    readers::{self, Readings},
+    shared,
     transactions::{self, Transactions},
-    workload::{
-        Histories, ReadBack, TOPIC, Target, acknowledged, histories, produce, read_back, served_at, silence,
-    },
+    workload::{Histories, TOPIC, Target, acknowledged, histories, produce, read_back, served_at, silence},
 };
 
 pub use nemesis::FAULT_NAMES;
@@ -72,7 +90,7 @@ const OPERATOR: &str = "operator";
 /// # Panics
 /// The plan does not [fit together](Plan::validate).
 pub fn run(plan: &Plan, keep: usize) -> Verdict {
-    run_observed(plan, keep, None)
+    run_observed(plan, keep, Recorder::default())
 }
 
 /// Runs a plan, keeps its whole trace, and observes its replicas and clients. The run stays the same.
@@ -80,28 +98,30 @@ pub fn run(plan: &Plan, keep: usize) -> Verdict {
 /// # Panics
 /// As [`run`].
 pub fn observe(plan: &Plan) -> (Verdict, Observed) {
-    let observer = Observer::default();
-    let verdict = run_observed(plan, usize::MAX, Some(observer.clone()));
-    let observed = std::mem::take(&mut *observer.lock().expect(NO_PANIC));
-    (verdict, observed)
+    let recorder = Recorder::on();
+    let verdict = run_observed(plan, usize::MAX, recorder.clone());
+    (verdict, recorder.take())
 }
 
-fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict {
+fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
     plan.validate().expect("a plan that fits together");
     let (seed, plan, lines) = (plan.seed, plan.clone(), Lines::last(keep));
-    let place = assertion::Place::default();
+    let (place, logger) = (assertion::Place::default(), &*LOGGER);
     let judged = catch_unwind(AssertUnwindSafe(|| {
         let place = place.clone();
         ottla_sim::run_traced(seed, lines.clone(), move |world| async move {
             place.watch();
+            let _logger = tracing::dispatcher::set_default(logger);
             let began = spent::now();
-            let mut run = Run { observer, ..Run::new(&world, &plan) };
+            let mut run = Run::new(&world, &plan, recorder);
             let end = run.carry_out().await;
             run.violations.extend(end.err());
             // Among losses, one with an acknowledged offset comes first: a report can follow that record.
             run.violations.sort_by_key(|text| (gravity(text), !text.contains(", acknowledged for ")));
             run.observe_clients();
-            let (trace_hash, events) = world.trace_hash();
+            // The world ends every node after this.
+            run.recorder.stop();
+            let ((trace_hash, events), probes) = (world.trace_hash(), run.monitor.watch().probes.named());
             Verdict {
                 violation: run.violations.first().cloned(),
                 violations: std::mem::take(&mut run.violations),
@@ -122,6 +142,7 @@ fn run_observed(plan: &Plan, keep: usize, observer: Option<Observer>) -> Verdict
                 missed: run.missed,
                 softened: run.softened,
                 reached: situations::take(),
+                probes,
                 spent: Spent { total: spent::now() - began, ..run.spent },
                 trace: world.trace_lines().into_iter().map(named).collect(),
             }
@@ -210,7 +231,18 @@ struct Run<'a> {
     softened_at: Option<Duration>,
     spent: Spent,
     violations: Vec<String>,
-    observer: Option<Observer>,
+    monitor: Arc<Monitor>,
+    models: Models,
+    service: Service,
+    notebook: Notebook,
+    /// The faults are over.
+    has_healed: bool,
+    /// The disks that fail across restarts.
+    failing: BTreeMap<usize, DiskFaults>,
+    /// The nodes with damage that may keep them from starting, and how often each has refused since it last served.
+    refusals: BTreeMap<usize, u32>,
+    recorder: Recorder,
+    changes: Changes,
 }
 
 fn name(node: usize) -> String {
@@ -231,93 +263,12 @@ fn transactional_names(plan: &Plan) -> Vec<String> {
     (0..plan.writers()).map(|at| format!("t{at}")).chain(copier).collect()
 }
 
+fn auditor_name(auditor: usize) -> String {
+    format!("a{auditor}")
+}
+
 fn client_name(client: usize) -> String {
     format!("c{client}")
-}
-
-fn config(plan: &Plan, node: usize) -> BrokerConfig {
-    config_at(plan, node, name)
-}
-
-/// The settings of a node where nodes have these hosts.
-fn config_at(plan: &Plan, node: usize, host: impl Fn(usize) -> String) -> BrokerConfig {
-    let mut config = BrokerConfig::default();
-    let place = |node: usize| (format!("{}:9092", host(node)), format!("{}:9093", host(node)));
-    for (name, value) in settings(plan, node, place) {
-        config.set(name, &value).expect("the plan's settings are legal");
-    }
-    config.set("log.dirs", "data").expect("a directory");
-    config
-}
-
-/// The settings of a node but for its directory. A node's place is its address for clients, and that for controllers.
-pub(crate) fn settings(
-    plan: &Plan,
-    node: usize,
-    place: impl Fn(usize) -> (String, String),
-) -> Vec<(&'static str, String)> {
-    let (clients, controllers) = place(node);
-    let mut all = Vec::new();
-    if 1 < plan.nodes {
-        let nodes = 1..=plan.nodes;
-        if plan.quorum.is_found {
-            let servers: Vec<String> = nodes.map(|n| place(n).1).collect();
-            all.push(("controller.quorum.bootstrap.servers", servers.join(",")));
-        } else {
-            let voters: Vec<String> = nodes.map(|n| format!("{n}@{}", place(n).1)).collect();
-            all.push(("controller.quorum.voters", voters.join(",")));
-        }
-        all.push(("node.id", node.to_string()));
-        if 0 < plan.racks {
-            all.push(("broker.rack", format!("rack{}", node % plan.racks)));
-        }
-        all.push(("controller.quorum.auto.join.enable", "true".to_owned()));
-        all.push(("listeners", format!("PLAINTEXT://{clients},CONTROLLER://{controllers}")));
-        all.push(("broker.session.timeout.ms", plan.session_ms.to_string()));
-        all.push(("broker.heartbeat.interval.ms", (plan.session_ms / 4).max(1).to_string()));
-    } else {
-        all.push(("listeners", format!("PLAINTEXT://{clients}")));
-    }
-    if plan.events.iter().any(|event| matches!(event.fault, Fault::Rot { .. } | Fault::BadSector { .. })) {
-        // Readers find what no checksum covers. All else is found by the scrub, which must come before the end.
-        all.push(("ottla.scrub.interval.ms", "5000".to_owned()));
-    }
-    let flush = if plan.flush == Flush::Each { 1 } else { i64::MAX };
-    all.extend([
-        ("metadata.log.max.record.bytes.between.snapshots", plan.quorum.snapshot_bytes.to_string()),
-        ("metadata.max.retention.bytes", plan.quorum.retention_bytes.to_string()),
-        ("ottla.http.listener", String::new()),
-        ("min.insync.replicas", plan.min_in_sync.to_string()),
-        ("unclean.leader.election.enable", plan.unclean.to_string()),
-        ("log.flush.interval.messages", flush.to_string()),
-        ("default.replication.factor", plan.replicas().to_string()),
-        ("offsets.topic.replication.factor", plan.replicas().to_string()),
-        ("offsets.topic.num.partitions", "2".to_owned()),
-        ("transaction.state.log.replication.factor", plan.replicas().to_string()),
-        ("transaction.state.log.min.isr", plan.min_in_sync.to_string()),
-        ("transaction.state.log.num.partitions", "2".to_owned()),
-        ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000".to_owned()),
-        // A client that asks for the topic too early would create it in another shape.
-        ("auto.create.topics.enable", "false".to_owned()),
-        ("replica.lag.time.max.ms", plan.lag_ms.to_string()),
-        ("leader.imbalance.check.interval.seconds", plan.rebalance_s.to_string()),
-        ("log.flush.offset.checkpoint.interval.ms", plan.checkpoint_ms.to_string()),
-        // Clocks jump by hours: a broker that refuses timestamps for it is right, and is not what is judged.
-        ("log.message.timestamp.after.max.ms", "9223372036854775807".to_owned()),
-        ("log.segment.bytes", "1048576".to_owned()),
-        ("log.retention.check.interval.ms", "1000".to_owned()),
-        ("log.index.interval.bytes", "1024".to_owned()),
-        // The topics of coordinators are compacted all the time.
-        ("log.cleaner.backoff.ms", "500".to_owned()),
-        ("log.cleaner.max.compaction.lag.ms", "2000".to_owned()),
-        ("log.cleaner.delete.retention.ms", "20000".to_owned()),
-        ("group.initial.rebalance.delay.ms", "300".to_owned()),
-        ("group.min.session.timeout.ms", "1000".to_owned()),
-        ("group.consumer.min.session.timeout.ms", SESSION.as_millis().to_string()),
-        ("group.consumer.session.timeout.ms", SESSION.as_millis().to_string()),
-        ("group.consumer.heartbeat.interval.ms", "1000".to_owned()),
-    ]);
-    all
 }
 
 /// A line of the trace, with the name of the API that a request is for: the simulated network knows only its key.
@@ -338,58 +289,10 @@ fn links(plan: &Plan) -> LinkFaults {
     LinkFaults { latency_max_us: 1_000 * plan.latency_ms, loss, ..LinkFaults::default() }
 }
 
-/// The history of the clients of a run or a real cluster.
-pub(crate) struct Told<'a> {
-    pub(crate) histories: &'a Histories,
-    pub(crate) group: &'a GroupHistory,
-    pub(crate) readings: &'a Readings,
-    /// How far operators had records removed.
-    pub(crate) trimmed: BTreeMap<i32, i64>,
-    /// Where records are removed by time: what must be left, as [`Removed`] has it.
-    pub(crate) young: Option<BTreeMap<i32, i64>>,
-}
-
-/// Judges what clients were told, and what is there in the end.
-pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack) -> (Vec<String>, Seen) {
-    let (mut found, mut seen) = (Vec::new(), Seen::default());
-    // Where the offsets topic may lose what was committed, nothing is promised of groups.
-    match group::check::check(&told.group.lock().expect(NO_PANIC), &read.kept, &plan.members) {
-        Ok(all) => seen = all,
-        Err(_) if plan.unclean && plan.oracle == Oracle::Promise => {}
-        Err(violation) => found.push(violation),
-    }
-    let promised = |(history, client): (&Mutex<ClientHistory>, &ClientPlan)| {
-        let mut history = history.lock().expect(NO_PANIC).clone();
-        // Records that one replica alone has acknowledged may be lost with it; records with acks=0 may be
-        // lost on their way.
-        let may_lose = client.acks == 0 || plan.unclean || client.acks == 1 && 1 < plan.nodes;
-        if may_lose && plan.oracle == Oracle::Promise {
-            let is_told = |sent: &&mut Sent| matches!(sent.outcome, Outcome::Acknowledged(_));
-            history.records.iter_mut().filter(is_told).for_each(|sent| sent.outcome = Outcome::Unknown);
-            history.idempotent &= !plan.unclean;
-        }
-        history
-    };
-    let mut clients: Vec<ClientHistory> = told.histories.iter().zip(&plan.clients).map(promised).collect();
-    // A partition that nobody can read is not known to have lost anything.
-    clients.retain(|client| read.contents.contains_key(&client.partition));
-    let removed = Removed {
-        anywhere: 0 < plan.retained_bytes + plan.retained_ms,
-        below: told.trimmed.clone(),
-        young: told.young.clone(),
-    };
-    found.extend(check(&clients, &read.contents, &removed));
-    let readings = told.readings.iter().map(|reading| reading.lock().expect(NO_PANIC).clone());
-    let allowed = Allowed {
-        removed: removed.anywhere || !removed.below.is_empty(),
-        lost: plan.unclean && plan.oracle == Oracle::Promise,
-    };
-    found.extend(readers::check(&readings.collect::<Vec<_>>(), &read.contents, allowed));
-    (found, seen)
-}
-
 impl<'a> Run<'a> {
-    fn new(world: &'a World, plan: &'a Plan) -> Run<'a> {
+    fn new(world: &'a World, plan: &'a Plan, recorder: Recorder) -> Run<'a> {
+        let monitor = Arc::new(Monitor::new(world, plan, recorder.clone()));
+        world.set_observer(monitor.clone());
         Run {
             world,
             plan,
@@ -411,7 +314,7 @@ impl<'a> Run<'a> {
             misplaced: Misplaced::default(),
             invariants: Invariants::of(plan.unclean),
             operator: world.boot(OPERATOR),
-            timeline: timeline(plan),
+            timeline: timeline(plan, plan.postpones),
             split: None,
             held: Vec::new(),
             copied: BTreeSet::new(),
@@ -432,7 +335,15 @@ impl<'a> Run<'a> {
             softened_at: None,
             spent: Spent::default(),
             violations: Vec::new(),
-            observer: None,
+            monitor,
+            models: Models::new(config(plan, 1)),
+            service: Service::default(),
+            notebook: Notebook::new(world),
+            has_healed: false,
+            failing: BTreeMap::new(),
+            refusals: BTreeMap::new(),
+            recorder,
+            changes: Changes::default(),
         }
     }
 
@@ -440,7 +351,12 @@ impl<'a> Run<'a> {
         let producers = (0..self.plan.clients.len()).map(client_name);
         let readers = (0..self.plan.readers).map(reader_name);
         let members = (0..self.plan.members.len()).map(member_name);
-        producers.chain(readers).chain(members).chain(transactional_names(self.plan)).collect()
+        let shared = self.plan.shared.iter().flat_map(shared::names).flatten();
+        let others = transactional_names(self.plan)
+            .into_iter()
+            .chain((0..self.plan.auditors).map(auditor_name))
+            .chain(shared);
+        producers.chain(readers).chain(members).chain(others).collect()
     }
 
     async fn carry_out(&mut self) -> Result<(), String> {
@@ -453,7 +369,8 @@ impl<'a> Run<'a> {
         (0..plan.members.len()).for_each(|at| self.boot_member(at));
         let end = Duration::from_secs(plan.seconds);
         loop {
-            // An action may add to the timeline.
+            // An action may add to the timeline, and a step during one may have met its fault.
+            self.spring();
             match self.timeline.front().map(|(at, _)| *at) {
                 Some(at) if at <= world.elapsed() => {
                     let (_, action) = self.timeline.pop_front().expect("it was seen");
@@ -466,17 +383,24 @@ impl<'a> Run<'a> {
         }
         self.events_under_load = world.trace_hash().1;
         self.heal().await;
+        let progress = self.progress();
         let serves = self.serves_again().await;
         self.goes_on_late(serves)?;
         let settled = self.settle_group().await;
         self.goes_on_late(settled)?;
+        if self.violations.is_empty() {
+            let caught_up = self.catches_up(&progress).await;
+            self.goes_on_late(caught_up)?;
+        }
         stop.store(true, Ordering::Relaxed);
         self.watch_until(world.elapsed() + Duration::from_millis(500)).await?;
         // The clients end first: what they would send again is no part of what is judged.
         for client in self.clients() {
             world.crash(&client, Crash::Process).await;
         }
+        self.look()?;
         world.remark("plan", format_args!("end: restarts all nodes"));
+        self.record("plan", Fact::FinalRestart);
         // Cut the power where records are promised to be on disk: all data on no medium is lost.
         let how = if plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
         for node in 1..=plan.nodes {
@@ -486,7 +410,10 @@ impl<'a> Run<'a> {
         self.goes_on(found.map_or(Ok(()), Err))?;
         (1..=plan.nodes).for_each(|node| self.boot(node));
         let before = spent::now();
-        let read = read_back(world, &Target::of(plan), !plan.members.is_empty()).await;
+        let reading = read_back(world, &Target::of(plan), !plan.members.is_empty());
+        let read = self
+            .await_result(reading, 600, "STUCK: the records cannot be read back within ten minutes")
+            .await?;
         if plan.oracle == Oracle::Everything {
             let lost = self.on_no_disk(read.as_ref().map_or(&Contents::new(), |read| &read.contents));
             self.misplaced.lost += lost.len() as u64;
@@ -498,13 +425,25 @@ impl<'a> Run<'a> {
 
         // Where a leader may lack what was committed, nothing is promised of transactions.
         if 0 < plan.writers() && (!plan.unclean || plan.oracle == Oracle::Everything) {
-            let bootstrap = Target::of(plan).bootstrap;
-            let judged = transactions::judge(world, bootstrap, plan.transactional, &self.transactions).await;
+            let finishing = transactions::finish(world, Target::of(plan), plan.transactional);
+            let found = self
+                .await_result(
+                    finishing,
+                    180,
+                    "STUCK: committed records cannot be copied within three minutes",
+                )
+                .await?;
+            let judged = found.and_then(|found| {
+                transactions::check::check(&self.transactions.lock().expect(NO_PANIC), &found)
+            });
             self.violations.extend(judged.err());
         }
         // The last restart may have let a node lead whose clock is wrong.
         self.note_clocks();
-        let trimmed = self.trimmed.lock().expect(NO_PANIC).clone();
+        if plan.oracle == Oracle::Promise {
+            self.violations.extend(self.models.finish().err());
+        }
+        let trimmed = self.trimmed.of(TOPIC);
         let (histories, group, readings) = (&self.histories, &self.group, &self.readings);
         let young = self.young();
         let (found, seen) = judge(plan, &Told { histories, group, readings, trimmed, young }, &read);
@@ -517,9 +456,26 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
+    /// Watches the cluster until a task has its result, or for so many seconds: then the result is the violation `late`.
+    async fn await_result<T>(
+        &mut self,
+        mut result: impl FnMut() -> Option<Result<T, String>>,
+        seconds: u64,
+        late: &str,
+    ) -> Result<Result<T, String>, String> {
+        let until = self.world.elapsed() + Duration::from_secs(seconds);
+        while self.world.elapsed() < until {
+            if let Some(result) = result() {
+                return Ok(result);
+            }
+            self.watch_until(self.world.elapsed() + LOOK).await?;
+        }
+        Ok(Err(late.to_owned()))
+    }
+
     /// Notes that the cluster did not serve in time, and goes on: the records may show something graver.
     fn goes_on_late(&mut self, result: Result<(), String>) -> Result<(), String> {
-        if result.as_ref().is_err_and(|violation| is_invariant(violation)) {
+        if result.as_ref().is_err_and(|violation| !is_late(violation)) {
             return self.goes_on(result);
         }
         self.violations.extend(result.err());
@@ -558,14 +514,22 @@ impl<'a> Run<'a> {
     }
 
     fn look(&mut self) -> Result<(), String> {
-        self.observe();
+        self.observe_outcomes();
         self.note_clocks();
         self.forget_repaired();
         self.check_copies()?;
         let found = self.found.take();
         self.goes_on(found.map_or(Ok(()), Err))?;
-        if self.plan.oracle == Oracle::Everything {
-            // Invariants need not hold under faults that the configuration does not cover.
+        self.check_nodes()?;
+        self.check_service()
+    }
+
+    /// Checks the nodes that serve against each other and against the models.
+    fn check_nodes(&mut self) -> Result<(), String> {
+        let (world, plan) = (self.world, self.plan);
+        // Invariants need not hold under faults that the configuration does not cover.
+        let is_checked = plan.oracle == Oracle::Promise;
+        if !is_checked && !self.recorder.is_on() {
             return Ok(());
         }
         let guards: Vec<_> = self.served.iter().map(|served| served.lock().expect(NO_PANIC)).collect();
@@ -574,7 +538,20 @@ impl<'a> Run<'a> {
             .enumerate()
             .filter_map(|(node, running)| Some((node, self.incarnations[node], running.as_ref()?)))
             .collect();
-        self.invariants.check(&up)
+        self.refusals
+            .iter_mut()
+            .filter(|(node, _)| guards[**node].is_some())
+            .for_each(|(_, refusals)| *refusals = 0);
+        let look = Look::at(&up);
+        self.changes.note(world.elapsed(), &look, &self.recorder, &mut self.monitor.watch().probes);
+        if !is_checked {
+            return Ok(());
+        }
+        self.invariants.check(&look)?;
+        let watch = &mut *self.monitor.watch();
+        let mut context = Context { world, plan, look: &look, watch, trimmed: &self.trimmed };
+        self.models.check(&mut context, &mut self.notebook.notes())?;
+        watch.errors.unexpected.take().map_or(Ok(()), Err)
     }
 
     /// A supervisor starts processes again that have ended.
@@ -592,6 +569,7 @@ impl<'a> Run<'a> {
             if self.refused[node].swap(false, Ordering::Relaxed) && self.world.is_up(&name(node)) {
                 self.world.remark(&name(node), format_args!("supervisor: starts the ended process again"));
                 self.down(node, Crash::Process).await;
+                self.replace_if_refused(node);
                 self.boot(node);
             }
         }
@@ -604,16 +582,18 @@ impl<'a> Run<'a> {
         self.refused[node] = Arc::default();
         let refused = self.refused[node].clone();
         self.starting[node] = CancellationToken::new();
-        let told = self.starting[node].clone();
+        let (told, recorder) = (self.starting[node].clone(), self.recorder.clone());
         self.world.spawn(&name(node), async move {
             match Broker::start_unless(env.clone(), config, &told).await {
                 Ok(Some(running)) => {
                     env.trace(format_args!("serves on {:?}", running.addresses));
+                    recorder.record(env.world().elapsed(), &name(node), || Fact::Serves);
                     *served.lock().expect(NO_PANIC) = Some(running);
                 }
                 Ok(None) => env.trace(format_args!("stops before it serves")),
                 Err(e) => {
                     env.trace(format_args!("did not start: {e}"));
+                    recorder.record(env.world().elapsed(), &name(node), || Fact::Refused(e.to_string()));
                     env.sleep(Duration::from_millis(200)).await;
                     refused.store(true, Ordering::Relaxed);
                 }
@@ -634,9 +614,13 @@ impl<'a> Run<'a> {
         }
         for at in 0..plan.readers {
             let env = world.boot(&reader_name(at));
-            let (bootstrap, readings) = (target.bootstrap.clone(), self.readings.clone());
-            world.spawn(&reader_name(at), readers::read(env, bootstrap, plan.partitions, at, readings));
+            world.spawn(&reader_name(at), readers::read(env, target.clone(), at, self.readings.clone()));
         }
+        for name in (0..plan.auditors).map(auditor_name) {
+            let auditor = auditor::audit(world.boot(&name), target.clone(), self.notebook.of(&name));
+            world.spawn(&name, auditor);
+        }
+        plan.shared.into_iter().for_each(|shared| shared::boot(world, shared, &target, &self.notebook));
         for (at, client) in transactional_names(plan).iter().enumerate() {
             let (env, stop) = (world.boot(client), stop.clone());
             let transactions = self.transactions.clone();
@@ -645,16 +629,15 @@ impl<'a> Run<'a> {
             } else if at < plan.writers() {
                 world.spawn(client, transactions::zombie::write(env, target.clone(), at, transactions, stop));
             } else {
-                world.spawn(client, transactions::copy(env, target.bootstrap.clone(), Some(stop)));
+                world.spawn(client, transactions::copy(env, target.clone(), Some(stop)));
             }
         }
     }
 
     fn boot_member(&self, at: usize) {
         let env = self.world.boot(&member_name(at));
-        let (bootstrap, plan) = (Target::of(self.plan).bootstrap, self.plan.members[at]);
         let member =
-            group::member(env, bootstrap, TOPIC, at, plan, self.plan.drops_futures, self.group.clone());
+            group::member_of(env, &Target::of(self.plan), at, self.plan.members[at], self.group.clone());
         self.world.spawn(&member_name(at), member);
     }
 
@@ -671,6 +654,7 @@ impl<'a> Run<'a> {
         if self.world.is_up(&name(node)) {
             self.world.crash(&name(node), how).await;
         }
-        self.world.set_disk_faults(&name(node), DiskFaults::default());
+        self.monitor.watch().errors.restarted(node);
+        self.set_disk_faults(node, self.failing.get(&node).copied().unwrap_or_default());
     }
 }

@@ -1,31 +1,21 @@
 //! The faults of a run, and their moments.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::VecDeque, time::Duration};
 
-use bytes::Bytes;
-use ottla_client::{
-    Client, ClientConfig, ClientError,
-    producer::{Producer, ProducerConfig, ProducerRecord},
-};
-use ottla_core::{env::Env, group::partition_of, record::Codec, situations};
+use ottla_core::{group::partition_of, situations};
 use ottla_sim::{Crash, disk::DiskFaults};
 
-use super::{OPERATOR, Run, member_name, name};
+use super::{OPERATOR, Run, member_name, monitor::errors::Ailment, name, postponed::may_wait};
 use crate::{
-    NO_PANIC, group,
-    plan::{BrokerSetting, Fault, Flush, Harm, Oracle, Plan, Setting, Who},
-    workload::{OFFSETS_TOPIC, TOPIC, Target, read_partition},
+    group,
+    journal::Fact,
+    operator::{Operation, operate},
+    plan::{Damage, Event, Fault, File, Flush, Harm, Operations, Oracle, Plan, Point, Topic, Who},
+    workload::{OFFSETS_TOPIC, TOPIC, Target},
 };
 
 /// How long a node that is told to stop has for it.
 const STOP_MS: u64 = 3_000;
-
-/// How far operators asked to have each partition's records removed.
-pub(crate) type Trimmed = Arc<Mutex<BTreeMap<i32, i64>>>;
 
 /// The links between a node and all clients.
 #[derive(Clone, Copy, Debug)]
@@ -89,22 +79,15 @@ pub(crate) enum Action {
     /// The active controller goes down, and gives its vote to one half of the others. A vote that was not on
     /// disk is lost, and the other half asks. The links are whole again after so many milliseconds.
     SplitVote(u64),
-}
-
-/// A request of an operator.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Operation {
-    Reassign(i32, [i32; 3]),
-    GiveUp(i32),
-    Elect,
-    RemoveVoter(i32),
-    Trim(i32),
-    Configure(Setting),
-    ConfigureBrokers(usize, BrokerSetting),
-    /// A topic of this number, with so many replicas, and so long between what happens to it.
-    SideTopic(u64, i16, Duration),
-    /// Reads a partition from its start.
-    Read(i32),
+    /// A fault begins if it can strike, and otherwise waits. It was planned for this time.
+    Try(Fault, Duration),
+    /// A fault begins to wait for its step, message or race point.
+    Arm(Fault),
+    /// A disk begins to fail across restarts.
+    FailDisk(usize, DiskFaults),
+    EndFailure(usize),
+    /// A node goes down, and one of its files is damaged.
+    Corrupt(usize, File, Damage),
 }
 
 impl Run<'_> {
@@ -125,7 +108,11 @@ impl Run<'_> {
 
     pub(super) async fn act(&mut self, action: Action) {
         let (world, plan) = (self.world, self.plan);
+        if let Action::Try(fault, planned) = action {
+            return self.try_fault(fault, planned);
+        }
         world.trace("plan", format_args!("{action:?}"));
+        self.service.owed_since = world.elapsed();
         if let Some((kind, is_on)) = kind(&action) {
             situations::fault(kind, is_on);
             // A copy may only be there while its node is.
@@ -149,6 +136,7 @@ impl Run<'_> {
                     self.miss();
                 }
                 self.held.push(node);
+                self.record(&name(node), Fact::Held(true));
                 world.hold(&name(node));
             }
             Action::Release(node) => {
@@ -156,6 +144,7 @@ impl Run<'_> {
                     self.held.remove(at);
                 }
                 if !self.held.contains(&node) {
+                    self.record(&name(node), Fact::Held(false));
                     world.release(&name(node));
                 }
             }
@@ -164,21 +153,39 @@ impl Run<'_> {
             Action::BlockClients(links) => self.block_clients(links, true),
             Action::UnblockClients(links) => self.block_clients(links, false),
             Action::Reset(node) => world.reset_connections(&name(node)),
-            Action::Jump(node, by_ms) => world.jump_clock(&name(node), by_ms),
+            Action::Jump(node, by_ms) => {
+                self.models.has_wrong_clocks = true;
+                world.jump_clock(&name(node), by_ms);
+            }
             // After a sync that failed the page cache is not believed.
-            Action::Disk(_, faults)
+            Action::Disk(_, faults) | Action::FailDisk(_, faults)
                 if plan.flush == Flush::PageCache && 0 < faults.sync_fails && !self.may_harm() => {}
             // A copy that cannot be read is given up, and fetched from the others.
-            Action::Disk(_, faults) if 0 < faults.read_fails && 1 < plan.nodes && !self.may_harm() => {}
-            Action::Disk(node, faults) => world.set_disk_faults(&name(node), faults),
+            Action::Disk(_, faults) | Action::FailDisk(_, faults)
+                if 0 < faults.read_fails && 1 < plan.nodes && !self.may_harm() => {}
+            Action::Disk(node, faults) => self.set_disk_faults(node, faults),
+            Action::FailDisk(node, faults) => {
+                self.failing.insert(node, faults);
+                self.set_disk_faults(node, faults);
+            }
+            Action::EndFailure(node) => _ = self.failing.remove(&node),
+            Action::Corrupt(node, file, damage) => self.corrupt(node, file, damage).await,
+            Action::Arm(fault) => {
+                let mut watch = self.monitor.watch();
+                watch.aims.arm(world.elapsed(), fault);
+                // To the broker, a flusher that is held is a disk that hangs.
+                if let Fault::Stall { point: Point::Synced, .. } = fault {
+                    (1..=plan.nodes).for_each(|node| watch.errors.afflict(node, Ailment::HungDisk));
+                }
+            }
+            Action::Try(..) => unreachable!("it was handled above"),
             Action::LoseDisk(node) => {
                 self.downs[node] += 1;
                 let may_lose = self.may_harm();
                 let how = if may_lose || plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
                 self.down(node, how).await;
                 if may_lose {
-                    world.lose_disks(&name(node));
-                    self.lost.push(node);
+                    self.lose_disk(node);
                 }
             }
             Action::Aim(who, harm, for_ms) => {
@@ -196,12 +203,12 @@ impl Run<'_> {
                 // would lack its reserve.
                 let used = world.used_bytes(&name(node));
                 let faults = DiskFaults { capacity_bytes: used + 1_000, ..DiskFaults::default() };
-                world.set_disk_faults(&name(node), faults);
+                self.set_disk_faults(node, faults);
             }
             Action::SlowSyncs(node, for_ms) => {
                 let until = world.elapsed() + Duration::from_millis(for_ms);
                 let faults = DiskFaults { syncs_from_ns: until.as_nanos() as u64, ..DiskFaults::default() };
-                world.set_disk_faults(&name(node), faults);
+                self.set_disk_faults(node, faults);
             }
             Action::Rot { node, partition, is_readable } => self.rot(node, partition, is_readable),
             Action::StartCopy(node) => self.start_copies(&[node]).await,
@@ -218,6 +225,7 @@ impl Run<'_> {
                 if let (Some(copy), Oracle::Everything) = (copy, plan.oracle) {
                     self.down(node, Crash::Power).await;
                     world.put_disks(&name(node), copy);
+                    self.record(&name(node), Fact::DiskLost);
                 } else {
                     let softened = self.softened;
                     self.crash(node, Crash::Power).await;
@@ -238,8 +246,14 @@ impl Run<'_> {
                     self.boot_member(member);
                 }
             }
-            Action::MemberHold(member) => world.hold(&member_name(member)),
-            Action::MemberRelease(member) => world.release(&member_name(member)),
+            Action::MemberHold(member) => {
+                self.record(&member_name(member), Fact::Held(true));
+                world.hold(&member_name(member));
+            }
+            Action::MemberRelease(member) => {
+                self.record(&member_name(member), Fact::Held(false));
+                world.release(&member_name(member));
+            }
             Action::MemberReset(member) => world.reset_connections(&member_name(member)),
             Action::Damage(node, next) => {
                 let may_damage = self.may_harm();
@@ -253,19 +267,48 @@ impl Run<'_> {
             }
             Action::SplitVote(for_ms) => self.split_vote(for_ms).await,
             // Removing a voter while another voter's disk is lost may leave no majority.
-            Action::Operate(Operation::RemoveVoter(_)) if self.is_any_lost() => self.soften(),
+            Action::Operate(Operation::RemoveVoter(_)) if self.is_any_lost() || self.has_damage() => {
+                self.soften()
+            }
             Action::Operate(operation) => {
                 if matches!(operation, Operation::RemoveVoter(_)) {
                     self.removal_at = Some(world.elapsed());
                 }
-                let (env, trimmed) = (self.operator.clone(), self.trimmed.clone());
-                world.spawn(OPERATOR, operate(env, Target::of(plan).bootstrap, operation, trimmed));
+                let (env, trimmed, notebook) =
+                    (self.operator.clone(), self.trimmed.clone(), self.notebook.clone());
+                let confirmed = move |took, effect| notebook.confirmed(took, effect);
+                world.spawn(
+                    OPERATOR,
+                    operate(env, Target::of(plan).client_config(), operation, trimmed, confirmed),
+                );
             }
         }
     }
 
+    /// Sets how a node's disk fails, and notes what that excuses.
+    pub(super) fn set_disk_faults(&self, node: usize, faults: DiskFaults) {
+        self.world.set_disk_faults(&name(node), faults);
+        let ailments = [
+            (
+                0 < faults.sync_fails + faults.write_fails + faults.read_fails + faults.fails_at,
+                Ailment::DiskErrors,
+                "has a disk that returns errors",
+            ),
+            (
+                0 < faults.room_taken || faults.capacity_bytes != u64::MAX,
+                Ailment::FullDisk,
+                "has a full disk",
+            ),
+            (0 < faults.syncs_from_ns, Ailment::HungDisk, "has a disk that completes no sync"),
+        ];
+        for (_, ailment, words) in ailments.into_iter().filter(|(is_set, ..)| *is_set) {
+            self.monitor.watch().errors.afflict(node, ailment);
+            self.record(&name(node), Fact::Struck(words.to_owned()));
+        }
+    }
+
     /// Returns the node that an aimed fault hits now, by the newest metadata of the nodes that are up.
-    fn find(&self, who: Who) -> Option<usize> {
+    pub(super) fn find(&self, who: Who) -> Option<usize> {
         let views = self.quorum();
         let newest = views.iter().map(|(_, view)| view).max_by_key(|view| view.replayed)?;
         let partition = |topic: &str, index: i32| newest.image.topic(topic)?.partitions.get(index as usize);
@@ -308,7 +351,7 @@ impl Run<'_> {
 }
 
 /// The kinds of faults that coverage tells apart, by their numbers.
-pub const FAULT_NAMES: [&str; 10] = [
+pub const FAULT_NAMES: [&str; 12] = [
     "nothing",
     "a node is down",
     "a node stands still",
@@ -319,6 +362,8 @@ pub const FAULT_NAMES: [&str; 10] = [
     "an operator acts",
     "a member is away",
     "a copy is there",
+    "messages or tasks were held up",
+    "a fault was aimed at a step",
 ];
 
 /// Returns the kind of fault that begins (`true`) or ends (`false`) with an action. A kind that never ends
@@ -326,7 +371,10 @@ pub const FAULT_NAMES: [&str; 10] = [
 fn kind(action: &Action) -> Option<(usize, bool)> {
     Some(match action {
         Action::Down(..) | Action::Damage(..) | Action::SplitVote(_) | Action::Stop(_) => (1, true),
-        Action::SwapDisks(..) | Action::StaleDisks(_) => (1, true),
+        Action::SwapDisks(..) | Action::StaleDisks(_) | Action::Corrupt(..) => (1, true),
+        Action::Arm(Fault::Message { .. } | Fault::Stall { .. }) => (10, true),
+        Action::Arm(_) => (11, true),
+        Action::FailDisk(..) => (5, true),
         Action::SwapBack(..) => (1, false),
         Action::Up(_) => (1, false),
         Action::Hold(_) => (2, true),
@@ -341,108 +389,22 @@ fn kind(action: &Action) -> Option<(usize, bool)> {
         Action::MemberUp(_) | Action::MemberRelease(_) => (8, false),
         Action::StartCopy(_) => (9, true),
         Action::EndCopies => (9, false),
-        Action::Aim(..) | Action::CopyDisks(_) => return None,
+        Action::Aim(..) | Action::CopyDisks(_) | Action::Try(..) | Action::EndFailure(_) => return None,
     })
 }
 
-/// An operator that is refused, or does not reach anybody, leaves it at that.
-pub(crate) async fn operate<E: Env>(env: E, bootstrap: String, operation: Operation, trimmed: Trimmed) {
-    let mut config = ClientConfig::new(&bootstrap);
-    config.request_timeout = Duration::from_secs(2);
-    let client = Client::new(env.clone(), config);
-    let place = |partition: i32| (TOPIC.to_owned(), partition);
-    let told = match operation {
-        Operation::Reassign(partition, to) => client.reassign(&[(place(partition), Some(to.to_vec()))]).await,
-        Operation::GiveUp(partition) => client.reassign(&[(place(partition), None)]).await,
-        Operation::Elect => client.elect(None, false).await,
-        Operation::RemoveVoter(node) => remove_voter(&client, node).await.map(|()| Vec::new()),
-        Operation::Trim(partition) => trim(&client, partition, &trimmed).await.map(|()| Vec::new()),
-        Operation::Configure(setting) => configure(&client, setting).await.map(|()| Vec::new()),
-        Operation::ConfigureBrokers(node, setting) => {
-            let ((name, value), node) = (setting.named(), (0 < node).then_some(node as i32));
-            client.alter_broker_config(node, name, Some(&value.to_string())).await.map(|()| Vec::new())
-        }
-        Operation::SideTopic(number, replicas, pause) => {
-            side_topic(&client, number, replicas, pause).await.map(|()| Vec::new())
-        }
-        // A leader finds damage when somebody reads; what a read gives is judged elsewhere.
-        Operation::Read(partition) => {
-            drop(read_partition(&env, &client, TOPIC, partition).await);
-            Ok(Vec::new())
-        }
-    };
-    env.trace(format_args!("{operation:?}: {told:?}"));
-}
-
-/// A voter is let go; it asks for its place again by itself.
-async fn remove_voter<E: Env>(client: &Client<E>, node: i32) -> Result<(), ClientError> {
-    let quorum = client.describe_quorum().await?;
-    let partition = quorum.topics.first().and_then(|topic| topic.partitions.first());
-    let voter = partition.and_then(|p| p.current_voters.iter().find(|voter| voter.replica_id == node));
-    match voter {
-        Some(voter) => client.remove_voter(node, voter.replica_directory_id).await,
-        None => Ok(()),
-    }
-}
-
-async fn configure<E: Env>(client: &Client<E>, setting: Setting) -> Result<(), ClientError> {
-    let (name, value) = match setting {
-        Setting::MinInSync(min) => ("min.insync.replicas", min.to_string()),
-        Setting::SegmentMs(ms) => ("segment.ms", ms.to_string()),
-        Setting::MessageBytes(bytes) => ("max.message.bytes", bytes.to_string()),
-        Setting::Compression(Codec::None) => ("compression.type", "uncompressed".to_owned()),
-        Setting::Compression(codec) => ("compression.type", codec.name().to_owned()),
-    };
-    client.alter_topic_config(TOPIC, name, Some(&value)).await
-}
-
-/// The older half of a partition's records is removed.
-async fn trim<E: Env>(client: &Client<E>, partition: i32, trimmed: &Trimmed) -> Result<(), ClientError> {
-    let start = client.list_offset(TOPIC, partition, -2).await?;
-    let end = client.list_offset(TOPIC, partition, -1).await?;
-    let to = start + (end - start) / 2;
-    // Note the offset first: the removal may be done and never answered.
-    trimmed.lock().expect(NO_PANIC).entry(partition).and_modify(|at| *at = to.max(*at)).or_insert(to);
-    client.delete_records(TOPIC, partition, to).await.map(drop)
-}
-
-/// A topic comes, is written to, grows and goes.
-async fn side_topic<E: Env>(
-    client: &Client<E>,
-    number: u64,
-    replicas: i16,
-    pause: Duration,
-) -> Result<(), ClientError> {
-    let (name, env) = (format!("side-{number}"), client.env().clone());
-    client.create_topic(&name, 2, replicas, &[]).await?;
-    let config = ProducerConfig { delivery_timeout: Duration::from_secs(2), ..ProducerConfig::default() };
-    let producer = Producer::create(client.clone(), config)?;
-    for partition in [0, 1] {
-        let value = Some(Bytes::from_static(b"beside"));
-        let record = ProducerRecord {
-            topic: name.as_str().into(),
-            partition: Some(partition),
-            value,
-            ..ProducerRecord::default()
-        };
-        // Whether it comes through is not what is judged.
-        drop(producer.post(record).await);
-    }
-    env.sleep(pause).await;
-    let grown = client.create_partitions(&name, 4).await;
-    env.sleep(pause).await;
-    client.delete_topic(&name).await.and(grown)
-}
-
-/// Three different nodes, drawn from a number.
-fn three_of(nodes: usize, drawn: u64) -> [i32; 3] {
+/// So many different nodes, chosen by a number. The other places are 0.
+fn some_of(nodes: usize, count: usize, drawn: u64) -> [i32; 9] {
     let all = shuffled(nodes, drawn);
-    std::array::from_fn(|at| all[at] as i32)
+    std::array::from_fn(|at| if at < count { all[at] as i32 } else { 0 })
 }
 
-/// The moments of a plan.
-pub(crate) fn timeline(plan: &Plan) -> VecDeque<(Duration, Action)> {
-    let moments = plan.events.iter().flat_map(|event| moments(plan, event.at_ms, event.fault));
+/// The moments of a plan. If it `postpones`, a fault that depends on the cluster's state first looks whether it can strike.
+pub(crate) fn timeline(plan: &Plan, postpones: bool) -> VecDeque<(Duration, Action)> {
+    let moments = plan.events.iter().flat_map(|&Event { at_ms, fault }| match Duration::from_millis(at_ms) {
+        at if postpones && may_wait(fault) => vec![(at, Action::Try(fault, at))],
+        _ => moments(plan, at_ms, fault),
+    });
     let mut actions: Vec<(Duration, Action)> = moments.collect();
     actions.sort_by_key(|(at, _)| *at);
     actions.into()
@@ -489,8 +451,44 @@ pub(super) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
         Fault::Reset { node } => add(at, Action::Reset(node)),
         Fault::Jump { node, by_ms } => add(at, Action::Jump(node, by_ms)),
         Fault::Reassign { partition, drawn } => {
-            let to = three_of(plan.nodes, drawn);
-            add(at, Action::Operate(Operation::Reassign(partition, to)));
+            add(
+                at,
+                Action::Operate(Operation::Reassign(
+                    Topic::History,
+                    partition,
+                    some_of(plan.nodes, 3, drawn),
+                )),
+            );
+        }
+        Fault::Move { topic, partition, drawn } => {
+            add(
+                at,
+                Action::Operate(Operation::Reassign(
+                    topic,
+                    partition,
+                    some_of(plan.nodes, plan.replicas(), drawn),
+                )),
+            );
+        }
+        Fault::TrimShared { partition } => {
+            add(at, Action::Operate(Operation::Trim(Topic::Shared, partition)))
+        }
+        Fault::Message { .. } | Fault::Stall { .. } | Fault::AtStep { .. } => add(at, Action::Arm(fault)),
+        Fault::FailingDisk { node, fails, one_in, for_ms } => {
+            let (mut faults, rate) = (DiskFaults::default(), 1_000_000 / one_in);
+            match fails {
+                Operations::Reads => faults.read_fails = rate,
+                Operations::Writes => faults.write_fails = rate,
+                Operations::Syncs => faults.sync_fails = rate,
+            }
+            add(at, Action::FailDisk(node, faults));
+            add(at + for_ms, Action::EndFailure(node));
+            add(at + for_ms, Action::Down(node, Crash::Process));
+            add(at + for_ms + 50, Action::Up(node));
+        }
+        Fault::Corrupt { node, file, damage, for_ms } => {
+            add(at, Action::Corrupt(node, file, damage));
+            add(at + for_ms, Action::Up(node));
         }
         Fault::Damage { node, for_ms } => {
             let next = 1 + node % plan.nodes;
@@ -549,7 +547,7 @@ pub(super) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
             add(at + 50, Action::Up(node));
         }
         Fault::Swizzle { drawn, for_ms } => swizzle(&mut add, at, plan.nodes, drawn, for_ms),
-        Fault::Trim { partition } => add(at, Action::Operate(Operation::Trim(partition))),
+        Fault::Trim { partition } => add(at, Action::Operate(Operation::Trim(Topic::History, partition))),
         Fault::SideTopic { for_ms } => side_topics(&mut add, at, 1, plan.replicas(), for_ms),
         Fault::SideTopics { count, for_ms } => side_topics(&mut add, at, count, plan.replicas(), for_ms),
         Fault::Copy { node, for_ms } => {

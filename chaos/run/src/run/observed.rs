@@ -6,8 +6,21 @@ use std::{
     time::Duration,
 };
 
-use super::Run;
-use crate::{NO_PANIC, history::ClientHistory};
+use ottla_core::{controller::Image, types::Offset};
+
+use super::{
+    Run,
+    invariants::Look,
+    member_name,
+    monitor::probes::{Probe, Probes, Shape},
+    name,
+};
+use crate::{
+    NO_PANIC,
+    group::Told,
+    history::ClientHistory,
+    journal::{Entry, Fact},
+};
 
 /// The observations of a run.
 #[derive(Clone, Debug, Default)]
@@ -16,6 +29,8 @@ pub struct Observed {
     pub moments: BTreeMap<String, Vec<Moment>>,
     /// The clients' histories.
     pub histories: Vec<ClientHistory>,
+    /// Everything that happened, by time.
+    pub journal: Vec<Entry>,
 }
 
 /// A replica, from this moment on.
@@ -37,43 +52,181 @@ pub struct Moment {
     pub high_watermark: i64,
 }
 
-/// Where a run puts what is observed.
-pub(super) type Observer = Arc<Mutex<Observed>>;
+/// Where a run puts what is observed, if it is observed. That outlives a panic.
+#[derive(Clone, Default)]
+pub(super) struct Recorder(Option<Arc<Mutex<Recording>>>);
 
-impl Run<'_> {
-    /// Notes replicas that have changed.
-    pub(super) fn observe(&self) {
-        let Some(observer) = &self.observer else { return };
-        let mut observed = observer.lock().expect(NO_PANIC);
-        let at = self.world.elapsed();
-        for (node, served) in self.served.iter().enumerate() {
-            let served = served.lock().expect(NO_PANIC);
-            let Some(running) = &*served else { continue };
-            for state in running.replicas() {
+#[derive(Default)]
+struct Recording {
+    observed: Observed,
+    has_stopped: bool,
+}
+
+impl Recorder {
+    pub(super) fn on() -> Recorder {
+        Recorder(Some(Arc::default()))
+    }
+
+    pub(super) fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
+    fn with(&self, change: impl FnOnce(&mut Observed)) {
+        if let Some(mut recording) = self.0.as_ref().map(|recording| recording.lock().expect(NO_PANIC))
+            && !recording.has_stopped
+        {
+            change(&mut recording.observed);
+        }
+    }
+
+    pub(super) fn record(&self, at: Duration, node: &str, fact: impl FnOnce() -> Fact) {
+        self.with(|observed| observed.journal.push(Entry { at, node: node.to_owned(), fact: fact() }));
+    }
+
+    pub(super) fn stop(&self) {
+        self.0.iter().for_each(|recording| recording.lock().expect(NO_PANIC).has_stopped = true);
+    }
+
+    pub(super) fn take(&self) -> Observed {
+        self.0
+            .as_ref()
+            .map(|recording| std::mem::take(&mut recording.lock().expect(NO_PANIC).observed))
+            .unwrap_or_default()
+    }
+}
+
+/// What the looks of a run have seen so far, so that each notes only changes.
+#[derive(Default)]
+pub(super) struct Changes {
+    metadata: (Offset, Arc<Image>),
+    quorum_leaders: Vec<(usize, i32)>,
+    members: usize,
+    outcomes: Vec<Option<bool>>,
+}
+
+impl Changes {
+    /// Notes the replicas, the leaders of the quorum and the partitions that have changed.
+    pub(super) fn note(&mut self, at: Duration, look: &Look<'_>, recorder: &Recorder, probes: &mut Probes) {
+        let views = || look.up.iter().map(|(node, ..)| *node).zip(&look.views);
+
+        let newest = views().max_by_key(|(_, view)| (view.replayed, view.controls));
+        if let Some((node, view)) = newest.filter(|(_, view)| self.metadata.0 < view.replayed) {
+            let (_, before) = std::mem::replace(&mut self.metadata, (view.replayed, view.image.clone()));
+            note_decisions(
+                at,
+                &name(view.leader.map_or(node, |leader| leader.0 as usize)),
+                [&before, &view.image],
+                recorder,
+                probes,
+            );
+        }
+        if !recorder.is_on() {
+            return;
+        }
+        for (node, view) in views().filter(|(_, view)| view.leader == Some(view.replica.node)) {
+            if !self.quorum_leaders.contains(&(node, view.epoch.0)) {
+                self.quorum_leaders.push((node, view.epoch.0));
+                recorder.record(at, &name(node), || Fact::LeadsQuorum(view.epoch.0));
+            }
+        }
+        recorder.with(|observed| {
+            for &((node, ..), ref state) in &look.replicas {
                 let moments = observed.moments.entry(state.topic.to_string()).or_default();
                 let moment = Moment {
                     at,
-                    node,
+                    node: *node,
                     partition: state.index.0,
                     epoch: state.epoch.0,
                     leads: state.leads,
                     log_end: state.log_end.0,
                     high_watermark: state.high_watermark.0,
                 };
-                let is_same = |m: &&Moment| (m.node, m.partition) == (node, state.index.0);
-                let last = moments.iter().rev().find(is_same);
+                let last = moments.iter().rfind(|m| (m.node, m.partition) == (*node, state.index.0));
                 if last.is_none_or(|last| Moment { at, ..*last } != moment) {
                     moments.push(moment);
                 }
             }
+        });
+    }
+}
+
+fn note_decisions(
+    at: Duration,
+    controller: &str,
+    [before, after]: [&Image; 2],
+    recorder: &Recorder,
+    probes: &mut Probes,
+) {
+    let cause = |replicas: &[i32]| {
+        after.brokers().filter(|broker| replicas.contains(&broker.node.0)).find_map(|broker| {
+            let old = before.broker(broker.node)?;
+            let what = match (broker.is_fenced, broker.is_stopping, broker.is_disk_full) {
+                _ if old.epoch != broker.epoch => "has started",
+                (is_fenced, ..) if is_fenced != old.is_fenced => {
+                    ["is active", "is fenced"][usize::from(is_fenced)]
+                }
+                (_, true, _) if !old.is_stopping => "stops",
+                (.., true) if !old.is_disk_full => "has a full disk",
+                _ => return None,
+            };
+            Some(format!("broker {} {what}", broker.node))
+        })
+    };
+    for topic in after.topics() {
+        for (index, new) in topic.indexed() {
+            let old = before.partition(topic.id, index);
+            if old == Some(new) {
+                continue;
+            }
+            old.into_iter().for_each(|old| probes.reach(Probe::Changed(Shape::of(old), Shape::of(new)), at));
+            recorder.record(at, controller, || Fact::Decided {
+                partition: format!("{}-{index}", topic.name),
+                before: old.cloned().map(Box::new),
+                after: Box::new(new.clone()),
+                cause: cause(&new.replicas),
+            });
+        }
+    }
+}
+
+impl Run<'_> {
+    /// Adds a fact of this moment to the journal.
+    pub(super) fn record(&self, node: &str, fact: Fact) {
+        self.recorder.record(self.world.elapsed(), node, || fact);
+    }
+
+    /// Notes what members and transactional clients have learned since the last look.
+    pub(super) fn observe_outcomes(&mut self) {
+        if !self.recorder.is_on() {
+            return;
+        }
+        let (group, transactions) =
+            (self.group.lock().expect(NO_PANIC), self.transactions.lock().expect(NO_PANIC));
+        for (member, told) in
+            group[self.changes.members..].iter().filter(|(_, told)| !matches!(told, Told::Read(..)))
+        {
+            self.record(&member_name(*member), Fact::Member(told.clone()));
+        }
+        self.changes.members = group.len();
+        self.changes.outcomes.resize(transactions.len(), None);
+        for (at, written) in transactions.iter().enumerate() {
+            // A record is named after its transaction, and that after its client.
+            let name =
+                written.records.first().and_then(|(_, value)| value.rsplit_once('-')).map(|(name, _)| name);
+            if let Some(name) = name.filter(|_| self.changes.outcomes[at] != written.is_committed) {
+                self.changes.outcomes[at] = written.is_committed;
+                let client = name.split('-').next().unwrap_or_default().replace('z', "t");
+                self.record(
+                    &client,
+                    Fact::Outcome { transaction: name.to_owned(), is_committed: written.is_committed },
+                );
+            }
         }
     }
 
-    /// Notes what clients did.
+    /// Notes what producers did.
     pub(super) fn observe_clients(&self) {
-        if let Some(observer) = &self.observer {
-            let histories = self.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone());
-            observer.lock().expect(NO_PANIC).histories = histories.collect();
-        }
+        let histories = self.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone());
+        self.recorder.with(|observed| observed.histories = histories.collect());
     }
 }

@@ -26,7 +26,7 @@ impl Run<'_> {
             }
             let (names, start) = self.remains(index);
             let is_cut = 0 < self.plan.retained_bytes + self.plan.retained_ms
-                || self.trimmed.lock().expect(NO_PANIC).contains_key(&index);
+                || self.trimmed.of(TOPIC).contains_key(&index);
             lost.extend(history.records.iter().filter_map(|sent| {
                 let (Outcome::Acknowledged(at), name) = (sent.outcome, workload::name(&sent.value)) else {
                     return None;

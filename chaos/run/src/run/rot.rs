@@ -1,51 +1,154 @@
-//! Old records that change on a disk or cannot be read any more, and who may not be harmed meanwhile.
+//! Files that are damaged on a disk, and who may not be harmed until that is repaired.
 
-use ottla_core::{log::checkpoint, types::PartitionIndex};
+use ottla_core::{env::disk::parent, log::checkpoint, types::PartitionIndex};
+use ottla_sim::{Crash, durability::Durability};
 
-use super::{Run, name};
-use crate::workload::TOPIC;
+use super::{Run, monitor::errors::Ailment, name};
+use crate::{
+    journal::Fact,
+    plan::{Damage, File},
+    workload::TOPIC,
+};
+
+/// A node that refuses to start so often after damage gets a new disk from its operator.
+const REFUSALS_MAX: u32 = 3;
 
 /// A byte that is another than was written, or cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Rotten {
-    pub(super) node: usize,
-    pub(super) partition: i32,
+    node: usize,
     path: String,
     at: u64,
     /// None if it cannot be read.
     byte: Option<u8>,
 }
 
+/// Whether a node loses nothing by this damage, even if no other node has its data.
+pub(super) fn is_harmless(file: File, damage: Damage) -> bool {
+    // A changed offset index or epoch cannot be told from a changed segment.
+    file.is_derived() && (damage != Damage::Flip || !matches!(file, File::OffsetIndex | File::LeaderEpochs))
+}
+
 impl Run<'_> {
-    /// Changes a byte of a partition's oldest segment on a node, or breaks the sector that has it, if others have what is lost
-    /// by that. The segment is closed and known to be durable: what is wrong there is damage, and no torn tail.
-    pub(super) fn rot(&mut self, node: usize, partition: i32, is_readable: bool) {
-        let (world, name) = (self.world, name(node));
+    fn recovery_points(&self, node: usize) -> checkpoint::Offsets {
+        let text = self.world.read_file(&name(node), checkpoint::RECOVERY_POINT_FILE).unwrap_or_default();
+        String::from_utf8(text).ok().and_then(|text| checkpoint::parse(&text)).unwrap_or_default()
+    }
+
+    /// A partition's oldest segment on a node, with its size, if it is closed and known to be durable: what is wrong there is
+    /// damage, and no torn tail.
+    pub(super) fn oldest_segment(&self, node: usize, partition: i32) -> Option<(String, u64)> {
         let dir = format!("{TOPIC}-{partition}/");
         let is_log =
             |(path, size): &(String, u64)| path.starts_with(&dir) && path.ends_with(".log") && 0 < *size;
-        let logs: Vec<(String, u64)> = world.files(&name).into_iter().filter(is_log).collect();
-        let [(path, size), (next, _), ..] = &logs[..] else { return self.miss() };
-        let next: Option<i64> = next[dir.len()..].strip_suffix(".log").and_then(|base| base.parse().ok());
-        let known = world.read_file(&name, checkpoint::RECOVERY_POINT_FILE).unwrap_or_default();
-        let known =
-            String::from_utf8(known).ok().and_then(|text| checkpoint::parse(&text)).unwrap_or_default();
-        let durable = known.get(&(TOPIC.to_owned(), PartitionIndex(partition))).map(|offset| offset.0);
-        if next.is_none_or(|next| durable.is_none_or(|durable| durable < next)) {
-            return self.miss();
+        let mut logs = self.world.files(&name(node)).into_iter().filter(is_log);
+        let (oldest, (next, _)) = (logs.next()?, logs.next()?);
+        let next: i64 = next[dir.len()..].strip_suffix(".log")?.parse().ok()?;
+        let durable = *self.recovery_points(node).get(&(TOPIC.to_owned(), PartitionIndex(partition)))?;
+        (next <= durable.0).then_some(oldest)
+    }
+
+    /// Changes a byte of a partition's oldest segment on a node, or breaks the sector that has it, if others have what is lost by that.
+    pub(super) fn rot(&mut self, node: usize, partition: i32, is_readable: bool) {
+        let Some((path, size)) = self.oldest_segment(node, partition) else { return self.miss() };
+        if self.may_harm() {
+            let at = self.image_draws.below(size);
+            self.spoil(node, &path, at, is_readable);
         }
-        if !self.may_harm() {
-            return;
-        }
-        let at = self.image_draws.below(*size);
-        let done =
-            if is_readable { world.corrupt(&name, path, at) } else { world.break_sector(&name, path, at) };
-        if done {
+    }
+
+    fn spoil(&mut self, node: usize, path: &str, at: u64, is_readable: bool) {
+        let (world, name) = (self.world, name(node));
+        if if is_readable { world.corrupt(&name, path, at) } else { world.break_sector(&name, path, at) } {
             let byte = if is_readable { world.byte_of(&name, path, at) } else { None };
             let what = if is_readable { "changes" } else { "cannot be read any more" };
             world.trace(&name, format_args!("byte {at} of {path} {what}"));
-            self.rotten.push(Rotten { node, partition, path: path.clone(), at, byte });
-            self.invariants.rotten.insert((node, partition));
+            self.rotten.push(Rotten { node, path: path.to_owned(), at, byte });
+            self.note_damage(node, path);
+            self.forget_repaired();
+        }
+    }
+
+    /// Notes that a fault has damaged a file.
+    pub(super) fn note_damage(&mut self, node: usize, path: &str) {
+        self.monitor.watch().errors.afflict(node, Ailment::Corruption);
+        self.record(&name(node), Fact::Damaged(path.to_owned()));
+        if matches!(File::of(path), File::Segment | File::OffsetIndex | File::LeaderEpochs) {
+            self.models.damaged.insert(node);
+        }
+    }
+
+    /// The places of a kind of file that may be damaged on a node: a path, and a range of its bytes. Of a log, those are the batches
+    /// below the recovery point.
+    pub(super) fn damageable(&self, node: usize, file: File) -> Vec<(String, u64, u64)> {
+        let name = name(node);
+        if !matches!(file, File::Segment | File::MetadataSegment) {
+            let is_in_use = |path: &str| {
+                !path.ends_with(".tmp") && !path.ends_with(".deleted") && !parent(path).contains('.')
+            };
+            let files = self
+                .world
+                .files(&name)
+                .into_iter()
+                .filter(|(path, size)| File::of(path) == file && is_in_use(path) && 0 < *size);
+            return files.map(|(path, size)| (path, 0, size)).collect();
+        }
+        let (watch, mut places) = (self.monitor.watch(), Vec::new());
+        for ((topic, index), point) in self.recovery_points(node) {
+            let batches = watch
+                .writes
+                .chain(&format!("{topic}-{index}"), node)
+                .into_iter()
+                .flat_map(|chain| chain.batches.values());
+            let durable = batches
+                .filter(|batch| batch.end() <= point.0 && File::of(&batch.path) == file)
+                .filter(|batch| {
+                    self.world.durability(&name, &batch.path, batch.inode, batch.position, &batch.bytes)
+                        == Durability::Durable
+                });
+            places.extend(
+                durable.map(|batch| (batch.path.to_string(), batch.position, batch.bytes.len() as u64)),
+            );
+        }
+        places
+    }
+
+    /// Ends a node's process, and damages one of its files.
+    pub(super) async fn corrupt(&mut self, node: usize, file: File, damage: Damage) {
+        let is_harmless = is_harmless(file, damage);
+        let may_damage = is_harmless || self.may_harm();
+        self.downs[node] += 1;
+        self.down(node, Crash::Process).await;
+        let mut places = self.damageable(node, file);
+        if !may_damage {
+            return;
+        } else if places.is_empty() {
+            return self.miss();
+        }
+        let (path, from, len) = places.swap_remove(self.image_draws.below(places.len() as u64) as usize);
+        let at = from + self.image_draws.below(len);
+        match damage {
+            Damage::Flip if is_harmless => _ = self.world.corrupt(&name(node), &path, at),
+            Damage::Flip => self.spoil(node, &path, at, true),
+            Damage::Empty => _ = self.world.empty_file(&name(node), &path),
+            Damage::Remove => _ = self.world.lose_dir(&name(node), &path),
+        }
+        if is_harmless || damage != Damage::Flip {
+            self.note_damage(node, &path);
+        }
+        if !is_harmless {
+            self.refusals.insert(node, 0);
+        }
+    }
+
+    /// Follows the manual where a node does not start after damage that the other nodes can make up for: its disk is replaced. The
+    /// node is down.
+    pub(super) fn replace_if_refused(&mut self, node: usize) {
+        let is_failing = self.failing.contains_key(&node);
+        let Some(refusals) = self.refusals.get_mut(&node).filter(|_| !is_failing) else { return };
+        *refusals += 1;
+        if REFUSALS_MAX <= *refusals {
+            self.lose_disk(node);
         }
     }
 
@@ -55,10 +158,11 @@ impl Run<'_> {
             return;
         }
         let world = self.world;
-        self.rotten.retain(|Rotten { node, path, at, byte, .. }| match byte {
+        self.rotten.retain(|Rotten { node, path, at, byte }| match byte {
             Some(_) => world.byte_of(&name(*node), path, *at) == *byte,
             None => world.is_broken(&name(*node), path, *at),
         });
-        self.invariants.rotten = self.rotten.iter().map(|rotten| (rotten.node, rotten.partition)).collect();
+        self.invariants.rotten =
+            self.rotten.iter().map(|rotten| (rotten.node, parent(&rotten.path).to_owned())).collect();
     }
 }

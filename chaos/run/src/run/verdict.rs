@@ -1,6 +1,6 @@
 //! The result of a run, and the order of its violations.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use ottla_broker::GroupStats;
 use ottla_core::situations::Reached;
@@ -50,6 +50,8 @@ pub struct Verdict {
     pub softened: u64,
     /// The situations that the code under test has reached, by the faults at the time ([`super::FAULT_NAMES`]).
     pub reached: Reached,
+    /// The finer coverage probes that the run has reached, each with the first time.
+    pub probes: BTreeMap<String, Duration>,
     /// The run's real time, by its uses.
     pub spent: Spent,
     /// The last lines of the trace.
@@ -69,12 +71,17 @@ pub fn is_invariant(violation: &str) -> bool {
     id.contains('-') && id.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '-')
 }
 
+/// Whether a violation says only that something did not happen in time.
+pub(super) fn is_late(violation: &str) -> bool {
+    matches!(violation.split(':').next(), Some("UNREADABLE" | "STUCK" | "UNSTABLE" | "UNSERVED"))
+}
+
 /// The place of a violation among others: a broken invariant, which causes the rest; a loss; a wrong record; a late one.
 pub(super) fn gravity(violation: &str) -> usize {
     match violation.split(':').next().unwrap_or_default() {
         _ if is_invariant(violation) => 0,
         "LOST" | "READ AND LOST" | "CHANGED" | "REMOVED" | "COMMIT LOST" | "TORN" | "MISSED" | "SKIPPED" => 1,
-        "UNREADABLE" | "STUCK" | "UNSTABLE" => 3,
+        _ if is_late(violation) => 3,
         _ => 2,
     }
 }

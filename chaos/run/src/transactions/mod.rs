@@ -14,7 +14,7 @@ use std::{
 
 pub use ottla_chaos_check::transactions as check;
 use ottla_client::{
-    Client, ClientConfig, ClientError,
+    Client, ClientError,
     consumer::{Consumer, ConsumerConfig, Position},
     group::{Commits, Membership},
     producer::{ProducerConfig, ProducerRecord},
@@ -23,7 +23,7 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::World;
 
-use self::check::{Found, Written, check};
+use self::check::{Found, Written};
 use crate::{
     NO_PANIC,
     workload::{Target, slot},
@@ -42,9 +42,8 @@ fn writer(at: usize) -> String {
     format!("writer-{at}")
 }
 
-fn client<E: Env>(env: &E, bootstrap: &str) -> Client<E> {
-    let request_timeout = Duration::from_secs(2);
-    Client::new(env.clone(), ClientConfig { request_timeout, ..ClientConfig::new(bootstrap) })
+fn client<E: Env>(env: &E, to: &Target) -> Client<E> {
+    Client::new(env.clone(), to.client_config())
 }
 
 fn config() -> ProducerConfig {
@@ -88,7 +87,7 @@ pub(crate) async fn write<E: Env>(
     transactions: Transactions,
     stop: Arc<AtomicBool>,
 ) {
-    let client = client(&env, &to.bootstrap);
+    let client = client(&env, &to);
     create_topics(&client, &to).await;
     while !stop.load(Ordering::Relaxed) {
         let Ok(mut producer) = TransactionalProducer::create(client.clone(), &writer(at), config()).await
@@ -137,8 +136,8 @@ async fn write_one<E: Env>(
 
 /// Copies what is committed, each record with how far it has read, until it is told to stop; or, if nobody tells it, until
 /// everything is copied.
-pub(crate) async fn copy<E: Env>(env: E, bootstrap: String, stop: Option<Arc<AtomicBool>>) {
-    let client = client(&env, &bootstrap);
+pub(crate) async fn copy<E: Env>(env: E, to: Target, stop: Option<Arc<AtomicBool>>) {
+    let client = client(&env, &to);
     let is_told = || stop.as_ref().is_some_and(|stop| stop.load(Ordering::Relaxed));
     while !is_told() {
         let copied = copy_some(&env, &client, &is_told, stop.is_none()).await;
@@ -209,15 +208,15 @@ async fn copy_some<E: Env>(
 }
 
 /// Ends what writers have left open, copies the rest, and reads both topics. Transactions of zombies end by their time-out.
-async fn finish<E: Env>(env: E, bootstrap: String, writers: usize) -> Result<Found, String> {
-    let client = client(&env, &bootstrap);
+async fn end_and_read<E: Env>(env: E, to: Target, writers: usize) -> Result<Found, String> {
+    let client = client(&env, &to);
     let deadline = env.now() + Duration::from_secs(60);
     for at in 0..writers {
         let id = writer(at);
         let ended = client.retry(deadline, || client.terminate_transaction(&id)).await;
         ended.map_err(|e| format!("STUCK: the transactions of {id} cannot be ended: {e}"))?;
     }
-    copy(env.clone(), bootstrap, None).await;
+    copy(env.clone(), to, None).await;
     let mut found = Found::default();
     for (topic, found) in TOPICS.iter().zip(&mut found) {
         for partition in 0..PARTITIONS {
@@ -248,24 +247,15 @@ async fn finish<E: Env>(env: E, bootstrap: String, writers: usize) -> Result<Fou
     Ok(found)
 }
 
-/// Ends what is open, and judges what is there then.
-pub(crate) async fn judge(
+/// Begins to end what is open and to read what is there then, and returns how the result is taken.
+pub(crate) fn finish(
     world: &World,
-    bootstrap: String,
+    to: Target,
     writers: usize,
-    transactions: &Transactions,
-) -> Result<(), String> {
-    let env = world.boot("finisher");
-    let (sender, mut receiver) = slot();
-    let finisher = env.clone();
+) -> impl FnMut() -> Option<Result<Found, String>> + use<> {
+    let (env, (sender, receiver)) = (world.boot("finisher"), slot());
     world.spawn("finisher", async move {
-        *sender.lock().expect(NO_PANIC) = Some(finish(finisher, bootstrap, writers).await);
+        *sender.lock().expect(NO_PANIC) = Some(end_and_read(env, to, writers).await);
     });
-    for _ in 0..18_000 {
-        if let Some(found) = receiver() {
-            return check(&transactions.lock().expect(NO_PANIC), &found?);
-        }
-        world.sleep(Duration::from_millis(10)).await;
-    }
-    Err("STUCK: committed records cannot be copied within three minutes".into())
+    receiver
 }

@@ -101,9 +101,10 @@ pub(crate) async fn write<E: Env>(
     transactions: Transactions,
     stop: Arc<AtomicBool>,
 ) {
-    let client = client(&env, &to.bootstrap);
+    let client = client(&env, &to);
     create_topics(&client, &to).await;
-    let version = if env.random_u64().is_multiple_of(2) { Version::One } else { Version::Two };
+    let version =
+        if env.random_u64().is_multiple_of(2) && !to.has_late_markers { Version::One } else { Version::Two };
     let wire = Wire::new(client, &format!("z{at}"), version);
     let mut zombie = Zombie { wire, transactions, sequences: Default::default(), late: None };
     let mut known = None;

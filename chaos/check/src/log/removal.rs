@@ -1,0 +1,234 @@
+//! What retention and compaction may remove from a log, and what they must remove in the end.
+
+use std::{collections::BTreeSet, ops::Range, time::Duration};
+
+use ottla_base::record::{BatchView, batch::batches};
+
+use super::{CommittedLog, Entry, Role, stored};
+
+/// Correct clocks of two nodes differ by less than this, so a node may act so much too early.
+const CLOCK_ERROR_MS: i64 = 2_200;
+
+/// The configuration of a topic, as far as it decides what its logs keep.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Rules {
+    /// Whether `cleanup.policy` includes `compact`.
+    pub compacts: bool,
+    /// `retention.ms`, if `cleanup.policy` includes `delete`.
+    pub retention_ms: Option<i64>,
+    /// `retention.bytes`, if `cleanup.policy` includes `delete`.
+    pub retention_bytes: Option<u64>,
+    /// `delete.retention.ms`.
+    pub tombstone_ms: i64,
+    /// `min.compaction.lag.ms`.
+    pub compaction_lag_ms: i64,
+    /// Whether brokers remember a producer for as long as it may retry.
+    pub remembers_producers: bool,
+}
+
+/// A moment of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Clock {
+    /// The run's time.
+    pub elapsed: Duration,
+    /// The true time in milliseconds since 1970; `None` once a node's clock has been wrong, so that anything may have seemed old.
+    pub wall_ms: Option<i64>,
+}
+
+impl Clock {
+    fn may_be_older(&self, timestamp: i64, limit_ms: i64) -> bool {
+        self.wall_ms
+            .is_none_or(|now| limit_ms.saturating_sub(CLOCK_ERROR_MS) <= now.saturating_sub(timestamp))
+    }
+
+    fn may_have_stayed(&self, entry: &Entry, limit_ms: i64) -> bool {
+        let age_ms = self.elapsed.saturating_sub(entry.written).as_millis() as i64;
+        self.wall_ms.is_none() || limit_ms.saturating_sub(CLOCK_ERROR_MS) <= age_ms
+    }
+}
+
+impl CommittedLog {
+    /// The highest log start offset that a replica was seen with.
+    pub fn start(&self) -> i64 {
+        self.start
+    }
+
+    fn is_superseded(&self, entry: &Entry) -> bool {
+        entry
+            .record
+            .key
+            .is_none_or(|key| self.latest.get(&key).is_some_and(|last| entry.record.offset < *last))
+    }
+
+    /// Says why a replica must have a record; `None` if compaction may have removed it.
+    fn why_kept(&self, entry: &Entry, clock: Clock) -> Option<&'static str> {
+        let Rules { compacts, tombstone_ms, compaction_lag_ms, .. } = self.rules;
+        let has_expired = clock.may_have_stayed(entry, tombstone_ms);
+        Some(match entry.role {
+            _ if !compacts => "its topic is not compacted",
+            Role::Open => "its transaction is open",
+            Role::Marker if !has_expired => "it is a marker younger than delete.retention.ms",
+            _ if 0 < compaction_lag_ms && !clock.may_be_older(entry.record.timestamp, compaction_lag_ms) => {
+                "it is younger than min.compaction.lag.ms"
+            }
+            _ if !entry.is_visible() || self.is_superseded(entry) => return None,
+            _ if !entry.record.is_tombstone => "it is the last record of its key",
+            _ if !has_expired => "it is a tombstone younger than delete.retention.ms",
+            _ => return None,
+        })
+    }
+
+    /// Finds an offset in `range` whose record must be there, among those that `counts`, with the reason.
+    pub(super) fn first_kept(
+        &self,
+        range: Range<i64>,
+        clock: Clock,
+        counts: impl Fn(&Entry) -> bool,
+    ) -> Option<(i64, &'static str)> {
+        let entries = (range.start.max(self.start)..range.end).map_while(|offset| self.entry(offset));
+        entries
+            .filter(|entry| counts(entry))
+            .find_map(|entry| Some((entry.record.offset, self.why_kept(entry, clock)?)))
+    }
+
+    /// Compares consecutive batches with the log from the offset `from` on, and returns the offsets of their records.
+    ///
+    /// # Errors
+    /// The rest of a sentence about a record that is changed or missing.
+    pub(super) fn compare<'a>(
+        &self,
+        batches: impl Iterator<Item = BatchView<'a>>,
+        from: i64,
+        clock: Clock,
+    ) -> Result<BTreeSet<i64>, String> {
+        let (mut present, mut next) = (BTreeSet::new(), from);
+        let check_missing = |range: Range<i64>| match self.first_kept(range, clock, |_| true) {
+            Some((offset, why)) => Err(format!("lacks offset {offset} of {}, although {why}", self.name)),
+            None => Ok(()),
+        };
+        for batch in batches.take_while(|batch| batch.base_offset().0 < self.end()) {
+            for record in stored(&batch).into_iter().filter(|record| from <= record.offset) {
+                if record.offset < next {
+                    return Err(format!("has offset {} of {} out of order", record.offset, self.name));
+                }
+                check_missing(next..record.offset)?;
+                if self.entry(record.offset).is_some_and(|entry| entry.record != record) {
+                    return Err(format!(
+                        "has another record at offset {} of {} than was committed",
+                        record.offset, self.name
+                    ));
+                }
+                next = record.offset + 1;
+                present.insert(record.offset);
+            }
+            check_missing(next..batch.last_offset().0 + 1)?;
+            next = next.max(batch.last_offset().0 + 1);
+        }
+        Ok(present)
+    }
+
+    /// Checks what compaction has left of a replica that starts at `start`, and returns the offsets of its records. `had` says
+    /// whether the replica ever had an offset: one that was away for long may have missed a tombstone.
+    ///
+    /// # Errors
+    /// The violation.
+    pub fn check_replica(
+        &self,
+        node: usize,
+        bytes: &[u8],
+        start: i64,
+        clock: Clock,
+        had: impl Fn(i64) -> bool,
+    ) -> Result<BTreeSet<i64>, String> {
+        let all = || batches(bytes).map(|(_, batch)| batch);
+        let present =
+            self.compare(all(), start, clock).map_err(|what| format!("LOG-9: node {node} {what}"))?;
+        let end = all().last().map_or(0, |last| last.last_offset().0 + 1);
+        let is_removed = |offset: i64| offset < end && !present.contains(&offset) && had(offset);
+        for entry in present.iter().filter_map(|offset| self.entry(*offset)) {
+            let last = entry.record.key.and_then(|key| self.latest.get(&key)).filter(|_| entry.is_visible());
+            let (offset, what) = match (entry.role, last) {
+                (Role::Ended { marker, .. }, _) if is_removed(marker) => (marker, "marker"),
+                (_, Some(&last)) if entry.record.offset < last && is_removed(last) => (last, "tombstone"),
+                _ => continue,
+            };
+            return Err(format!(
+                "LOG-9: node {node} has removed the {what} at offset {offset} of {}, and still has its record at offset {}",
+                self.name, entry.record.offset
+            ));
+        }
+        Ok(present)
+    }
+
+    /// Takes in a replica's log start offset. Operators have asked for the removal of the records below `trimmed`, and a leader has
+    /// appended `uncommitted_bytes` beyond the log's end.
+    ///
+    /// # Errors
+    /// Nothing justifies the removal of a record.
+    pub fn advance_start(
+        &mut self,
+        node: usize,
+        start: i64,
+        trimmed: i64,
+        uncommitted_bytes: u64,
+        clock: Clock,
+    ) -> Result<(), String> {
+        let Rules { retention_ms, retention_bytes, .. } = self.rules;
+        let left = uncommitted_bytes + self.entry(start).map_or(0, |entry| self.bytes - entry.position);
+        let is_young = |entry: &Entry| {
+            // A segment is as old as its newest timestamp, which hides records that have none.
+            let is_old =
+                |limit| entry.record.timestamp < 0 || clock.may_be_older(entry.record.timestamp, limit);
+            // A record that compaction has removed no longer keeps its segment.
+            !retention_ms.is_some_and(is_old) && self.why_kept(entry, clock).is_some()
+        };
+        let young = (self.start.max(trimmed)..start)
+            .filter_map(|offset| self.entry(offset))
+            .find(|entry| is_young(entry));
+        if let Some(young) = young.filter(|_| retention_bytes.is_none_or(|limit| left < limit)) {
+            return Err(format!(
+                "LOG-10: node {node} has removed offset {} of {}, which neither retention nor an operator allows",
+                young.record.offset, self.name
+            ));
+        }
+        self.start = self.start.max(start);
+        Ok(())
+    }
+
+    /// The number of entries that were appended before this time.
+    fn written_before(&self, time: Duration) -> usize {
+        self.entries.partition_point(|entry| entry.written < time)
+    }
+
+    /// The offsets that compaction must remove in the end, for reasons that existed at the time `since`.
+    pub fn obsolete(&self, since: Duration) -> BTreeSet<i64> {
+        let expired = since.saturating_sub(Duration::from_millis(self.rules.tombstone_ms as u64));
+        let is_old =
+            |offset: i64, time: Duration| self.entry(offset).is_some_and(|entry| entry.written < time);
+        let is_obsolete =
+            |entry: &&Entry| match (entry.role, entry.record.key.and_then(|key| self.latest.get(&key))) {
+                (Role::Ended { marker, is_committed: false }, _) => is_old(marker, since),
+                (_, Some(&last)) if entry.is_visible() && entry.record.offset < last => is_old(last, since),
+                _ => entry.is_visible() && entry.record.is_tombstone && entry.written < expired,
+            };
+        let entries = self.entries.iter().filter(|_| self.rules.compacts);
+        entries.filter(is_obsolete).map(|entry| entry.record.offset).collect()
+    }
+
+    /// The offset that retention must pass in the end, for reasons that existed at the time `since`. It is 0 for a compacted log,
+    /// whose segments are merged with younger ones.
+    pub fn expired(&self, since: Clock) -> i64 {
+        let Rules { compacts, retention_ms, retention_bytes, .. } = self.rules;
+        let known = &self.entries[..self.written_before(since.elapsed)];
+        let by_time = retention_ms.zip(since.wall_ms).map_or(0, |(limit, now)| {
+            // A single record from the future keeps its segment, and all later ones.
+            let has_future = self.entries.iter().any(|entry| now + 3_600_000 < entry.record.timestamp);
+            let is_old = |entry: &&Entry| !has_future && (0..now - limit).contains(&entry.record.timestamp);
+            known.iter().take_while(is_old).count()
+        });
+        let end = known.last().map_or(0, |last| last.position);
+        let by_size =
+            retention_bytes.map_or(0, |limit| known.partition_point(|entry| entry.position + limit < end));
+        if compacts { 0 } else { by_time.max(by_size) as i64 }
+    }
+}

@@ -1,0 +1,178 @@
+//! Generates the faults that are aimed at a kind of request, a step or a file, and those that last.
+
+use ottla_client::messages::ApiKey;
+use ottla_sim::{Crash, draw::Stream};
+
+use super::{Api, Damage, Fate, Fault, File, Harm, Operations, Plan, Point, Step, Topic, Who};
+
+/// The APIs that nodes send to each other.
+const BETWEEN_NODES: [ApiKey; 14] = [
+    ApiKey::Fetch,
+    ApiKey::Fetch,
+    ApiKey::AlterPartition,
+    ApiKey::AlterPartition,
+    ApiKey::AlterPartition,
+    ApiKey::BrokerHeartbeat,
+    ApiKey::BrokerRegistration,
+    ApiKey::Vote,
+    ApiKey::BeginQuorumEpoch,
+    ApiKey::FetchSnapshot,
+    ApiKey::AllocateProducerIds,
+    ApiKey::Envelope,
+    ApiKey::WriteTxnMarkers,
+    ApiKey::AddPartitionsToTxn,
+];
+
+/// The APIs that clients send.
+const OF_CLIENTS: [ApiKey; 15] = [
+    ApiKey::Produce,
+    ApiKey::Produce,
+    ApiKey::Produce,
+    ApiKey::Metadata,
+    ApiKey::InitProducerId,
+    ApiKey::EndTxn,
+    ApiKey::EndTxn,
+    ApiKey::TxnOffsetCommit,
+    ApiKey::OffsetCommit,
+    ApiKey::OffsetFetch,
+    ApiKey::JoinGroup,
+    ApiKey::SyncGroup,
+    ApiKey::Heartbeat,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::DeleteRecords,
+];
+
+/// The files that are replaced by renaming their next version, or renamed before their removal.
+const RENAMED: [File; 12] = [
+    File::Segment,
+    File::Compacted,
+    File::Compacted,
+    File::ProducerSnapshot,
+    File::LeaderEpochs,
+    File::RecoveryPoints,
+    File::LogStarts,
+    File::HighWatermarks,
+    File::CleanerOffsets,
+    File::MetadataSnapshot,
+    File::Vote,
+    File::Other,
+];
+
+/// The number of kinds that [`Plan::aimed_faults`] knows.
+pub(super) const KINDS: u64 = 14;
+
+pub(super) fn pick<T: Copy>(draw: &mut Stream, all: &[T]) -> T {
+    all[draw.below(all.len() as u64) as usize]
+}
+
+/// A time up to `most_ms`, in which short ones are as likely as long ones.
+fn time_ms(draw: &mut Stream, most_ms: u64) -> u64 {
+    let most_ms = pick(draw, &[most_ms / 16, most_ms / 4, most_ms]).max(20);
+    draw.range(most_ms / 4, most_ms)
+}
+
+impl Plan {
+    /// Generates a few faults of one kind that belong together, each with its time after the first. Some may not fit the plan.
+    pub(super) fn aimed_faults(&self, kind: u64, draw: &mut Stream) -> Vec<(u64, Fault)> {
+        let node = draw.range(1, self.nodes as u64) as usize;
+        let (any_node, for_ms) = (pick(draw, &[0, 0, node]), time_ms(draw, 4_000));
+        let first = match kind {
+            0..=2 => self.message_fault(draw, any_node),
+            3 | 4 => {
+                let (point, by_ms) = (pick(draw, &Point::ALL).0, time_ms(draw, 4_000));
+                Fault::Stall { node: any_node, point, by_ms, for_ms: draw.range(500, 4_000) }
+            }
+            5..=8 => {
+                let harms = [Harm::Power, Harm::Power, Harm::Power, Harm::Process, Harm::Pause, Harm::Cut];
+                let (step, harm, times) = (self.step(draw), pick(draw, &harms), pick(draw, &[1, 1, 2, 3]));
+                Fault::AtStep { node: any_node, step, harm, for_ms, times }
+            }
+            9 => {
+                let fails = pick(draw, &[Operations::Reads, Operations::Writes, Operations::Syncs]);
+                Fault::FailingDisk { node, fails, one_in: pick(draw, &[1, 5, 50]), for_ms: 2 * for_ms }
+            }
+            10 => {
+                let damage = pick(draw, &[Damage::Flip, Damage::Flip, Damage::Empty, Damage::Remove]);
+                Fault::Corrupt { node, file: pick(draw, &File::ALL), damage, for_ms: for_ms / 4 }
+            }
+            11 => {
+                let topics =
+                    [Topic::Shared, Topic::Shared, Topic::Written, Topic::Offsets, Topic::Transactions];
+                Fault::Move {
+                    topic: pick(draw, &topics),
+                    partition: draw.below(2) as i32,
+                    drawn: draw.bits(),
+                }
+            }
+            12 => Fault::TrimShared { partition: draw.below(2) as i32 },
+            _ => Fault::SideTopic { for_ms: time_ms(draw, 1_000) },
+        };
+        // Many steps and requests occur only when leaders or in-sync sets change.
+        let count = if kind < 9 { draw.below(3) } else { draw.below(2) };
+        let upsets = (0..count).map(|_| (draw.below(1_500), self.upset(draw)));
+        [(0, first)].into_iter().chain(upsets).collect()
+    }
+
+    /// A short fault that changes a leader or an in-sync set.
+    pub(super) fn upset(&self, draw: &mut Stream) -> Fault {
+        let for_ms = time_ms(draw, 4_000);
+        if self.nodes == 1 {
+            return Fault::Down {
+                node: 1,
+                how: pick(draw, &[Crash::Process, Crash::Power]),
+                for_ms: for_ms / 4,
+            };
+        }
+        let partition = draw.below(self.partitions as u64) as i32;
+        let who = pick(draw, &[Who::Leader(partition), Who::Follower(partition, 0), Who::Controller]);
+        let harms =
+            [Harm::Process, Harm::Process, Harm::Power, Harm::Cut, Harm::Cut, Harm::Pause, Harm::Disk];
+        match draw.below(8) {
+            0 => Fault::Elect,
+            1 => Fault::Reassign { partition, drawn: draw.bits() },
+            _ => Fault::At { who, harm: pick(draw, &harms), for_ms },
+        }
+    }
+
+    fn api(&self, draw: &mut Stream) -> Api {
+        Api(if self.nodes == 1 || draw.below(3) == 0 {
+            pick(draw, &OF_CLIENTS)
+        } else {
+            pick(draw, &BETWEEN_NODES)
+        })
+    }
+
+    fn message_fault(&self, draw: &mut Stream, node: usize) -> Fault {
+        let (api, by_ms, mut response) = (self.api(draw), time_ms(draw, 6_000), draw.below(2) == 0);
+        let fate = match draw.below(4) {
+            0 => Fate::Drop,
+            1 if Api::REPEATABLE.contains(&api.0) => {
+                response = false;
+                Fate::Repeat(by_ms)
+            }
+            _ => Fate::Delay(by_ms),
+        };
+        let is_frequent = matches!(api.0, ApiKey::Produce | ApiKey::Fetch);
+        let one_in = if is_frequent { pick(draw, &[5, 30, 200]) } else { pick(draw, &[1, 1, 3]) };
+        Fault::Message { api, response, node, one_in, fate, for_ms: draw.range(500, 5_000) }
+    }
+
+    fn step(&self, draw: &mut Stream) -> Step {
+        let any = pick(draw, &File::ALL);
+        let file = pick(draw, &[File::Segment, File::MetadataSegment, any, any]);
+        match draw.below(12) {
+            0 => Step::Write(file),
+            1 => Step::Sync(file),
+            2 => Step::Synced(file),
+            3..=5 => Step::Rename(pick(draw, &RENAMED)),
+            6 => Step::Remove(pick(
+                draw,
+                &[File::Segment, File::ProducerSnapshot, File::MetadataSnapshot, File::Other],
+            )),
+            7 => Step::Truncate(pick(draw, &[File::Segment, File::Segment, File::MetadataSegment])),
+            8 if 1 < self.nodes => Step::Request(Api(pick(draw, &BETWEEN_NODES))),
+            8..=10 => Step::Response(self.api(draw)),
+            _ => Step::Point(pick(draw, &Point::ALL).0),
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! Varies what [`Plan::single`] and [`Plan::cluster`] leave fixed: the cluster's shape, limits, clients and the pace of faults.
+
+use ottla_sim::{
+    Crash,
+    draw::{Draws, Stream},
+};
+
+use super::{
+    Event, Fault, Flush, Operations, Plan, SharedPlan, Timestamps,
+    faults::{KINDS, pick},
+};
+
+/// Settings of brokers with small limits and short times. The settings of one row go together.
+const LIMITS: &[&[(&str, &[&str])]] = &[
+    &[("max.incremental.fetch.session.cache.slots", &["0", "1", "3"])],
+    &[("replica.fetch.wait.max.ms", &["50", "200"]), ("replica.socket.timeout.ms", &["1500", "5000"])],
+    &[("replica.high.watermark.checkpoint.interval.ms", &["50", "500"])],
+    &[("log.index.interval.bytes", &["0", "100"])],
+    &[("log.index.size.max.bytes", &["120", "1024"])],
+    &[
+        ("metadata.log.segment.ms", &["300", "2000"]),
+        ("metadata.log.max.snapshot.interval.ms", &["500", "3000"]),
+    ],
+    &[("offsets.topic.num.partitions", &["1", "3"]), ("transaction.state.log.num.partitions", &["1", "3"])],
+    &[("offsets.commit.timeout.ms", &["500", "1500"])],
+    &[("connections.max.idle.ms", &["3000", "8000"])],
+    &[
+        ("producer.id.expiration.ms", &["3000", "8000"]),
+        ("producer.id.expiration.check.interval.ms", &["500"]),
+    ],
+    &[
+        ("transactional.id.expiration.ms", &["2000", "6000"]),
+        ("transaction.remove.expired.transaction.cleanup.interval.ms", &["500"]),
+    ],
+    &[("log.cleaner.delete.retention.ms", &["4000", "8000"])],
+    &[("log.cleaner.dedupe.buffer.size", &["1000", "4000"])],
+    &[("ottla.scrub.interval.ms", &["3000"])],
+    &[("ottla.validate.compressed", &["true"])],
+    &[
+        ("group.initial.rebalance.delay.ms", &["0", "1500"]),
+        ("group.consumer.assignment.interval.ms", &["0", "200"]),
+    ],
+];
+
+/// The same for settings that would starve a cluster with slow links, or with the load of a long plan.
+const LIMITS_OF_FAST_LINKS: &[&[(&str, &[&str])]] = &[
+    &[("replica.fetch.max.bytes", &["1", "1000"])],
+    &[("replica.fetch.response.max.bytes", &["1", "3000"])],
+    &[("fetch.max.bytes", &["1024", "5000"])],
+    &[("controller.quorum.election.timeout.ms", &["300"]), ("controller.quorum.fetch.timeout.ms", &["700"])],
+    &[("leader.replication.throttled.rate", &["30000"]), ("follower.replication.throttled.rate", &["30000"])],
+];
+
+/// The cluster forms and its topics are created before this time.
+const START_MS: u64 = 1_500;
+
+impl Plan {
+    /// Returns the plan with the variations of its seed: another shape of cluster, small limits, a shared topic, and aimed faults.
+    ///
+    /// Three plans in four become short and light. They cost a fraction of a long one, and most bugs need neither many records nor
+    /// much time.
+    pub fn varied(mut self) -> Plan {
+        let draws = Draws::new(self.seed);
+        let pace = draws.stream("pace", 0).below(8);
+        let is_short = pace < 6;
+        if is_short {
+            self.shorten(&mut draws.stream("short", 0));
+        }
+        self.vary_cluster(&mut draws.stream("shape", 0));
+        self.vary_limits(&mut draws.stream("limits", 0), is_short);
+        self.vary_clients(&mut draws.stream("clients", 0), is_short);
+        if pace == 0 && 1 < self.nodes {
+            self.have_one_long_fault(&mut draws.stream("long fault", 0));
+        } else {
+            self.add_aimed_faults(&mut draws.stream("aimed faults", 0));
+        }
+        self.postpones = true;
+        self.without_misfits()
+    }
+
+    /// Returns the plan with its events in order, and without those that do not fit it.
+    pub fn without_misfits(mut self) -> Plan {
+        let events = std::mem::take(&mut self.events);
+        self.events = events.into_iter().filter(|event| self.validate_fault(event).is_ok()).collect();
+        self.events.sort_by_key(|event| event.at_ms);
+        self
+    }
+
+    fn shorten(&mut self, draw: &mut Stream) {
+        let (before_ms, seconds) = (1_000 * self.seconds, draw.range(8, 13));
+        self.seconds = seconds;
+        // Rolling restarts take longer than the whole plan.
+        let kept = draw.range(1, 8);
+        let count = self.events.len().max(1) as u64;
+        self.events.retain(|event| {
+            draw.below(count) < kept && (self.nodes < 5 || !matches!(event.fault, Fault::Roll { .. }))
+        });
+        for event in &mut self.events {
+            event.at_ms = START_MS + event.at_ms * (1_000 * seconds - 2 * START_MS) / before_ms;
+            if let Some(for_ms) = event.fault.lasts_ms().filter(|for_ms| 3_000 < **for_ms) {
+                *for_ms = 2_000 + *for_ms / 4;
+            }
+        }
+        self.clients.truncate(draw.range(1, 2) as usize);
+        self.partitions = self.clients.len() as i32;
+        self.clients.iter_mut().for_each(|client| client.every_ms = client.every_ms.max(draw.range(20, 80)));
+        self.members.truncate(3);
+        self.readers = self.readers.min(1);
+        self.transactional = self.transactional.min(1);
+        self.checkpoint_ms = self.checkpoint_ms.min(pick(draw, &[300, 1_500, 10_000]));
+        self.segment_ms = self.segment_ms.min(pick(draw, &[300, 1_000, u64::MAX]));
+        self.retained_ms = self.retained_ms.min(5_000);
+        self.retained_bytes /= 8;
+        if 1 < self.nodes {
+            (self.session_ms, self.lag_ms) = (self.session_ms.min(3_000), self.lag_ms.min(1_500));
+            self.rebalance_s = self.rebalance_s.min(pick(draw, &[1, 300]));
+        }
+    }
+
+    fn vary_cluster(&mut self, draw: &mut Stream) {
+        if self.nodes == 1 {
+            return;
+        }
+        self.voters = if self.nodes == 3 { pick(draw, &[0, 0, 0, 0, 1]) } else { pick(draw, &[0, 3, 3]) };
+        self.replicas = pick(draw, &[3, 3, 3, 3, 3, 2, 2, 4, 5]).min(self.nodes);
+        if 3 < self.replicas && draw.below(2) == 0 {
+            self.min_in_sync = 3;
+        }
+        if self.racks == 0 && draw.below(4) != 0 {
+            self.racks = self.nodes;
+        }
+    }
+
+    fn vary_limits(&mut self, draw: &mut Stream, is_short: bool) {
+        let has_fast_links = self.latency_ms <= 5 && self.lost_one_in == 0;
+        let one_in = pick(draw, &[2, 4, 16]);
+        for row in LIMITS.iter().chain(LIMITS_OF_FAST_LINKS.iter().filter(|_| has_fast_links && is_short)) {
+            if draw.below(one_in) == 0 {
+                self.settings
+                    .extend(row.iter().map(|(name, values)| ((*name).into(), pick(draw, values).into())));
+            }
+        }
+        if draw.below(4) != 0 {
+            self.settings.push(("log.segment.delete.delay.ms".into(), pick(draw, &["0", "1000"]).into()));
+        }
+        if self.flush == Flush::PageCache && draw.below(3) == 0 {
+            self.settings.push(("log.flush.interval.ms".into(), "300".into()));
+        }
+        if has_fast_links {
+            self.timeout_ms = pick(draw, &[2_000, 2_000, 700, 6_000]);
+            self.fetch_bytes = pick(draw, &[self.fetch_bytes, 1, 2_000][..if is_short { 3 } else { 1 }]);
+            self.group_session_ms = pick(draw, &[6_000, 4_500, 10_000]);
+        }
+    }
+
+    fn vary_clients(&mut self, draw: &mut Stream, is_short: bool) {
+        self.auditors = 1;
+        if draw.below(if is_short { 8 } else { 2 }) == 0 {
+            return;
+        }
+        let timestamps = pick(draw, &[Timestamps::Now, Timestamps::Now, Timestamps::Now, Timestamps::Mixed]);
+        let compact = draw.below(4) != 0;
+        let limit = draw.below(if compact { 8 } else { 3 });
+        self.shared = Some(SharedPlan {
+            partitions: draw.range(1, 2) as i32,
+            producers: draw.range(1, 3) as usize,
+            transactional: pick(draw, &[0, 1, 1, 2]),
+            members: pick(draw, &[0, 1, 2]),
+            keys: pick(draw, &[3, 20, 100]),
+            every_ms: draw.range(40, 120).max(self.latency_ms),
+            timestamps,
+            append_time: draw.below(6) == 0,
+            compact,
+            segment_ms: pick(draw, &[200, 500, 1_500]),
+            retained_ms: if limit == 0 { draw.range(4_000, 7_000) } else { 0 },
+            retained_bytes: if limit == 1 { draw.range(500, 8_000) } else { 0 },
+            tombstone_ms: pick(draw, &[1_000, 4_000, 6_000]),
+            compaction_lag_ms: if timestamps == Timestamps::Now { pick(draw, &[0, 0, 0, 5_000]) } else { 0 },
+        });
+    }
+
+    /// Swarm testing: a plan has few kinds of aimed faults, some of them several times.
+    fn add_aimed_faults(&mut self, draw: &mut Stream) {
+        let kinds: Vec<u64> = (0..draw.range(1, 4)).map(|_| draw.below(KINDS)).collect();
+        for _ in 0..draw.range(2, 7) {
+            let at_ms = draw.range(START_MS / 2, 1_000 * self.seconds - START_MS);
+            let faults = self.aimed_faults(pick(draw, &kinds), draw);
+            self.events
+                .extend(faults.into_iter().map(|(after, fault)| Event { at_ms: at_ms + after, fault }));
+        }
+    }
+
+    /// One node is impaired for longer than the others may need to take over.
+    fn have_one_long_fault(&mut self, draw: &mut Stream) {
+        let (node, at_ms) = (draw.range(1, self.nodes as u64) as usize, draw.range(2_500, 4_000));
+        let for_ms = self.service_bound_ms() + 2_000;
+        let fails = pick(draw, &[Operations::Reads, Operations::Writes, Operations::Syncs]);
+        let fault = match draw.below(7) {
+            0 => Fault::Down { node, how: pick(draw, &[Crash::Process, Crash::Power]), for_ms },
+            1 => Fault::Pause { node, for_ms },
+            2 => Fault::Cut { node, for_ms },
+            3 => Fault::SlowSyncs { node, for_ms: for_ms + Plan::HUNG_DISK_MS },
+            4 => Fault::NoRoom { node, for_ms },
+            5 => Fault::FailingDisk { node, fails, one_in: pick(draw, &[1, 10]), for_ms },
+            _ => {
+                let direction = draw.below(3);
+                Fault::Isolate { node, outward: direction != 1, inward: direction != 0, for_ms }
+            }
+        };
+        self.events = vec![Event { at_ms, fault }];
+    }
+}

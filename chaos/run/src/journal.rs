@@ -1,0 +1,76 @@
+//! The course of a run as structured events. Reports are made of these, and never of the wording of the trace.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use ottla_core::controller::PartitionImage;
+use ottla_sim::Crash;
+
+use crate::{group::Told, plan::Api};
+
+/// An event of a run.
+#[derive(Clone, Debug)]
+pub struct Entry {
+    /// When, in the run's time.
+    pub at: Duration,
+    /// The node or client, or `plan`.
+    pub node: String,
+    /// What happened.
+    pub fact: Fact,
+}
+
+/// What a node did, or what was done to it. Paths are relative to its log directory.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+#[allow(missing_docs)]
+pub enum Fact {
+    /// It sent a segment, which begins a `request` or not. `takes` is `None` if the segment could not travel.
+    Sent { to: String, bytes: usize, takes: Option<Duration>, request: Option<Api> },
+    /// It wrote to a file.
+    Wrote { path: Arc<str>, at: u64, bytes: Bytes },
+    /// A sync of these files and directories has ended. It covers what was written before it `began`.
+    Synced { paths: Vec<Arc<str>>, began: Duration, has_failed: bool },
+    /// It set the length of a file.
+    Truncated { path: String, len: u64 },
+    /// It renamed a file or directory.
+    Renamed { from: String, to: String },
+    /// It removed a file or directory.
+    Removed(String),
+    /// A crash took a segment's data from this byte on, or its name.
+    Lost { path: String, from: Option<u64> },
+    /// A fault damaged this file.
+    Damaged(String),
+    /// Its disk was replaced by an empty or an older one.
+    DiskLost,
+    /// Its process started.
+    Booted,
+    /// It has begun to serve.
+    Serves,
+    /// It refused to start, for this reason.
+    Refused(String),
+    /// It went down.
+    Crashed(Crash),
+    /// It was suspended (`true`), or goes on.
+    Held(bool),
+    /// It logged a warning or an error.
+    Logged { is_error: bool, text: String },
+    /// A fault took effect on it, in words.
+    Struck(String),
+    /// A fault of the plan found its target, found none, or was weakened, in words.
+    Deviated(String),
+    /// The restart of all nodes that ends each run begins.
+    FinalRestart,
+    /// It leads the quorum in this epoch. Seen up to 10 ms late, as are the following facts.
+    LeadsQuorum(i32),
+    /// The committed metadata of a partition has changed, together with the state of a broker if there is a `cause`.
+    Decided {
+        partition: String,
+        before: Option<Box<PartitionImage>>,
+        after: Box<PartitionImage>,
+        cause: Option<String>,
+    },
+    /// A member of the group did or learned something.
+    Member(Told),
+    /// A client has learned the outcome of a transaction; `None` if it is unknown.
+    Outcome { transaction: String, is_committed: Option<bool> },
+}

@@ -1,0 +1,66 @@
+//! The logs of simulated nodes.
+
+use std::{
+    fmt::{self, Write as _},
+    io::{self, IsTerminal},
+    sync::LazyLock,
+};
+
+use ottla_sim::observer::LogLine;
+use tracing::{
+    Dispatch, Event, Level, Subscriber,
+    field::{Field, Visit},
+};
+use tracing_subscriber::{
+    EnvFilter, Layer,
+    filter::{LevelFilter, Targets},
+    fmt::layer,
+    layer::Context,
+    prelude::*,
+};
+
+/// The logger of every run of a plan. A verdict depends on it, so it does not give way to the logger of the process.
+pub(crate) static LOGGER: LazyLock<Dispatch> = LazyLock::new(|| {
+    let reported = Reporter.with_filter(Targets::new().with_target("ottla", LevelFilter::DEBUG));
+    let logger = tracing_subscriber::registry().with(reported);
+    let printed = layer().with_ansi(io::stderr().is_terminal()).with_writer(io::stderr);
+    // A layer of `None` would take all spans, and madsim enters one at each poll: that is a third of a run's time.
+    match EnvFilter::try_from_default_env() {
+        Ok(asked) => logger.with(printed.with_filter(asked)).into(),
+        Err(_) => logger.into(),
+    }
+});
+
+/// Puts the warnings and errors of brokers into the traces of all simulations, and prints what `RUST_LOG` asks for. A process that
+/// has a logger keeps it. The run of a plan needs no such call.
+pub fn install() {
+    let _ = tracing::dispatcher::set_global_default(LOGGER.clone());
+}
+
+/// Reports each line to the world in which it is logged.
+struct Reporter;
+
+impl<S: Subscriber> Layer<S> for Reporter {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let (metadata, mut text) = (event.metadata(), Text::default());
+        if *metadata.level() <= Level::WARN {
+            event.record(&mut text);
+            ottla_sim::remark(format_args!("log: logs {} {}", metadata.level(), text.0));
+        }
+        let source = (metadata.file().unwrap_or_default(), metadata.line().unwrap_or_default());
+        ottla_sim::log(&LogLine { source, is_error: *metadata.level() == Level::ERROR, text: text.0 });
+    }
+}
+
+/// The message of a line, followed by its other fields.
+#[derive(Default)]
+struct Text(String);
+
+impl Visit for Text {
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        match field.name() {
+            "message" => self.0.insert_str(0, &format!("{value:?}")),
+            name => _ = write!(self.0, " {name}={value:?}"),
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Compares what a node calls durable with its simulated device.
+
+use ottla_core::log::checkpoint;
+use ottla_sim::{World, durability::Durability};
+
+use super::Context;
+use crate::{
+    plan::Flush,
+    run::{monitor::writes::Chain, name},
+};
+
+/// DISK-1: a replica has on its device what it may acknowledge. DISK-2: so it has what its recovery point covers.
+pub(super) fn check(context: &mut Context<'_>) -> Result<(), String> {
+    let Context { world, plan, look, watch, .. } = context;
+    let mut partition = String::new();
+    for node in std::mem::take(&mut watch.writes.checkpointed) {
+        let text = world.read_file(&name(node), checkpoint::RECOVERY_POINT_FILE).unwrap_or_default();
+        let points =
+            String::from_utf8(text).ok().and_then(|text| checkpoint::parse(&text)).unwrap_or_default();
+        for (_, state) in look.replicas.iter().filter(|((of, ..), _)| *of == node) {
+            let Some(point) = points.get(&(state.topic.to_string(), state.index)) else { continue };
+            let partition = format!("{}-{}", state.topic, state.index);
+            let chain = watch.writes.chains.get_mut(&partition).and_then(|chains| chains.get_mut(&node));
+            if let Some((offset, lack)) =
+                chain.and_then(|chain| verify(world, node, chain, state.log_start.0, point.0))
+            {
+                return Err(format!(
+                    "DISK-2: node {node} has the recovery point {point} for {partition}, and {lack} offset {offset}"
+                ));
+            }
+        }
+    }
+    for ((node, ..), state) in look.replicas.iter().filter(|_| plan.flush == Flush::Each) {
+        super::partitions::write_name(&mut partition, state);
+        let chain = watch.writes.chains.get_mut(&partition).and_then(|chains| chains.get_mut(node));
+        if let Some((offset, lack)) =
+            chain.and_then(|chain| verify(world, *node, chain, state.log_start.0, state.kept_end.0))
+        {
+            return Err(format!(
+                "DISK-1: node {node} calls {partition} durable up to {}, and {lack} offset {offset}",
+                state.kept_end
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Finds a batch between two offsets that a power loss could take, with what the device lacks. Each batch is verified once.
+fn verify(
+    world: &World,
+    node: usize,
+    chain: &mut Chain,
+    start: i64,
+    end: i64,
+) -> Option<(i64, &'static str)> {
+    if end <= chain.verified {
+        return None;
+    }
+    let name = name(node);
+    for (base, written) in
+        chain.batches.range(chain.verified..).take_while(|(_, written)| written.end() <= end)
+    {
+        match world.durability(&name, &written.path, written.inode, written.position, &written.bytes) {
+            _ if written.end() <= start => {}
+            Durability::Unsynced => return Some((*base, "its device lacks the bytes of")),
+            Durability::Unnamed => return Some((*base, "its device lacks the name of the file with")),
+            Durability::Durable | Durability::Replaced => {}
+        }
+        chain.verified = written.end();
+    }
+    None
+}

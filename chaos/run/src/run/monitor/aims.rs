@@ -1,0 +1,128 @@
+//! The faults that wait for a step, a message or a race point.
+
+use std::time::Duration;
+
+use ottla_sim::{World, draw::Stream, observer::Message};
+
+use super::broker;
+use crate::plan::{Api, Fate, Fault, Harm, Point, Step};
+
+/// A fault that is waiting.
+struct Armed {
+    fault: Fault,
+    until: Duration,
+    strikes: u64,
+    /// The node that it has struck last, which it spares until that harm is over.
+    resting: (usize, Duration),
+}
+
+/// The aimed faults of a run.
+pub(in crate::run) struct Aims {
+    nodes: usize,
+    armed: Vec<Armed>,
+    /// Nodes that were struck at a step, with the harm and its duration. The run takes them down, and ends the harm.
+    pub(in crate::run) struck: Vec<(usize, Harm, u64)>,
+    draws: Stream,
+}
+
+impl Aims {
+    pub(super) fn new(world: &World, nodes: usize) -> Aims {
+        Aims { nodes, armed: Vec::new(), struck: Vec::new(), draws: world.draws("aimed faults") }
+    }
+
+    pub(in crate::run) fn arm(&mut self, now: Duration, fault: Fault) {
+        let until = match fault {
+            Fault::Message { for_ms, .. } | Fault::Stall { for_ms, .. } => {
+                now + Duration::from_millis(for_ms)
+            }
+            _ => Duration::MAX,
+        };
+        self.armed.push(Armed { fault, until, strikes: 0, resting: (0, now) });
+    }
+
+    /// Ends all faults, and returns how many of them have never struck.
+    pub(in crate::run) fn disarm(&mut self) -> u64 {
+        self.armed.drain(..).filter(|armed| armed.strikes == 0).count() as u64
+    }
+
+    /// Whether any fault may still strike.
+    pub(in crate::run) fn is_armed(&self, now: Duration) -> bool {
+        let waits =
+            |armed: &Armed| matches!(armed.fault, Fault::AtStep { times, .. } if armed.strikes < times);
+        self.hinders(now) || self.armed.iter().any(waits)
+    }
+
+    /// Whether messages or tasks may be held up now.
+    pub(in crate::run) fn hinders(&self, now: Duration) -> bool {
+        self.armed.iter().any(|armed| match armed.fault {
+            Fault::Message { fate: Fate::Delay(ms), .. } | Fault::Stall { by_ms: ms, .. } => {
+                now < armed.until + Duration::from_millis(ms)
+            }
+            Fault::Message { .. } => now < armed.until,
+            _ => false,
+        })
+    }
+
+    /// Begins a harm if a fault waits for this step, before the node goes on.
+    pub(super) fn strike(&mut self, world: &World, node: usize, taken: Step) -> Option<Harm> {
+        if self.struck.iter().any(|(struck, ..)| *struck == node) {
+            return None;
+        }
+        let (armed, harm, for_ms) = self.armed.iter_mut().find_map(|armed| {
+            let Fault::AtStep { node: wanted, step, harm, for_ms, times } = armed.fault else { return None };
+            let is_due = step == taken && (wanted == 0 || wanted == node) && armed.strikes < times;
+            (is_due && (armed.resting.0 != node || armed.resting.1 <= world.elapsed()))
+                .then_some((armed, harm, for_ms))
+        })?;
+        armed.strikes += 1;
+        armed.resting = (node, world.elapsed() + Duration::from_millis(for_ms));
+        let name = crate::run::name(node);
+        match harm {
+            Harm::Process | Harm::Power | Harm::Disk => world.freeze(&name),
+            Harm::Pause => world.hold(&name),
+            Harm::Isolate | Harm::Cut => {
+                for other in (1..=self.nodes).filter(|other| *other != node).map(crate::run::name) {
+                    world.block(&name, &other, true);
+                    world.block(&other, &name, true);
+                }
+            }
+        }
+        self.struck.push((node, harm, for_ms));
+        Some(harm)
+    }
+
+    /// The fate of a message, if a fault hits it.
+    pub(super) fn fate(&mut self, world: &World, from: &str, message: Message<'_>) -> Option<(Api, Fate)> {
+        self.armed.iter_mut().find_map(|armed| {
+            let Fault::Message { api, response, node, one_in, fate, .. } = armed.fault else { return None };
+            let is_of_kind = (api.0 as i16, response) == (message.api, message.is_response);
+            let is_of_node = || node == 0 || [from, message.to].map(broker).contains(&Some(node));
+            // Version 1 of the transaction protocol, which some of these clients speak, cannot tell a repeated request from a new one.
+            let is_exempt = matches!(fate, Fate::Repeat(_)) && (from.starts_with('t') || from == "net");
+            let hits = is_of_kind
+                && world.elapsed() < armed.until
+                && is_of_node()
+                && !is_exempt
+                && self.draws.below(one_in) == 0;
+            armed.strikes += u64::from(hits);
+            hits.then_some((api, fate))
+        })
+    }
+
+    /// For how long a task is held at a race point, if a fault does that.
+    pub(super) fn stall(
+        &mut self,
+        world: &World,
+        at: Option<usize>,
+        name: &str,
+    ) -> Option<(Point, Duration)> {
+        self.armed.iter_mut().find_map(|armed| {
+            let Fault::Stall { node, point, by_ms, .. } = armed.fault else { return None };
+            let hits = (node == 0 || at == Some(node))
+                && world.elapsed() < armed.until
+                && Point::named(name) == Some(point);
+            armed.strikes += u64::from(hits);
+            hits.then_some((point, Duration::from_millis(by_ms)))
+        })
+    }
+}

@@ -1,0 +1,100 @@
+//! The ERROR lines of brokers. Each needs a fault that excuses it, and any other fails the run.
+
+use std::collections::BTreeSet;
+
+use ottla_sim::observer::LogLine;
+
+use self::Ailment::{Corruption, DiskErrors, FullDisk, HungDisk};
+use crate::plan::Plan;
+
+/// What a fault has done to a node's disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::run) enum Ailment {
+    DiskErrors,
+    FullDisk,
+    HungDisk,
+    /// Files were damaged. Unlike the others, this outlasts the process.
+    Corruption,
+}
+
+/// The circumstances in which a line is expected.
+enum Excuse {
+    /// The node has one of these ailments.
+    Own(&'static [Ailment]),
+    /// Any node has this ailment.
+    Any(Ailment),
+    /// The plan allows unclean elections.
+    Unclean,
+}
+
+/// A part of a line, and what excuses such a line. The first row that matches counts.
+const EXCUSES: &[(&str, Excuse)] = &[
+    ("acknowledged records are lost", Excuse::Unclean),
+    ("a fetched batch was rejected: Damaged", Excuse::Any(Corruption)),
+    ("simulated input/output error while reading a bad sector", Excuse::Own(&[Corruption])),
+    ("simulated input/output error", Excuse::Own(&[DiskErrors])),
+    ("no space left", Excuse::Own(&[FullDisk])),
+    ("no storage space", Excuse::Own(&[FullDisk])),
+    ("checkpoints cannot be written", Excuse::Own(&[DiskErrors, FullDisk])),
+    ("the disk of log.dirs is full", Excuse::Own(&[FullDisk])),
+    ("has not completed a sync", Excuse::Own(&[HungDisk, FullDisk])),
+    ("is damaged", Excuse::Own(&[Corruption])),
+    ("was damaged or truncated", Excuse::Own(&[Corruption])),
+    ("rebuilding this replica", Excuse::Own(&[Corruption, DiskErrors])),
+    ("is offline", Excuse::Own(&[Corruption, DiskErrors])),
+    ("has left the quorum", Excuse::Own(&[Corruption, DiskErrors])),
+    ("no longer applies metadata", Excuse::Own(&[Corruption, DiskErrors])),
+    ("the metadata log cannot be replayed", Excuse::Own(&[Corruption, DiskErrors])),
+    ("cannot be loaded", Excuse::Own(&[Corruption, DiskErrors])),
+    ("cannot be truncated", Excuse::Own(&[DiskErrors])),
+    ("the disk of log.dirs is failing", Excuse::Own(&[DiskErrors])),
+    ("cannot append the coordinator's records", Excuse::Own(&[Corruption, DiskErrors, FullDisk])),
+];
+
+/// The ailments of the nodes, and the first line that nothing excuses.
+pub(in crate::run) struct Errors {
+    ailments: BTreeSet<(usize, Ailment)>,
+    is_unclean: bool,
+    pub(in crate::run) unexpected: Option<String>,
+}
+
+impl Errors {
+    pub(super) fn new(plan: &Plan) -> Errors {
+        Errors { ailments: BTreeSet::new(), is_unclean: plan.unclean, unexpected: None }
+    }
+
+    pub(in crate::run) fn afflict(&mut self, node: usize, ailment: Ailment) {
+        self.ailments.insert((node, ailment));
+    }
+
+    /// Ends the ailments of a node whose process has ended.
+    pub(in crate::run) fn restarted(&mut self, node: usize) {
+        self.ailments.retain(|(of, ailment)| *of != node || *ailment == Corruption);
+    }
+
+    pub(in crate::run) fn has(&self, node: usize, ailment: Ailment) -> bool {
+        self.ailments.contains(&(node, ailment))
+    }
+
+    /// Whether a node's process has had any ailment.
+    pub(in crate::run) fn is_ailing(&self, node: usize) -> bool {
+        self.ailments.iter().any(|(of, _)| *of == node)
+    }
+
+    pub(super) fn logged(&mut self, node: usize, line: &LogLine) {
+        if !line.is_error {
+            return;
+        }
+        let is_excused = match EXCUSES.iter().find(|(part, _)| line.text.contains(part)) {
+            Some((_, Excuse::Own(ailments))) => ailments.iter().any(|ailment| self.has(node, *ailment)),
+            Some((_, Excuse::Any(wanted))) => self.ailments.iter().any(|(_, ailment)| ailment == wanted),
+            Some((_, Excuse::Unclean)) => self.is_unclean,
+            None => false,
+        };
+        if !is_excused {
+            let (text, (file, number)) = (&line.text, line.source);
+            self.unexpected
+                .get_or_insert(format!("ERROR LOGGED: node {node} logs \"{text}\" at {file}:{number}"));
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The batches that each node has written to its logs, as the simulated disk has received them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use ottla_core::{
+    env::disk::parent,
+    log::checkpoint::RECOVERY_POINT_FILE,
+    record::{BatchView, batch::batches},
+};
+
+/// A batch, and where and when a node has written it.
+#[derive(Clone)]
+pub(in crate::run) struct Written {
+    pub(in crate::run) bytes: Bytes,
+    pub(in crate::run) path: Arc<str>,
+    pub(in crate::run) inode: usize,
+    pub(in crate::run) position: u64,
+    pub(in crate::run) at: Duration,
+}
+
+impl Written {
+    pub(in crate::run) fn batch(&self) -> BatchView<'_> {
+        BatchView::new(&self.bytes).expect("the batch is complete")
+    }
+
+    /// The offset after its last record.
+    pub(in crate::run) fn end(&self) -> i64 {
+        self.batch().last_offset().0 + 1
+    }
+}
+
+/// The latest writes of one node to one log. A write replaces everything from its offset on, so this follows truncations.
+#[derive(Default)]
+pub(in crate::run) struct Chain {
+    /// By base offset.
+    pub(in crate::run) batches: BTreeMap<i64, Written>,
+    /// The batches below this offset were found on the device.
+    pub(in crate::run) verified: i64,
+}
+
+impl Chain {
+    /// The batch that covers an offset.
+    pub(in crate::run) fn covering(&self, offset: i64) -> Option<&Written> {
+        self.batches
+            .range(..=offset)
+            .next_back()
+            .map(|(_, written)| written)
+            .filter(|written| offset < written.end())
+    }
+}
+
+/// The writes of all nodes.
+#[derive(Default)]
+pub(in crate::run) struct Writes {
+    /// By the name of the partition, and by node.
+    pub(in crate::run) chains: BTreeMap<String, BTreeMap<usize, Chain>>,
+    /// The replicas in which compaction has replaced a segment since they were last checked.
+    pub(in crate::run) compacted: BTreeSet<(usize, String)>,
+    /// The nodes that have replaced their recovery points since they were last checked.
+    pub(in crate::run) checkpointed: BTreeSet<usize>,
+}
+
+impl Writes {
+    pub(super) fn written(
+        &mut self,
+        node: usize,
+        path: &Arc<str>,
+        inode: usize,
+        position: u64,
+        bytes: &Bytes,
+        at: Duration,
+    ) {
+        if !path.ends_with(".log") {
+            return;
+        }
+        if !self.chains.contains_key(parent(path)) {
+            self.chains.insert(parent(path).to_owned(), BTreeMap::new());
+        }
+        let chain =
+            self.chains.get_mut(parent(path)).expect("the partition has chains").entry(node).or_default();
+        for (start, batch) in batches(bytes) {
+            let (base, size) = (batch.base_offset().0, batch.size().expect("the batch is complete"));
+            while chain.batches.last_key_value().is_some_and(|(_, last)| base < last.end()) {
+                chain.batches.pop_last();
+            }
+            chain.verified = chain.verified.min(base);
+            let (bytes, position) = (bytes.slice(start..start + size), position + start as u64);
+            chain.batches.insert(base, Written { bytes, path: path.clone(), inode, position, at });
+        }
+    }
+
+    pub(super) fn renamed(&mut self, node: usize, from: &str, to: &str) {
+        if from.ends_with(".log.cleaned") {
+            self.compacted.insert((node, parent(from).to_owned()));
+        } else if to == RECOVERY_POINT_FILE {
+            self.checkpointed.insert(node);
+        }
+    }
+
+    /// Forgets what a node has written to a disk that it no longer has.
+    pub(in crate::run) fn forget(&mut self, node: usize) {
+        self.chains.values_mut().for_each(|chains| drop(chains.remove(&node)));
+    }
+
+    pub(in crate::run) fn chain(&self, partition: &str, node: usize) -> Option<&Chain> {
+        self.chains.get(partition)?.get(&node)
+    }
+
+    /// Returns the batches from `from` to `to` that `node` calls committed, each as its first writer wrote it. `None` if the writes
+    /// do not tell: nobody has looked while the node skipped those offsets, and the others disagree about them.
+    pub(in crate::run) fn committed(
+        &self,
+        partition: &str,
+        node: usize,
+        from: i64,
+        to: i64,
+    ) -> Option<Vec<Written>> {
+        let chains = self.chains.get(partition)?;
+        let (mut found, mut next) = (Vec::new(), from);
+        while next < to {
+            let versions = || chains.values().filter_map(|chain| chain.batches.get(&next));
+            let epoch = match chains.get(&node).and_then(|own| own.covering(next)) {
+                Some(own) => own.batch().leader_epoch(),
+                None => {
+                    let epoch = versions().next()?.batch().leader_epoch();
+                    versions().all(|other| other.batch().leader_epoch() == epoch).then_some(epoch)?
+                }
+            };
+            let first = versions()
+                .filter(|written| written.batch().leader_epoch() == epoch)
+                .min_by_key(|written| written.at)?;
+            if to < first.end() {
+                break;
+            }
+            next = first.end();
+            found.push(first.clone());
+        }
+        Some(found)
+    }
+
+    /// When so many nodes had written the batch that begins at `base`, if they have.
+    pub(in crate::run) fn replicated_at(
+        &self,
+        partition: &str,
+        batch: &Written,
+        count: usize,
+    ) -> Option<Duration> {
+        let copies = self
+            .chains
+            .get(partition)?
+            .values()
+            .filter_map(|chain| chain.batches.get(&batch.batch().base_offset().0));
+        let mut times: Vec<Duration> =
+            copies.filter(|copy| copy.bytes == batch.bytes).map(|copy| copy.at).collect();
+        times.sort_unstable();
+        times.get(count.checked_sub(1)?).copied()
+    }
+}

@@ -1,0 +1,156 @@
+//! `chaos search`: a search that learns which plans reach rare states, and keeps them between runs.
+
+use std::{
+    fs, io, iter,
+    path::PathBuf,
+    process::ExitCode,
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use clap::Args;
+use ottla_chaos::{Plan, Verdict, run, search::Corpus};
+
+use super::{
+    COMMIT, exit_code, explain, in_parallel, is_over_after, json, keep_failure, sentence,
+    signals::stop_when_told, write,
+};
+
+#[derive(Args)]
+pub(super) struct Search {
+    /// Start no new runs after this time, for example `10m`.
+    #[arg(long, value_parser = humantime::parse_duration, default_value = "2m")]
+    time: Duration,
+    /// Start no more than this many runs.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    runs: Option<u64>,
+    /// Keep what the search learns in this file, and continue from it if it exists.
+    #[arg(long, value_name = "FILE", default_value = "target/chaos/corpus.json")]
+    corpus: PathBuf,
+    /// The first seed, unless the corpus is further already.
+    #[arg(long, default_value_t = 1)]
+    from: u64,
+    /// The number of simulations to run in parallel.
+    #[arg(long, default_value_t = 2)]
+    jobs: usize,
+    /// Start no new runs after this many failures.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    max_failures: Option<u64>,
+    /// The directory for failing plans.
+    #[arg(long, default_value = "target/chaos")]
+    failures: PathBuf,
+    /// Print only JSON: one line per run, then a summary line.
+    #[arg(long)]
+    json: bool,
+    /// Print every coverage probe in the corpus with the number of runs that have reached it, the rarest last.
+    #[arg(long)]
+    coverage: bool,
+}
+
+/// How often the corpus is saved and the progress is printed.
+const SAVE_EVERY: Duration = Duration::from_secs(60);
+const UNBROKEN: &str = "no thread panics under the lock";
+
+impl Search {
+    pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
+        if self.time.is_zero() {
+            return Err("nothing would run: --time must be above 0".into());
+        }
+        let mut corpus = self.load()?;
+        corpus.start_at(self.from);
+        // A search that cannot keep its corpus would repeat the same runs each night.
+        self.save(&corpus)?;
+        let (corpus, failures) = (Mutex::new(corpus), AtomicU64::new(0));
+        let (is_over, is_told, began) = (is_over_after(Some(self.time)), stop_when_told(), Instant::now());
+        let has_enough = || self.max_failures.is_some_and(|most| most <= failures.load(Ordering::Relaxed));
+        let next = || {
+            (!is_over() && !is_told() && !has_enough()).then(|| corpus.lock().expect(UNBROKEN).next_plan())
+        };
+        let plans = iter::from_fn(next).take(self.runs.map_or(usize::MAX, |runs| runs as usize));
+        let (mut runs, mut new, mut simulated, mut saved) = (0, 0, 0.0, began);
+        in_parallel(
+            self.jobs,
+            plans,
+            |(number, plan)| (number, run(&plan, 0), plan),
+            |(number, verdict, plan)| {
+                self.tell(number, &plan, &verdict);
+                failures.fetch_add(verdict.violation.is_some().into(), Ordering::Relaxed);
+                let mut corpus = corpus.lock().expect(UNBROKEN);
+                (runs, new, simulated) = (
+                    runs + 1,
+                    new + corpus.learn(&plan, &verdict),
+                    simulated + verdict.simulated.as_secs_f64(),
+                );
+                if SAVE_EVERY <= saved.elapsed() {
+                    saved = Instant::now();
+                    eprintln!("{runs} runs, {new} new probes, {} failed", failures.load(Ordering::Relaxed));
+                    self.save(&corpus).unwrap_or_else(|why| eprintln!("chaos: {why}"));
+                }
+            },
+        );
+        let (corpus, failed, real) =
+            (corpus.into_inner().expect(UNBROKEN), failures.into_inner(), began.elapsed().as_secs_f64());
+        let mut probes: Vec<(&str, u64)> = corpus.probes().collect();
+        probes.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
+        if self.json {
+            let told = serde_json::json!({
+                "commit": *COMMIT, "runs": runs, "runs_failed": failed, "probes": probes.len(), "new_probes": new,
+                "corpus_runs": corpus.runs(), "simulated_seconds": simulated, "real_seconds": real,
+                "coverage": self.coverage.then(|| probes.iter().copied().collect::<std::collections::BTreeMap<_, _>>()),
+            });
+            println!("{told}");
+        } else {
+            probes.iter().filter(|_| self.coverage).for_each(|(name, runs)| println!("{runs:>8}  {name}"));
+            println!(
+                "{runs} runs in {real:.1} s: {simulated:.0} simulated seconds, {:.0} a second",
+                simulated / real
+            );
+            println!(
+                "{} coverage probes in {} runs of {}, {new} of them new",
+                probes.len(),
+                corpus.runs(),
+                self.corpus.display()
+            );
+            println!("{failed} failed");
+        }
+        self.save(&corpus).map(|()| exit_code(failed == 0))
+    }
+
+    fn load(&self) -> Result<Corpus, String> {
+        let file = self.corpus.display();
+        match fs::read(&self.corpus) {
+            Ok(bytes) => Corpus::from_json(&String::from_utf8_lossy(&bytes)).map_err(|why| {
+                format!("{file} is not a corpus ({why}): name another file with --corpus, or remove this one")
+            }),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Corpus::default()),
+            Err(e) => Err(format!("--corpus {file}: {e}")),
+        }
+    }
+
+    /// Replaces the file in one step, so that a search that is killed leaves a complete one.
+    fn save(&self, corpus: &Corpus) -> Result<(), String> {
+        let next = self.corpus.with_added_extension(format!("{}.tmp", std::process::id()));
+        write(&next, &corpus.to_json())?;
+        fs::rename(&next, &self.corpus).map_err(|e| format!("{}: {e}", self.corpus.display()))
+    }
+
+    /// Prints a run, and keeps its plan if it fails: a variant cannot be generated again from a seed.
+    fn tell(&self, number: u64, plan: &Plan, verdict: &Verdict) {
+        let file = self.failures.join(format!("search-{number}.ron"));
+        let command = verdict.violation.as_ref().map(|violation| {
+            keep_failure(&file, plan, violation).unwrap_or_else(|why| eprintln!("chaos: {why}"));
+            eprintln!("run {number} fails: {}  # at commit {}", explain::command(&file), *COMMIT);
+            explain::command(&file)
+        });
+        if self.json {
+            let mut told = json(plan, verdict);
+            (told["run"], told["command"]) = (number.into(), command.into());
+            println!("{told}");
+        } else if command.is_some() {
+            println!("run {number}: {}", sentence(verdict));
+        }
+    }
+}

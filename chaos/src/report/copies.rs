@@ -1,0 +1,167 @@
+//! Follows one offset of a partition through the files of all nodes.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use bytes::Bytes;
+use ottla_chaos_check::log::has_record;
+use ottla_core::{
+    env::disk::parent,
+    record::{BatchView, batch::batches},
+};
+
+use super::{
+    nodes::{crash, final_restart},
+    step::{Kind, Step},
+};
+use crate::journal::{Entry, Fact};
+
+/// A record as one node has written it once.
+pub(super) struct Copy {
+    pub(super) epoch: i32,
+    /// The batch that has it.
+    batch: Bytes,
+    /// The file that has it now, and where its batch ends there.
+    path: String,
+    end: u64,
+    since: Duration,
+    pub(super) written: Step,
+    pub(super) synced: Option<Step>,
+    pub(super) failed_sync: Option<Step>,
+    /// The step after which the node no longer has it, behind the crash that belongs to that.
+    pub(super) removal: Vec<Step>,
+}
+
+impl Copy {
+    pub(super) fn batch(&self) -> BatchView<'_> {
+        BatchView::new(&self.batch).expect("the batch is complete")
+    }
+
+    pub(super) fn node(&self) -> &str {
+        &self.written.node
+    }
+
+    pub(super) fn steps(&self) -> impl Iterator<Item = Step> {
+        [&self.written].into_iter().chain(&self.failed_sync).chain(&self.synced).chain(&self.removal).cloned()
+    }
+
+    /// Says how an event takes the copy away, if it does.
+    fn removal_by(&self, fact: &Fact, offset: i64) -> Option<(Kind, String)> {
+        let is_own = |path: &str| path == self.path || path == parent(&self.path);
+        Some(match fact {
+            Fact::Truncated { path, len } if is_own(path) && *len < self.end => {
+                (Kind::Cut, format!("truncates its log, and no longer has offset {offset}"))
+            }
+            Fact::Renamed { from: path, .. } | Fact::Removed(path) if is_own(path) => {
+                (Kind::Loss, format!("removes {path}, which has offset {offset}"))
+            }
+            Fact::Lost { path, from: None } if is_own(path) => (
+                Kind::Loss,
+                format!(
+                    "loses offset {offset} with the file {path}, whose name no sync of a directory covered"
+                ),
+            ),
+            Fact::Lost { path, from: Some(from) } if is_own(path) && *from < self.end => {
+                let why = if self.synced.is_some() {
+                    "an earlier part of its file was not synced"
+                } else {
+                    "no sync covered it"
+                };
+                (Kind::Loss, format!("loses offset {offset}, because {why}"))
+            }
+            Fact::Damaged(path) if is_own(path) => (Kind::Damage, format!("has {path} damaged by a fault")),
+            Fact::DiskLost => (Kind::Fault, "loses its disk".to_owned()),
+            _ => return None,
+        })
+    }
+}
+
+/// The batch of a write that covers an offset, with its position in the write.
+fn covering(bytes: &[u8], offset: i64) -> Option<(usize, BatchView<'_>)> {
+    batches(bytes).find(|(_, batch)| (batch.base_offset().0..=batch.last_offset().0).contains(&offset))
+}
+
+/// Every copy of the records that have had this offset, in the order of their writes.
+pub(super) fn copies(journal: &[Entry], partition: &str, offset: i64) -> Vec<Copy> {
+    let (mut copies, end) = (Vec::<Copy>::new(), final_restart(journal));
+    // For each node, the compacted segment that covers the offset: where its batch ends, if it still has the record.
+    let mut compacted = BTreeMap::<&str, (&str, Option<u64>)>::new();
+    let mut crashes = BTreeMap::<&str, Step>::new();
+    for entry in journal.iter().filter(|entry| entry.node.starts_with('b')) {
+        crashes.extend(crash(entry, end).map(|step| (&*entry.node, step)));
+        let held =
+            copies.iter_mut().rfind(|copy| copy.node() == entry.node).filter(|copy| copy.removal.is_empty());
+        match (&entry.fact, held) {
+            (Fact::Wrote { path, at, bytes }, held) if parent(path) == partition => {
+                let Some((start, batch)) = covering(bytes, offset).filter(|_| path.contains(".log")) else {
+                    continue;
+                };
+                let (size, has) = (batch.size().unwrap_or_default(), has_record(&batch, offset));
+                let end = at + (start + size) as u64;
+                if path.ends_with(".cleaned") {
+                    compacted.insert(&entry.node, (path, has.then_some(end)));
+                } else if has {
+                    held.into_iter().for_each(|held| {
+                        held.removal.push(Step::of(entry, Kind::Loss, format!("overwrites offset {offset}")))
+                    });
+                    let epoch = batch.leader_epoch().0;
+                    copies.push(Copy {
+                        epoch,
+                        batch: bytes.slice(start..start + size),
+                        path: path.to_string(),
+                        end,
+                        since: entry.at,
+                        written: Step::of(
+                            entry,
+                            Kind::Disk,
+                            format!("writes offset {offset} of epoch {epoch} to the page cache"),
+                        ),
+                        synced: None,
+                        failed_sync: None,
+                        removal: Vec::new(),
+                    });
+                }
+            }
+            (Fact::Synced { paths, began, has_failed }, Some(held))
+                if held.since <= *began
+                    && held.synced.is_none()
+                    && paths.iter().any(|path| **path == *held.path) =>
+            {
+                // A failed sync drops the data, so no later one covers it.
+                if *has_failed {
+                    held.failed_sync.get_or_insert(Step::of(
+                        entry,
+                        Kind::FailingSyncs,
+                        format!("fails to sync offset {offset}"),
+                    ));
+                } else if held.failed_sync.is_none() {
+                    held.synced = Some(Step::of(entry, Kind::Disk, format!("has synced offset {offset}")));
+                }
+            }
+            (Fact::Renamed { from, to }, Some(held))
+                if compacted.get(&*entry.node).is_some_and(|(path, _)| path == from) =>
+            {
+                match compacted.remove(&*entry.node).and_then(|(_, end)| end) {
+                    Some(end) => {
+                        (held.path, held.end, held.synced, held.since) =
+                            (to.clone(), end, held.synced.take(), entry.at)
+                    }
+                    None => held.removal.push(Step::of(
+                        entry,
+                        Kind::Compaction,
+                        format!("compacts offset {offset} away"),
+                    )),
+                }
+            }
+            (fact, Some(held)) => {
+                if let Some((kind, what)) = held.removal_by(fact, offset) {
+                    held.removal.extend(
+                        crashes.get(&*entry.node).filter(|_| matches!(fact, Fact::Lost { .. })).cloned(),
+                    );
+                    held.removal.push(Step::of(entry, kind, what));
+                }
+            }
+            _ => {}
+        }
+    }
+    copies
+}

@@ -1,0 +1,210 @@
+//! The story of a record or a partition: sent, appended here and there, committed, gone.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use ottla_chaos_run::{TOPIC, record_name};
+
+use super::{
+    copies::{Copy, copies},
+    culprit::{Culprit, numbers_after},
+    nodes::{self, Decision, decisions},
+    step::{Cause, Kind, Step, Story},
+};
+use crate::{
+    history::{Outcome, Sent},
+    run::{Moment, Observed},
+};
+
+/// What the journal has about one record.
+struct Record<'a> {
+    copies: Vec<Copy>,
+    decisions: &'a [Decision<'a>],
+    /// When a leader first had it below its high watermark.
+    commit: Option<Step>,
+    acknowledgement: Option<Step>,
+}
+
+/// The story of the violation `sentence`, which is about the partition `name` and perhaps one of its offsets.
+pub(super) fn story(
+    sentence: &str,
+    culprit: &Culprit,
+    name: &str,
+    observed: &Observed,
+    moments: &[&Moment],
+) -> Story {
+    let (journal, id) = (&observed.journal[..], sentence.split(':').next().unwrap_or_default());
+    let (decisions, node) = (decisions(journal, name), culprit.node.map(|node| format!("b{node}")));
+    let mut life =
+        [nodes::faults(journal), nodes::logs(journal, name), of_replicas(culprit.offset, moments)].concat();
+    life.extend(decisions.iter().map(|decision| decision.step.clone()));
+    let mut cause = None;
+    if let Some(offset) = culprit.offset {
+        let client = of_client(culprit, observed);
+        let commit = life.iter().find(|step| step.kind == Kind::Commit).cloned();
+        let acknowledgement = client.get(1).cloned();
+        let record =
+            Record { copies: copies(journal, name, offset), decisions: &decisions, commit, acknowledgement };
+        life.extend(client.into_iter().chain(record.copies.iter().flat_map(Copy::steps)));
+        let earlier = numbers_after(sentence, "offset").nth(1).map(|earlier| copies(journal, name, earlier));
+        cause = match (id, node.as_deref()) {
+            ("LOST" | "CHANGED" | "READ AND LOST" | "REMOVED" | "INCONSISTENT" | "MISSED", _) => {
+                record.lost()
+            }
+            ("DISK-1" | "DISK-2", Some(node)) => record.unsynced(node),
+            ("LOG-8" | "LOG-9", Some(node)) => record.compacted(node),
+            ("REPL-5" | "REPL-6", Some(node)) => record.lacking(node),
+            _ => earlier.and_then(|earlier| record.repeated(earlier.first()?, &life)),
+        };
+    }
+    if matches!(id, "STUCK" | "UNSERVED" | "UNREADABLE") {
+        let until = if id == "UNREADABLE" { Duration::MAX } else { nodes::final_restart(journal) };
+        cause = nodes::outage(journal, culprit.partition.map(|_| name), until);
+    }
+    // Without a cause, anything that has happened to the files may matter.
+    life.extend(cause.is_none().then(|| nodes::files(journal, name, node.as_deref())).into_iter().flatten());
+    Story::new(if culprit.offset.is_some() { "the record" } else { name }, life, cause)
+}
+
+impl Record<'_> {
+    /// The copies of the record that was acknowledged or committed. Later leaders may have given its offset to others.
+    fn promised(&self) -> Vec<&Copy> {
+        let epoch = match (&self.acknowledgement, &self.commit) {
+            (Some(step), _) => {
+                self.copies.iter().filter(|copy| copy.written.at <= step.at).map(|copy| copy.epoch).max()
+            }
+            (None, Some(step)) => self
+                .copies
+                .iter()
+                .rfind(|copy| copy.node() == step.node && copy.written.at <= step.at)
+                .map(|copy| copy.epoch),
+            (None, None) => None,
+        };
+        self.copies.iter().filter(|copy| Some(copy.epoch) == epoch).collect()
+    }
+
+    /// The steps that have taken a copy away. A truncation follows an election.
+    fn removal(&self, copy: &Copy) -> Vec<Step> {
+        let cut = copy.removal.last().filter(|step| step.kind == Kind::Cut);
+        let election = cut
+            .and_then(|cut| self.decisions.iter().rfind(|d| d.is_election() && d.step.at <= cut.at + 10_000));
+        let steps =
+            copy.failed_sync.iter().chain(election.map(|election| &election.step)).chain(&copy.removal);
+        steps.cloned().collect()
+    }
+
+    fn lost(&self) -> Option<Cause> {
+        let copies = self.promised();
+        // A node that has written the record twice counts with its last copy.
+        let last: BTreeMap<&str, &Copy> = copies.iter().map(|copy| (copy.node(), *copy)).collect();
+        let promise = self.acknowledgement.clone().or(self.commit.clone())?;
+        if last.is_empty() || last.values().any(|copy| copy.removal.is_empty()) {
+            return None;
+        }
+        let nodes = last.keys().copied().collect::<Vec<_>>().join(", ");
+        let steps = last.values().flat_map(|copy| self.removal(copy)).chain([promise]);
+        Cause::new(format!("every node that had the record has lost it: {nodes}"), steps)
+    }
+
+    fn unsynced(&self, node: &str) -> Option<Cause> {
+        let copy = self.copies.iter().rfind(|copy| copy.node() == node)?;
+        let finding = match (&copy.synced, &copy.failed_sync) {
+            (Some(_), _) => "the record was synced, but not the directory that has its file",
+            (None, Some(_)) => "the record counts as durable after its sync has failed",
+            (None, None) => "the record counts as durable before any sync of it has completed",
+        };
+        Cause::new(finding, copy.steps())
+    }
+
+    fn compacted(&self, node: &str) -> Option<Cause> {
+        let copy = self.copies.iter().rfind(|copy| copy.node() == node)?;
+        let step = copy.removal.last().filter(|step| step.kind == Kind::Compaction)?;
+        Cause::new("compaction has removed the record", [copy.written.clone(), step.clone()])
+    }
+
+    /// Why a node that may lead lacks a committed record.
+    fn lacking(&self, node: &str) -> Option<Cause> {
+        let (commit, id) = (self.commit.clone()?, node.strip_prefix('b')?.parse::<i32>().ok()?);
+        let is_trusted =
+            |p: &ottla_core::controller::PartitionImage| p.in_sync.contains(&id) || p.eligible.contains(&id);
+        let trust = self.decisions.iter().rfind(|d| is_trusted(d.after) && !d.before.is_some_and(is_trusted));
+        let last = self.decisions.last().map(|decision| decision.step.clone());
+        match self.promised().into_iter().rfind(|copy| copy.node() == node) {
+            Some(copy) if !copy.removal.is_empty() => {
+                let steps = self.removal(copy).into_iter().chain([commit]).chain(last);
+                Cause::new(
+                    format!("{node} has lost the committed record, and still counts as having it"),
+                    steps,
+                )
+            }
+            Some(copy) if copy.synced.as_ref().is_none_or(|synced| commit.at < synced.at) => Cause::new(
+                format!("the record was committed before {node} had synced it"),
+                copy.steps().chain([commit]),
+            ),
+            Some(_) => None,
+            None => match trust.filter(|trust| commit.at < trust.step.at) {
+                Some(trust) => Cause::new(
+                    format!("{node} was let in without the committed record"),
+                    [commit, trust.step.clone()],
+                ),
+                None if self.decisions.last().is_some_and(|last| is_trusted(last.after)) => Cause::new(
+                    format!("the record was committed without {node}, which may lead"),
+                    last.into_iter().chain([commit]),
+                ),
+                None => Cause::new(
+                    format!("the record was committed without {node}, which its leader has proposed"),
+                    [commit],
+                ),
+            },
+        }
+    }
+
+    /// Whether this record and an `earlier` one were sent as the same batch.
+    fn repeated(&self, earlier: &Copy, life: &[Step]) -> Option<Cause> {
+        let again = self.copies.iter().find(|copy| copy.batch().crc() == earlier.batch().crc())?;
+        let is_between = |step: &&Step| (earlier.written.at..again.written.at).contains(&step.at);
+        let elections =
+            self.decisions.iter().filter(|decision| decision.is_election()).map(|decision| &decision.step);
+        let restarts = life.iter().filter(|step| step.kind == Kind::Fault && step.node == again.node());
+        let between = elections.chain(restarts).filter(is_between).cloned();
+        Cause::new(
+            "a client has sent a batch again, and a leader has appended it again",
+            between.chain([earlier.written.clone(), again.written.clone()]),
+        )
+    }
+}
+
+/// When a producer of the plan sent the record, and when it got its acknowledgement.
+fn of_client(culprit: &Culprit, observed: &Observed) -> Vec<Step> {
+    let is_it =
+        |sent: &&Sent| matches!(sent.outcome, Outcome::Acknowledged(at) if Some(at) == culprit.offset);
+    let at = observed.histories.iter().position(|history| Some(history.partition) == culprit.partition);
+    let found = at
+        .filter(|_| culprit.topic() == TOPIC)
+        .and_then(|at| Some((at, observed.histories[at].records.iter().find(is_it)?)));
+    let Some((at, sent)) = found else { return Vec::new() };
+    let client = format!("c{at}");
+    let told = sent.told.map(|at| Step::new(at, &client, Kind::Client, "gets its acknowledgement"));
+    [Step::new(sent.sent, &client, Kind::Client, format!("sends {}", record_name(&sent.value)))]
+        .into_iter()
+        .chain(told)
+        .collect()
+}
+
+/// The steps that show in the states of replicas, which are looked at every 10 ms.
+fn of_replicas(offset: Option<i64>, moments: &[&Moment]) -> Vec<Step> {
+    let (mut steps, mut last) = (Vec::new(), BTreeMap::<usize, Moment>::new());
+    for moment in moments {
+        let Moment { at, node, epoch, leads, high_watermark, .. } = **moment;
+        let before = last.insert(node, **moment);
+        let mut add = |kind, what| steps.push(Step::new(at, &format!("b{node}"), kind, what));
+        if leads && !before.is_some_and(|before| before.leads && before.epoch == epoch) {
+            add(Kind::Replica, format!("leads in epoch {epoch}"));
+        }
+        if let Some(offset) = offset.filter(|offset| leads && *offset < high_watermark)
+            && before.is_none_or(|before| before.high_watermark <= offset)
+        {
+            add(Kind::Commit, format!("commits offset {offset}: its high watermark is {high_watermark}"));
+        }
+    }
+    steps
+}
