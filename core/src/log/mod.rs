@@ -392,6 +392,16 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
+    /// Makes the next sync of an empty log include its directory and the file `name` in it, as after its creation. A log that was
+    /// never written to is not synced, even by a clean stop.
+    pub fn doubt_creation(&mut self, name: &str) {
+        planted!("log/trusts-unwritten-directory", return;);
+        if self.segments.len() == 1 && self.segments[0].base == self.log_end {
+            self.aux_paths.push(format!("{}/{name}", self.dir));
+            self.entries_dirty = true;
+        }
+    }
+
     #[doc(hidden)]
     #[deprecated = "renamed to `write_aux_file`"]
     pub fn write_beside(&mut self, name: &str, contents: Bytes) -> io::Result<()> {
