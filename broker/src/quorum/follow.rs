@@ -43,7 +43,7 @@ impl<E: Env> Quorum<E> {
             if self.partition.wait_until_persisted(at.end).await.is_err() {
                 return;
             }
-            match self.fetch(&address, epoch, &at, WAIT_MAX).await {
+            match self.fetch(&address, epoch, &at, self.fetch_wait()).await {
                 // Ignore an answer to a fetch from another position.
                 Ok(_) if self.position() != Some(at) || !is_current() => {}
                 Ok(answer) => {
@@ -59,6 +59,13 @@ impl<E: Env> Quorum<E> {
                 }
             }
         }
+    }
+
+    /// How long the leader may hold a fetch. A request that is queued behind it on the connection has half of the fetch timeout,
+    /// and closes the connection if that passes.
+    fn fetch_wait(&self) -> Duration {
+        ottla_core::planted!("quorum/long-poll-outlasts-timeout", return WAIT_MAX;);
+        (self.settings.timing.fetch_timeout / 4).clamp(BACKOFF, WAIT_MAX)
     }
 
     async fn fetch(
