@@ -309,10 +309,11 @@ impl<E: Env> Fetcher<E> {
         outage: &mut Outage,
     ) -> Result<(), ClientError> {
         let version = connection.version(ApiKey::Fetch)?;
-        let mut session = Session::default();
+        let (mut session, mut order) = (Session::default(), ottla_client::FetchOrder::default());
         self.mark_all_dirty();
         while !self.is_stopped(all) {
-            let request = self.request(all, &mut session);
+            let mut request = self.request(all, &mut session);
+            order.apply(&mut request);
             let ReplicationSettings { silence_max, fetch_timeout, .. } = all.settings();
             let response = {
                 let api = (ApiKey::Fetch, version);
@@ -353,6 +354,7 @@ impl<E: Env> Fetcher<E> {
                 continue;
             }
             session.advance(response.session_id);
+            order.note(&response);
             self.process_response(all, &session, &response).await;
             if session.id == 0 {
                 // The leader did not create a session, so every request must list all partitions.

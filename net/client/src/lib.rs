@@ -30,6 +30,7 @@ pub mod cluster_admin;
 pub mod connection;
 pub mod consumer;
 mod coordinator;
+mod fetch_order;
 pub mod group;
 pub mod group_admin;
 pub mod link;
@@ -73,6 +74,7 @@ use ottla_net::{
     wire::Message,
 };
 
+pub use fetch_order::FetchOrder;
 pub use metadata::TopicInfo;
 pub use security::Security;
 

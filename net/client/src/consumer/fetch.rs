@@ -26,7 +26,7 @@ use super::{
     record::{Aborted, read_batch},
 };
 use crate::{
-    ClientError,
+    ClientError, FetchOrder,
     connection::{Connection, OpeningSoon, Untaken, decode},
 };
 
@@ -42,6 +42,9 @@ pub(super) struct Source<E: Env> {
     answer: Option<oneshot::Receiver<Bytes>>,
     /// When the fetch was sent.
     asked_at: Mono,
+    /// Since when the leader has sent no records, or when the leaders were last looked up for that reason.
+    idle_since: Mono,
+    order: FetchOrder,
 }
 
 /// A connection to a leader that is not open yet.
@@ -53,6 +56,10 @@ pub(super) struct Opening<E: Env> {
 
 /// How often the leaders are looked up while a connection to one hangs.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+/// How often the leaders are looked up while one sends no records. A leader that is cut off from the controller does not learn
+/// that it was replaced, and answers with empty responses.
+const LOOK_WHILE_IDLE: Duration = Duration::from_secs(5);
 
 /// The partitions to fetch, by the ids of their leaders.
 type ByLeader = BTreeMap<i32, Vec<Key>>;
@@ -175,8 +182,17 @@ impl<E: Env> Consumer<E> {
     ) -> Result<(), ClientError> {
         let connection = opened?.take();
         let version = connection.version(ApiKey::Fetch)?;
-        let (told, answer, asked_at) = (BTreeMap::new(), None, Mono(0));
-        let source = Source { connection, version, session_id: 0, session_epoch: 0, told, answer, asked_at };
+        let source = Source {
+            connection,
+            version,
+            session_id: 0,
+            session_epoch: 0,
+            told: BTreeMap::new(),
+            answer: None,
+            asked_at: Mono(0),
+            idle_since: self.client.env().now(),
+            order: FetchOrder::default(),
+        };
         self.sources.insert(leader, source);
         self.ask_leader(leader, keys).await
     }
@@ -209,6 +225,10 @@ impl<E: Env> Consumer<E> {
             code => return Err(ClientError::Broker(code, String::new())),
         }
         source.answered(response.session_id);
+        source.order.note(&response);
+        if source.is_idle(&response, self.client.env().now()) {
+            source.told.keys().for_each(|key| self.client.forget(&key.0));
+        }
         let told = source.told.clone();
         if response.session_id == 0 {
             source.told.clear();
@@ -303,7 +323,8 @@ impl<E: Env> Consumer<E> {
         }
         let asked: BTreeMap<Key, (i64, i32)> =
             keys.iter().map(|key| (key.clone(), self.asked(key))).collect();
-        let request = self.request(source, &asked).await?;
+        let mut request = self.request(source, &asked).await?;
+        source.order.apply(&mut request);
         let source = self.sources.get_mut(&leader).expect("it was just there");
         (source.told, source.asked_at) = (asked, self.client.env().now());
         source.answer = source.connection.post(ApiKey::Fetch, source.version, &request, true)?;
@@ -501,6 +522,18 @@ impl<E: Env> Drop for Source<E> {
 }
 
 impl<E: Env> Source<E> {
+    /// Whether it is time to ask if this broker still leads.
+    fn is_idle(&mut self, response: &FetchResponse, now: Mono) -> bool {
+        let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let has_records = partitions.any(|p| p.records.as_ref().is_some_and(|records| !records.is_empty()));
+        let is_idle = !has_records && self.idle_since + LOOK_WHILE_IDLE <= now;
+        ottla_base::planted!("client/trusts-idle-leader": is_idle = false);
+        if has_records || is_idle {
+            self.idle_since = now;
+        }
+        is_idle
+    }
+
     fn answered(&mut self, session_id: i32) {
         self.session_epoch = match (self.session_id, session_id) {
             (_, 0) => 0,
