@@ -81,6 +81,7 @@ pub(crate) async fn open_metadata<E: Env>(
     if log.log_end() < served && !checkpoints.is_copy {
         return Err(lost(&format!("it ends at offset {}, but previously reached {served}", log.log_end())));
     }
+    log.doubt_creation(None);
     let set = log.sync_set().map_err(|e| StartError::disk("opening the metadata log", e))?;
     let dirs: Vec<&str> = set.dirs.iter().map(String::as_str).collect();
     let synced = flusher.sync_opened(&set.files, &dirs).await;

@@ -392,12 +392,12 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Makes the next sync of an empty log include its directory and the file `name` in it, as after its creation. A log that was
-    /// never written to is not synced, even by a clean stop.
-    pub fn doubt_creation(&mut self, name: &str) {
+    /// If the active segment is empty, makes the next sync include the directory and the file `name` in it. A segment that was never
+    /// written to is not synced, even by a clean stop.
+    pub fn doubt_creation(&mut self, name: Option<&str>) {
         planted!("log/trusts-unwritten-directory", return;);
-        if self.segments.len() == 1 && self.segments[0].base == self.log_end {
-            self.aux_paths.push(format!("{}/{name}", self.dir));
+        if self.segments.last().is_some_and(|active| active.base == self.log_end) {
+            self.aux_paths.extend(name.map(|name| format!("{}/{name}", self.dir)));
             self.entries_dirty = true;
         }
     }

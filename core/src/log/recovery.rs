@@ -19,13 +19,14 @@ use super::{
     aborted::AbortedIndex,
     base_of,
     compaction::CLEANED,
+    index::{Index, OffsetEntry},
     leader_epochs::LeaderEpochs,
     producer_state::ProducerState,
     segment::{self, Placed, Segment, remove_segment},
 };
 use crate::{
     env::{
-        Disk,
+        Disk, File, OpenMode,
         disk::{Trouble, read_file},
     },
     record::BatchView,
@@ -136,11 +137,29 @@ fn remove_leftovers<D: Disk>(
     known: &Known,
 ) -> Result<(), OpenError> {
     let kept_from = known.log_start.min(known.recovery_point);
-    let count = bases.partition_point(|base| *base <= kept_from).saturating_sub(1);
+    let below = bases.partition_point(|base| *base <= kept_from).saturating_sub(1);
+    // A segment that compaction merged from several may reach past the start. Those that it replaced may be only partly there.
+    let reaches_start =
+        |base: &Offset| end_of(disk, dir, *base).is_some_and(|end| bases[below + 1..].contains(&end));
+    let count = bases[..below].iter().position(reaches_start).unwrap_or(below);
+    crate::planted!("log/removes-merged-segment": count = below);
     for base in bases.drain(..count) {
         step("removing a segment before the log's start", remove_segment(disk, dir, base))?;
     }
     Ok(())
+}
+
+/// The offset after a sealed segment's last batch, unless the segment cannot be read to its end.
+fn end_of<D: Disk>(disk: &D, dir: &str, base: Offset) -> Option<Offset> {
+    let size = disk.open(&segment::path(dir, base, "log"), OpenMode::Existing).ok()?.len().ok()?;
+    let index = Index::<OffsetEntry>::sealed(disk, segment::path(dir, base, "index")).ok()?;
+    let from = index.last(disk).ok()?.map_or(0, |entry| u64::from(entry.position));
+    let mut end = None;
+    let walked = Segment::unindexed(dir, base, size, Timestamp(0)).walk(disk, from, |_, batch| {
+        end = (batch.position + batch.size == size).then_some(batch.last_offset + 1);
+        true
+    });
+    walked.ok().and(end)
 }
 
 /// Whether `name` is a leftover `.deleted`, `.cleaned` or `.tmp` file of the log.

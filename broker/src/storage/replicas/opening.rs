@@ -111,7 +111,7 @@ impl<E: Env> ReplicaManager<E> {
         for (topic, mut logs) in opened {
             // After the sync above, so that a start does not wait for partitions that may never be written to.
             let open = logs.iter_mut().filter_map(|(log, _)| log.as_mut().ok());
-            open.for_each(|log| log.doubt_creation(PARTITION_FILE));
+            open.for_each(|log| log.doubt_creation(Some(PARTITION_FILE)));
             let place = |(log, index)| {
                 let high_watermark = checkpoints.high_watermark(topic.name.as_str(), index);
                 (index, self.place(topic, index, log, high_watermark))
