@@ -50,6 +50,9 @@ use crate::{
     },
 };
 
+/// A round of fetching that takes so long counts as an interruption.
+const SLOW_FETCH: Duration = Duration::from_secs(1);
+
 /// A partition's position, as last sent to the leader in this fetch session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct SentPosition {
@@ -310,8 +313,19 @@ impl<E: Env> Fetcher<E> {
     ) -> Result<(), ClientError> {
         let version = connection.version(ApiKey::Fetch)?;
         let (mut session, mut order) = (Session::default(), ottla_client::FetchOrder::default());
+        let (mut asked_at, mut was_slow) = (all.env.now(), false);
         self.mark_all_dirty();
         while !self.is_stopped(all) {
+            let took = all.env.now().since(std::mem::replace(&mut asked_at, all.env.now()));
+            // Over a slow link all fetches are slow, and repeated truncations would keep the replica from catching up.
+            let is_slow = SLOW_FETCH <= took;
+            if !std::mem::replace(&mut was_slow, is_slow) && is_slow {
+                self.partitions
+                    .lock()
+                    .expect(NO_PANIC)
+                    .values()
+                    .for_each(|partition| partition.resume_after(took));
+            }
             let mut request = self.request(all, &mut session);
             order.apply(&mut request);
             let ReplicationSettings { silence_max, fetch_timeout, .. } = all.settings();

@@ -187,7 +187,7 @@ impl<E: Env> Flusher<E> {
         reset: bool,
         must_write: bool,
     ) -> Result<(), ErrorCode> {
-        if partition.uncommit_linked(to) {
+        if partition.uncommit(to, reset) {
             partition.may_truncate_committed(self.write_high_watermarks().await)?;
         }
         if must_write {

@@ -166,13 +166,17 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Lowers the high watermark of a partition that is or was linked, before a truncation to `to`. Returns whether it has to
-    /// be checkpointed first: a resync truncates committed records on every replica, and after a crash a log that ends below its
-    /// high watermark counts as damaged.
-    pub(crate) fn uncommit_linked(&self, to: Offset) -> bool {
+    /// Lowers the high watermark before a truncation to `to` that may remove committed records: after an unclean election, or in
+    /// a partition that is or was linked. Returns whether it has to be checkpointed first, because after a crash a log that ends
+    /// below its high watermark counts as damaged.
+    pub(crate) fn uncommit(&self, to: Offset, reset: bool) -> bool {
         let mut inner = self.lock();
-        let is_concerned =
-            inner.log.as_ref().is_ok_and(|log| LeaderEpoch(0) < log.writable_from() && to < log.log_end());
+        let is_unclean = !reset && to < inner.high_watermark;
+        ottla_core::planted!("replica/keeps-high-watermark-above-cut": is_unclean = false);
+        let is_concerned = inner
+            .log
+            .as_ref()
+            .is_ok_and(|log| (is_unclean || LeaderEpoch(0) < log.writable_from()) && to < log.log_end());
         if is_concerned {
             inner.high_watermark = inner.high_watermark.min(to);
         }

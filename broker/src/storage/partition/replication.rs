@@ -481,6 +481,16 @@ impl<E: Env> Partition<E> {
         }
     }
 
+    /// The same after a fetch that took so long, as when the process was suspended, if that is long enough to lose a marker.
+    pub(crate) fn resume_after(&self, pause: Duration) {
+        planted!("replica/overlooks-its-pause", return;);
+        if let Ok(log) = &mut self.lock().log
+            && log.config().delete_retention_ms <= 2 * pause.as_millis() as i64
+        {
+            log.resume_following();
+        }
+    }
+
     /// Returns the offset to truncate to if compaction may have removed from `records` the marker of a
     /// transaction that is still open here.
     pub(crate) fn misses_markers(&self, records: &Bytes) -> Option<Offset> {
