@@ -50,6 +50,10 @@ pub(crate) struct Cluster {
     doubtful: BTreeSet<String>,
     /// When brokers told of each topic last.
     heard_at: BTreeMap<String, Mono>,
+    /// The address that was chosen last when any broker would do.
+    pub(crate) last_asked: String,
+    /// That broker was asked about a doubtful topic, and knew nothing new. It may be cut off from the controller.
+    pub(crate) wants_other: bool,
 }
 
 impl Cluster {
@@ -305,12 +309,14 @@ impl<E: Env> Client<E> {
     /// The same within the caller's own task.
     pub(crate) async fn ask_now(&self, request: &MetadataRequest) -> Result<MetadataResponse, ClientError> {
         let response = self.ask_any(UpTo::latest(ApiKey::Metadata), request).await?;
-        self.take_in(&response);
+        if self.take_in(&response) {
+            self.ask_elsewhere_next();
+        }
         Ok(response)
     }
 
-    fn take_in(&self, response: &MetadataResponse) {
-        let (now, mut cluster) = (self.0.env.now(), self.cluster());
+    fn take_in(&self, response: &MetadataResponse) -> bool {
+        let (now, mut cluster, mut is_unchanged) = (self.0.env.now(), self.cluster(), false);
         let listed = response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect();
         for (broker, address) in std::mem::replace(&mut cluster.brokers, listed) {
             if cluster.brokers.get(&broker) != Some(&address) {
@@ -319,7 +325,7 @@ impl<E: Env> Client<E> {
         }
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
-            cluster.doubtful.remove(&**name);
+            let was_doubtful = cluster.doubtful.remove(&**name);
             cluster.heard_at.insert(name.to_string(), now);
             // A topic that is there keeps its partitions: producers take records meanwhile.
             if topic.error_code == ErrorCode::LeaderNotAvailable.code() {
@@ -343,8 +349,10 @@ impl<E: Env> Client<E> {
                         *slot = *known;
                     }
                 }
+                is_unchanged |= was_doubtful && leaders == known.leaders;
             }
             cluster.topics.insert(name.to_string(), TopicInfo { id: topic.topic_id, leaders });
         }
+        is_unchanged
     }
 }

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{select, select_all};
+use futures_util::future::{FutureExt, select, select_all};
 use ottla_base::{
     env::{Env, until},
     errors::ErrorCode,
@@ -33,6 +33,9 @@ pub(crate) type Waiter<E> = oneshot::Sender<Result<Arc<Connection<E>>, ClientErr
 
 /// How long a broker has for a connection or an answer before another one is tried beside it.
 const NEXT_AFTER: Duration = Duration::from_secs(2);
+
+/// A client whose metadata seems outdated asks up to so many brokers in turn.
+const SOURCES: usize = 3;
 
 /// Tells those who wait for a connection what became of it, unless their client is gone.
 async fn tell<E: Env>(client: Weak<Inner<E>>, address: String, opening: OpeningSoon<E>) {
@@ -129,13 +132,16 @@ impl<E: Env> Client<E> {
         let start = (self.0.env.random_u64() % addresses.len().max(1) as u64) as usize;
         addresses.rotate_left(start);
         {
-            let (cluster, connections) = (self.cluster(), self.0.connections.lock().expect(NO_PANIC));
+            let (mut cluster, connections) = (self.cluster(), self.0.connections.lock().expect(NO_PANIC));
+            let wants_other = std::mem::take(&mut cluster.wants_other);
             // A broker that hangs comes last, connected or not.
-            addresses.sort_by_key(|address| match connections.get(address) {
-                _ if cluster.has_given_up(address) => 2,
-                Some(c) if !c.is_closed() => 2 * u8::from(c.is_silent(NEXT_AFTER)),
-                _ => 1,
+            addresses.sort_by_key(|address| match connections.get(address).filter(|c| !c.is_closed()) {
+                _ if cluster.has_given_up(address) => 3,
+                Some(c) if c.is_silent(NEXT_AFTER) => 3,
+                Some(_) => u8::from(wants_other && *address == cluster.last_asked),
+                None => 2,
             });
+            cluster.last_asked = addresses.first().cloned().unwrap_or_default();
         }
         let (mut failed, mut late) = (BTreeMap::new(), Vec::new());
         for address in &addresses {
@@ -155,6 +161,27 @@ impl<E: Env> Client<E> {
             late = rest;
         }
         Err(address::unreachable(&addresses, &failed))
+    }
+
+    /// Prefers another broker for the next question, and connects to one in the background unless there are enough connections.
+    /// Waiting for that connection would delay a failover if its broker is the one that is gone.
+    pub(crate) fn ask_elsewhere_next(&self) {
+        let mut others: Vec<String> = {
+            let mut cluster = self.cluster();
+            cluster.wants_other = true;
+            cluster.brokers.values().cloned().collect()
+        };
+        let listed = others.len();
+        {
+            let connections = self.0.connections.lock().expect(NO_PANIC);
+            others.retain(|address| connections.get(address).is_none_or(|c| c.is_closed()));
+        }
+        let has_enough = others.is_empty() || SOURCES <= listed - others.len();
+        ottla_base::planted!("client/asks-one-broker": has_enough = true);
+        if !has_enough {
+            // The attempt goes on without its caller.
+            self.connect(&others[(self.0.env.random_u64() % others.len() as u64) as usize]).now_or_never();
+        }
     }
 
     /// Asks any broker what may be asked twice. If the answer is slow, another connection is asked beside it.

@@ -190,7 +190,7 @@ impl<E: Env> Identified<E> {
         self.state.lock().expect(crate::NO_PANIC).failed.get_or_insert_with(|| why.clone());
     }
 
-    fn failure(&self) -> Option<ClientError> {
+    pub(crate) fn failure(&self) -> Option<ClientError> {
         self.state.lock().expect(crate::NO_PANIC).failed.clone()
     }
 

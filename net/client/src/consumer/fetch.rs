@@ -59,7 +59,7 @@ const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 /// How often the leaders are looked up while one sends no records. A leader that is cut off from the controller does not learn
 /// that it was replaced, and answers with empty responses.
-const LOOK_WHILE_IDLE: Duration = Duration::from_secs(5);
+const LOOK_WHILE_IDLE: Duration = Duration::from_secs(4);
 
 /// The partitions to fetch, by the ids of their leaders.
 type ByLeader = BTreeMap<i32, Vec<Key>>;

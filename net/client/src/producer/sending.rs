@@ -148,6 +148,11 @@ impl<E: Env> Inner<E> {
                 }
                 let current = Some(within.producer());
                 if identity.id != current {
+                    // A failed batch may be in the log, and the epoch changes only with the abort. Another batch with its sequence
+                    // numbers would be acknowledged as its duplicate.
+                    let failure = within.failure();
+                    ottla_base::planted!("client/reuses-sequence-after-failure": failure = None);
+                    failure.map_or(Ok(()), Err)?;
                     *identity = Identity { id: current, next_sequence: 0 };
                 }
             }
