@@ -90,7 +90,9 @@ impl<E: Env> Markers<E> {
                         let of_leader = elsewhere.entry(leader).or_default();
                         of_leader.entry(topic.clone()).or_default().insert(*index);
                     }
-                    Some(None) => {}
+                    Some(None) => {
+                        ottla_core::planted!("transaction/skips-leaderless-partitions", done.push(place););
+                    }
                 }
             }
         }

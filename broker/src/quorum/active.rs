@@ -59,6 +59,12 @@ impl<E: Env> Quorum<E> {
             (reply, active.end, active.epoch)
         };
         self.changed.notify_one();
+        ottla_core::planted!(
+            "controller/answers-no-ops-before-commit",
+            if appended_at.is_none() {
+                return Ok(reply);
+            }
+        );
         self.taken_in(end, epoch).await?;
         if let Some(at) = appended_at {
             self.counts.commits.inc();

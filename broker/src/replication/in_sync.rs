@@ -164,7 +164,14 @@ impl<E: Env> InSync<E> {
                 ErrorCode::None => {}
                 // Another change was accepted first, possibly an earlier send of this proposal. The proposed
                 // replicas count as in sync until the decision arrives in the metadata.
-                ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch => {}
+                ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch => {
+                    planted!(
+                        "replica/drops-an-overtaken-proposal",
+                        if let Some(partition) = self.find(sent.id) {
+                            partition.refused(sent.leader_epoch, sent.partition_epoch);
+                        }
+                    );
+                }
                 code => {
                     let Some(partition) = self.find(sent.id) else { continue };
                     tracing::debug!("{}-{}: the in-sync set stays: {code}", partition.topic, partition.index);

@@ -42,7 +42,9 @@ impl<D: Disk> SyncState<D> {
     /// The disk fails: what was to be synced may be on no medium, though it can be read.
     pub(crate) async fn sync(&self, files: &[D::File], dirs: &[&str]) -> io::Result<()> {
         let result = self.disk.sync(files, dirs).await;
-        if result.is_err() {
+        let has_failed = result.is_err();
+        ottla_core::planted!("log/forgets-a-failed-sync": has_failed = false);
+        if has_failed {
             self.doubt().await;
         }
         result

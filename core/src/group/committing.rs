@@ -85,6 +85,7 @@ impl GroupCoordinator {
             // A partition that is asked for several times counts each time.
             bytes += FETCHED_BYTES + offset.map_or(0, |o| o.metadata.len());
             let is_open = is_stable && self.open.has(&name, &topic, index);
+            planted!("group/first-open-offset-is-stable": is_open = is_open && offset.is_some());
             let told = if is_open { Err(ErrorCode::UnstableOffsetCommit) } else { Ok(offset.cloned()) };
             found.push((topic, index, told));
             if bytes <= GROUP_ANSWER_MAX_BYTES { Ok(()) } else { Err(ErrorCode::MessageTooLarge) }

@@ -342,6 +342,7 @@ impl<D: Disk> Log<D> {
         self.unreplicated_txns.push((first, marker));
         if !is_committed {
             let last_stable = first_open.unwrap_or(marker + 1);
+            planted!("log/abort-entry-ignores-open-transactions": last_stable = marker + 1);
             self.aborted.push(Aborted { producer, first, last: marker, last_stable });
         }
     }
@@ -473,7 +474,9 @@ impl<D: Disk> Log<D> {
         if self.staged.is_empty() {
             self.staged_at = placed.position;
         }
-        self.epochs_dirty |= self.epochs.assign(placed.leader_epoch, placed.base_offset);
+        let is_new_epoch = self.epochs.assign(placed.leader_epoch, placed.base_offset);
+        planted!("log/fetched-epochs-are-not-checkpointed": is_new_epoch = false);
+        self.epochs_dirty |= is_new_epoch;
         if let Some(ended) = self.producers.note_in(&view, self.writable_from) {
             self.transaction_ended(ended, self.producers.first_open());
         }

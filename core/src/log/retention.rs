@@ -196,7 +196,9 @@ impl<D: Disk> Log<D> {
             }
         }
         if let Some(first) = self.segments.get(count) {
-            self.aborted.drop_below(first.base);
+            let kept_from = first.base;
+            crate::planted!("retention/drops-aborts-of-a-kept-segment": kept_from = first.end);
+            self.aborted.drop_below(kept_from);
         }
         let mut renamed = Vec::new();
         for old in self.segments.drain(..count) {

@@ -62,6 +62,7 @@ impl<D: Disk> Log<D> {
     pub fn sync_set(&mut self) -> io::Result<SyncSet<D>> {
         let durable = self.durable_end;
         let (last, made) = (self.segments.len() - 1, self.entries_dirty);
+        crate::planted!("log/syncs-only-the-last-segment": durable = durable.max(self.segments[last].base));
         let dirty = self
             .segments
             .iter()

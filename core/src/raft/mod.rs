@@ -364,6 +364,7 @@ impl Raft {
                 }
             }
             Input::Log(end, durable) => {
+                planted!("raft/counts-own-unsynced-log": durable = end.offset);
                 (self.log, self.durable) = (end, durable);
                 self.commit(effects);
             }

@@ -241,6 +241,7 @@ impl Leader {
             // The follower has everything that the leader had at the previous fetch.
             follower.caught_up_at = follower.caught_up_at.max(follower.last_fetch.0);
         }
+        planted!("replica/follower-end-never-falls": end = end.max(follower.end));
         follower.end = end;
         follower.broker_epoch = broker_epoch;
         follower.last_fetch = (now, log_end);

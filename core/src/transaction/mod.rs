@@ -669,6 +669,7 @@ impl Shard for TransactionCoordinator {
         };
         let open: Vec<(String, Mono)> =
             open.map(|(id, known)| (id.clone(), after(now, left_ms(known)))).collect();
+        planted!("transaction/no-timeout-after-loading": open = Vec::new());
         open.into_iter().for_each(|(id, at)| self.is_due(&id, Some(at)));
     }
 }

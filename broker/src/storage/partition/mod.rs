@@ -756,6 +756,7 @@ impl<E: Env> Inner<E> {
             Role::Leader(leader) => leader.epoch_start() <= self.high_watermark,
             Role::Quorum { .. } | Role::Follower(_) => true,
         };
+        ottla_core::planted!("replica/tells-a-stale-latest-offset": is_current = true);
         let (log_start, high_watermark, epoch) = (log.log_start(), self.high_watermark, self.epoch);
         let last_stable = log.last_stable(high_watermark);
         Ok(Positions { log_start, high_watermark, last_stable, epoch, is_current })
@@ -820,13 +821,9 @@ impl<E: Env> Inner<E> {
             Verdict::Duplicate(known) => {
                 // Kafka returns the timestamp of a duplicate regardless of the topic's timestamp type.
                 let append_time = known.timestamp;
-                Ok(Appended {
-                    base: known.base_offset(),
-                    end: known.last_offset + 1,
-                    epoch,
-                    log_start,
-                    append_time,
-                })
+                let end = known.last_offset + 1;
+                ottla_core::planted!("producer/acknowledges-duplicates-early": end = known.last_offset);
+                Ok(Appended { base: known.base_offset(), end, epoch, log_start, append_time })
             }
             Verdict::Append => {
                 let staged = log.stage(batch, epoch, now);

@@ -444,7 +444,9 @@ impl<E: Env> Partition<E> {
                 let at = position(&inner, log);
                 // Report only a checkpointed log start offset. The leader relies on deleted records staying
                 // deleted after a crash.
-                Some(FollowerPosition { log_start: at.log_start.min(inner.checkpointed_start), ..at })
+                let log_start = at.log_start.min(inner.checkpointed_start);
+                planted!("retention/reports-start-before-checkpoint": log_start = at.log_start);
+                Some(FollowerPosition { log_start, ..at })
             }
             Err(offline) if offline.trouble != Trouble::Damaged => None,
             Err(offline) => Some(FollowerPosition {
@@ -602,7 +604,9 @@ impl<E: Env> Partition<E> {
     pub(crate) fn divergence(&self, epoch: LeaderEpoch, end: Offset) -> Offset {
         let inner = self.lock();
         let Ok(log) = &inner.log else { return end };
-        log.epochs().end_of(epoch, log.log_end()).map_or(log.log_end(), |(_, own_end)| own_end).min(end)
+        let own_end = log.epochs().end_of(epoch, log.log_end()).map_or(log.log_end(), |(_, end)| end);
+        planted!("replica/cuts-at-the-leaders-epoch-end": own_end = log.log_end());
+        own_end.min(end)
     }
 
     /// Prepares to truncate the log to `to`, as a follower in `epoch`. Returns whether the checkpoint must be

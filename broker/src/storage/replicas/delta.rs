@@ -50,6 +50,7 @@ impl Delta {
         let mut delta = Delta::default();
         let known: BTreeSet<Uuid> = before.topics().map(|topic| topic.id).chain(here).collect();
         delta.removed.extend(known.into_iter().filter(|id| after.topic_by_id(*id).is_none()));
+        ottla_core::planted!("controller/snapshot-keeps-deleted-topics", delta.removed.clear(););
         delta.touch_all(after);
         delta
     }

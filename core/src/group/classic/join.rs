@@ -217,6 +217,7 @@ impl ClassicGroup {
             return self.join_again(config, now, ticket, &id, join, out);
         }
         out.decision.records.push(self.record());
+        crate::planted!("group/static-rejoin-is-not-stored", out.decision.records.pop(););
         let mut joined = self.joined(&id, was_leader && skips);
         joined.skip_assignment = was_leader && skips;
         // A client that cannot skip is told of the leader that was: it does not assign.

@@ -84,6 +84,10 @@ impl Live {
         }
         for (id, current) in &stored.currents {
             live.take(id, current);
+            crate::planted!(
+                "group/load-frees-revoking-partitions",
+                live.held.retain(|place| !current.revoking.contains_key(place));
+            );
         }
         live.rearm();
         live

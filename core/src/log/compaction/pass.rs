@@ -290,6 +290,7 @@ impl<D: Disk> Compaction<D> {
             // A header may claim more records than there are bytes for.
             let count = (batch.record_count().max(0) as usize).min(plain.len() / RECORD_BYTES_MIN);
             if !self.latest.make_capacity(count) {
+                planted!("compaction/skips-the-overflowing-batch", self.until = batch.last_offset() + 1;);
                 self.begin_writing();
                 break;
             }
