@@ -37,60 +37,34 @@ fn found(mutant: &Mutant, mut plans: impl Iterator<Item = Plan>) -> Option<(u64,
 
 #[test]
 fn each_is_found_within_its_seeds() {
+    let mut wrong = Vec::new();
     for mutant in ALL {
         let Some(within) = mutant.within else { continue };
         let found = found(mutant, mutant.plans.from(1).take(within));
-        let (seed, violation) =
-            found.unwrap_or_else(|| panic!("{} was not found in {within} seeds", mutant.name));
+        let Some((seed, violation)) = found else {
+            wrong.push(format!("{} was not found in {within} seeds", mutant.name));
+            continue;
+        };
         println!("{}: seed {seed}: {violation}", mutant.name);
-        let is_broken = mutant.breaks.iter().any(|id| violation.starts_with(id));
-        assert!(is_broken, "{}: seed {seed}: {violation}", mutant.name);
+        if !mutant.breaks.iter().any(|id| violation.starts_with(id)) {
+            wrong.push(format!("{}: seed {seed}: {violation}", mutant.name));
+        }
     }
-}
-
-/// A follower may append an earlier leader's answer behind that of its successor (KAFKA-7786): both had more
-/// than one batch to send, and the follower took the earlier answer last. Chance hardly leads there, for each
-/// fetch tells the follower where it has left its leader's log. So followers fall behind here, one after the
-/// other, before each election.
-#[test]
-fn answers_of_earlier_leaders_are_found() {
-    let mutant =
-        ALL.iter().find(|mutant| mutant.name == "replica/appends-of-older-epochs").expect("it is there");
-    let plan = Plan::parse(include_str!("schedules/appends-of-older-epochs.ron")).expect("a plan");
-    let of = |seed| Plan { seed, ..plan.clone() };
-    let seeds = plan.seed..plan.seed + 500;
-    let (seed, violation) = found(mutant, seeds.map(of)).expect("one of five hundred seeds finds it");
-    println!("{}: seed {seed}: {violation}", mutant.name);
-    assert!(mutant.breaks.iter().any(|id| violation.starts_with(id)), "seed {seed}: {violation}");
-    // While no other test has put a bug back.
-    let scenario = fail::FailScenario::setup();
-    assert_eq!(run(&of(seed), 0).violation, None, "without the bug it holds");
-    scenario.teardown();
-}
-
-/// A member that stood still sends its commit after the group has gone on without it. Few drawn plans have one that was about
-/// to commit.
-#[test]
-fn commits_of_members_that_stood_still_are_found() {
-    let mutant = ALL.iter().find(|mutant| mutant.name == "group/commits-of-anybody").expect("it is there");
-    let plan = Plan::parse(include_str!("schedules/commits-of-anybody.ron")).expect("a plan");
-    let of = |seed| Plan { seed, ..plan.clone() };
-    let (seed, violation) = found(mutant, (1..=40).map(of)).expect("one of forty seeds finds it");
-    println!("{}: seed {seed}: {violation}", mutant.name);
-    assert!(mutant.breaks.iter().any(|id| violation.starts_with(id)), "seed {seed}: {violation}");
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
 fn the_guilty_step_is_named() {
     ottla_chaos::logs::install();
+    let mut unnamed = Vec::new();
     for (bug, step) in [
         ("compaction/syncs-nothing", "logs ERROR"),
         ("transaction/forgets-what-is-prepared", "no marker ever follows"),
-        ("fetcher/fetches-before-sync", "fetches again before it has synced"),
+        ("fetcher/fetches-before-sync", "was committed before"),
         ("replica/cuts-at-high-watermark", "truncates its log"),
-        ("controller/knows-no-eligible", "nobody leads"),
-        ("flusher/syncs-no-directories", "whose name no sync of a directory covered"),
-        ("producer/appends-duplicates", "sends a batch again"),
+        ("controller/knows-no-eligible", "has elected no leader"),
+        ("flusher/syncs-no-directories", "but not the directory"),
+        ("producer/appends-duplicates", "has sent a batch again"),
         ("raft/needs-no-majority", "votes for"),
         ("transaction/names-nothing-aborted", "writes an abort marker"),
         ("group/keeps-its-generation", " owns history-"),
@@ -98,12 +72,19 @@ fn the_guilty_step_is_named() {
     ] {
         let scenario = fail::FailScenario::setup();
         fail::cfg(bug, "return").expect("the name of a bug");
-        let told = |plan: Plan| explain(&plan, &report(&plan, "")).join("\n");
-        let is_named = |told: String| told.lines().nth(2).is_some_and(|by| by.contains(step));
+        let mut causes = Vec::new();
+        let is_named = |plan: Plan| {
+            let told = explain(&plan, &report(&plan, ""));
+            causes.extend(told.get(2).map(|by| format!("{bug}: {}; {by}", told[0])));
+            told.get(2).is_some_and(|by| by.contains(step))
+        };
         let plans = ALL.iter().find(|mutant| mutant.name == bug).expect("it is there").plans;
-        assert!(plans.from(1).take(20).map(told).any(is_named), "{bug}");
+        if !plans.from(1).take(20).any(is_named) {
+            unnamed.push((bug, causes));
+        }
         scenario.teardown();
     }
+    assert!(unnamed.is_empty(), "{unnamed:#?}");
 }
 
 #[test]

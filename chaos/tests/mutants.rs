@@ -1,4 +1,6 @@
-//! A failure from an injected bug replays and shrinks. Failpoints are global, so this is a test program of its own.
+//! Injected bugs replay, shrink and fail their regression tests. Failpoints are global, so this is a test program of its own.
+
+use std::{fs, thread};
 
 use ottla_chaos::{
     Plan, Verdict,
@@ -50,4 +52,34 @@ fn each_names_plans_that_there_are() {
         assert!(mutant.plans.from(1).next().is_some(), "{mutant:?}");
     }
     assert!(30 <= ALL.len());
+}
+
+/// Each file scripts a race with aimed faults, so it does not depend on the schedule of a seed. Its comment names the injected bug
+/// that the race exposes.
+#[test]
+fn each_interleaving_fails_with_its_bug_and_passes_without() {
+    let _watchdog = ottla_harness::Watchdog::start();
+    let files =
+        fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/interleavings")).expect("the directory");
+    for file in files.map(|entry| entry.expect("an entry").path()) {
+        let (text, file) = (fs::read_to_string(&file).expect("a file"), file.display());
+        let plan = Plan::parse(&text).unwrap_or_else(|e| panic!("{file}: {e}"));
+        let bug = text.lines().find_map(|line| line.strip_prefix("// bug: ")).unwrap_or_default();
+        assert!(ALL.iter().any(|mutant| mutant.name == bug), "{file} needs a line `// bug: NAME`");
+        let violations = || -> Vec<String> {
+            thread::scope(|scope| {
+                let runs = [1, 2, 3, 4].map(|seed| {
+                    let plan = Plan { seed, ..plan.clone() };
+                    scope.spawn(move || run(&plan, 0).violation)
+                });
+                runs.into_iter().filter_map(|run| run.join().expect("a panic is a verdict")).collect()
+            })
+        };
+        let scenario = fail::FailScenario::setup();
+        assert_eq!(violations(), [""; 0], "{file} without its bug");
+        fail::cfg(bug, "return").expect("the name of a bug");
+        let found = violations();
+        assert!(3 <= found.len(), "{file} fails under too few of four schedules with {bug}: {found:?}");
+        scenario.teardown();
+    }
 }

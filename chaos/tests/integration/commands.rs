@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use ottla_chaos::Plan;
+use ottla_chaos::{Plan, plan::Mechanism};
 use serde_json::Value;
 use tempfile::{TempDir, tempdir};
 
@@ -299,4 +299,25 @@ fn no_part_of_the_input_is_ignored() {
     ] {
         assert!(chaos(&dir, words, 2)[1].contains(culprit), "{words}");
     }
+}
+
+#[test]
+fn a_search_keeps_its_corpus_between_runs() {
+    let dir = tempdir().unwrap();
+    let search = "search --jobs 1 --runs 3 --corpus corpus";
+    let (first, second) = (summary(&dir, search, 0), summary(&dir, search, 0));
+    assert!(first["runs"] == 3 && second["runs"] == 3, "{first} {second}");
+    assert!(second["corpus_runs"] == 6 && first["probes"].as_u64() <= second["probes"].as_u64(), "{second}");
+    fs::write(dir.path().join("corpus"), "something else").unwrap();
+    assert!(chaos(&dir, search, 2)[1].contains("corpus"));
+    assert_eq!(fs::read_to_string(dir.path().join("corpus")).unwrap(), "something else");
+}
+
+#[test]
+fn each_mechanism_has_a_plan_for_exhaustive() {
+    let dir = tempdir().unwrap();
+    let [list, _] = chaos(&dir, "exhaustive --list", 0);
+    assert!(Mechanism::ALL.iter().all(|mechanism| list.contains(mechanism.name)), "{list}");
+    chaos(&dir, "exhaustive --mechanism all --kinds power --every 9999 --from 300", 0);
+    assert!(chaos(&dir, "exhaustive --mechanism magic", 2)[1].contains("compaction"));
 }
