@@ -10,7 +10,10 @@ use crate::{
 pub fn explain(plan: &Plan, page: &Page) -> Vec<String> {
     let Some(violation) = &page.verdict.violation else { return vec!["holds".to_owned()] };
     let id = page.verdict.id().unwrap_or_default();
-    let promised = promise(id).unwrap_or_else(|| "no assertion of the code fails.".to_owned());
+    let promised = promise(id).unwrap_or_else(|| match page.verdict.has_panicked {
+        true => "no assertion of the code fails.".to_owned(),
+        false => format!("docs/internals/invariants.md has no entry for {id}."),
+    });
     let reach = match plan.oracle {
         Oracle::Promise => "",
         Oracle::Everything => " (oracle=Everything checks this even where the settings do not promise it.)",

@@ -23,6 +23,11 @@ impl Register {
         self.uncertain.insert(value);
     }
 
+    /// Whether every commit had a response.
+    pub fn is_certain(&self) -> bool {
+        self.uncertain.is_empty()
+    }
+
     /// Checks a value that was read. One that is not `is_stable` may be outdated: it may come from a replaced coordinator, or precede
     /// the markers of a transaction.
     ///

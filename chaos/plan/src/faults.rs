@@ -3,7 +3,7 @@
 use ottla_client::messages::ApiKey;
 use ottla_sim::{Crash, draw::Stream};
 
-use super::{Api, Damage, Fate, Fault, File, Harm, Operations, Plan, Point, Step, Topic, Who};
+use super::{Api, Damage, Fate, Fault, File, Harm, Operations, Plan, Point, Setting, Step, Topic, Who};
 
 /// The APIs that nodes send to each other.
 const BETWEEN_NODES: [ApiKey; 14] = [
@@ -59,7 +59,7 @@ const RENAMED: [File; 12] = [
 ];
 
 /// The number of kinds that [`Plan::aimed_faults`] knows.
-pub(super) const KINDS: u64 = 14;
+pub(super) const KINDS: u64 = 17;
 
 pub(super) fn pick<T: Copy>(draw: &mut Stream, all: &[T]) -> T {
     all[draw.below(all.len() as u64) as usize]
@@ -105,12 +105,63 @@ impl Plan {
                 }
             }
             12 => Fault::TrimShared { partition: draw.below(2) as i32 },
+            13 if !self.members.is_empty() => return self.interrupted_rebalance(draw),
+            14 => return self.slow_operation(draw),
+            15 if 1 < self.nodes => return self.outdated_metadata(draw),
             _ => Fault::SideTopic { for_ms: time_ms(draw, 1_000) },
         };
         // Many steps and requests occur only when leaders or in-sync sets change.
         let count = if kind < 9 { draw.below(3) } else { draw.below(2) };
         let upsets = (0..count).map(|_| (draw.below(1_500), self.upset(draw)));
         [(0, first)].into_iter().chain(upsets).collect()
+    }
+
+    /// A member restarts, and the coordinator fails at a step of the rebalance: its successor has to load that state.
+    fn interrupted_rebalance(&self, draw: &mut Stream) -> Vec<(u64, Fault)> {
+        let (member, for_ms) = (draw.below(self.members.len() as u64) as usize, time_ms(draw, 8_000));
+        let responses = [ApiKey::JoinGroup, ApiKey::SyncGroup, ApiKey::ConsumerGroupHeartbeat];
+        let step = match draw.below(2) {
+            0 => Step::Point(Point::CoordinatorCommitted),
+            _ => Step::Response(Api(pick(draw, &responses))),
+        };
+        let crash = Fault::AtStep { node: 0, step, harm: Harm::Process, for_ms: 50, times: draw.range(1, 4) };
+        vec![(0, Fault::MemberDown { member, for_ms }), (for_ms + draw.below(1_000), crash)]
+    }
+
+    /// An operator changes something while commits are slow.
+    fn slow_operation(&self, draw: &mut Stream) -> Vec<(u64, Fault)> {
+        let stall = Fault::Stall { node: 0, point: Point::Synced, by_ms: time_ms(draw, 500), for_ms: 500 };
+        let operation = match draw.below(4) {
+            0 => Fault::Reassign { partition: 0, drawn: draw.bits() },
+            1 => Fault::Configure { setting: Setting::SegmentMs(draw.range(300, 3_000)) },
+            2 => Fault::TrimShared { partition: 0 },
+            _ => Fault::Trim { partition: 0 },
+        };
+        vec![(0, stall), (draw.below(200), operation)]
+    }
+
+    /// Nodes apply metadata late and lose the controller's responses, while a follower keeps leaving and joining in-sync sets.
+    fn outdated_metadata(&self, draw: &mut Stream) -> Vec<(u64, Fault)> {
+        let (away_ms, by_ms) = (self.lag_ms.min(self.session_ms) * 3 / 2 + 100, draw.range(200, 1_500));
+        let who = Who::Follower(0, 0);
+        let (api, for_ms) = (Api(ApiKey::AlterPartition), draw.range(100, 1_000));
+        let node = draw.range(0, self.nodes as u64) as usize;
+        vec![
+            (0, Fault::At { who, harm: Harm::Pause, for_ms: away_ms }),
+            (away_ms, Fault::Stall { node, point: Point::MetadataReplayed, by_ms, for_ms: 1_000 }),
+            (
+                away_ms,
+                Fault::Message {
+                    api,
+                    response: true,
+                    node: 0,
+                    one_in: draw.range(1, 2),
+                    fate: Fate::Drop,
+                    for_ms,
+                },
+            ),
+            (away_ms + draw.below(500), Fault::At { who, harm: Harm::Pause, for_ms: by_ms }),
+        ]
     }
 
     /// A short fault that changes a leader or an in-sync set.

@@ -33,7 +33,6 @@ const LIMITS: &[&[(&str, &[&str])]] = &[
         ("transaction.remove.expired.transaction.cleanup.interval.ms", &["500"]),
     ],
     &[("log.cleaner.delete.retention.ms", &["4000", "8000"])],
-    &[("log.cleaner.dedupe.buffer.size", &["1000", "4000"])],
     &[("ottla.scrub.interval.ms", &["3000"])],
     &[("ottla.validate.compressed", &["true"])],
     &[
@@ -69,6 +68,7 @@ impl Plan {
         self.vary_cluster(&mut draws.stream("shape", 0));
         self.vary_limits(&mut draws.stream("limits", 0), is_short);
         self.vary_clients(&mut draws.stream("clients", 0), is_short);
+        self.vary_members(&mut draws.stream("members", 0));
         if pace == 0 && 1 < self.nodes {
             self.have_one_long_fault(&mut draws.stream("long fault", 0));
         } else {
@@ -122,7 +122,9 @@ impl Plan {
             return;
         }
         self.voters = if self.nodes == 3 { pick(draw, &[0, 0, 0, 0, 1]) } else { pick(draw, &[0, 3, 3]) };
-        self.replicas = pick(draw, &[3, 3, 3, 3, 3, 2, 2, 4, 5]).min(self.nodes);
+        // With one replica, some partitions have no leader while the others work.
+        self.replicas = pick(draw, &[3, 3, 3, 3, 3, 3, 2, 2, 4, 5, 1]).min(self.nodes);
+        self.min_in_sync = self.min_in_sync.min(self.replicas);
         if 3 < self.replicas && draw.below(2) == 0 {
             self.min_in_sync = 3;
         }
@@ -179,11 +181,26 @@ impl Plan {
         });
     }
 
+    /// An option that each member chooses by itself rarely meets a fault of that member, so some plans give it to all.
+    fn vary_members(&mut self, draw: &mut Stream) {
+        let (are_static, count) = (draw.below(3) == 0, self.members.len() as u64);
+        self.members.iter_mut().for_each(|member| member.is_static |= are_static);
+        if 0 < count && draw.below(2) == 0 {
+            let fault =
+                Fault::MemberDown { member: draw.below(count) as usize, for_ms: draw.range(50, 1_500) };
+            self.events.push(Event { at_ms: draw.range(START_MS, 1_000 * self.seconds - START_MS), fault });
+        }
+    }
+
     /// Swarm testing: a plan has few kinds of aimed faults, some of them several times.
     fn add_aimed_faults(&mut self, draw: &mut Stream) {
         let kinds: Vec<u64> = (0..draw.range(1, 4)).map(|_| draw.below(KINDS)).collect();
+        let mut at_ms = 0;
         for _ in 0..draw.range(2, 7) {
-            let at_ms = draw.range(START_MS / 2, 1_000 * self.seconds - START_MS);
+            // Some bugs need two faults at once.
+            if at_ms == 0 || draw.below(3) != 0 {
+                at_ms = draw.range(START_MS / 2, 1_000 * self.seconds - START_MS);
+            }
             let faults = self.aimed_faults(pick(draw, &kinds), draw);
             self.events
                 .extend(faults.into_iter().map(|(after, fault)| Event { at_ms: at_ms + after, fault }));

@@ -236,7 +236,7 @@ impl super::Plan {
             _ => "some",
         };
         format!(
-            "nodes={} voters={} partitions={} replicas={} acks={} idempotent={} min_in_sync={} flush={:?} checkpoint_ms={} unclean={} session_ms={} lag_ms={} latency_ms={} lost_one_in={} oracle={:?}{}",
+            "nodes={} voters={} partitions={} replicas={} acks={} idempotent={} min_in_sync={} flush={:?} checkpoint_ms={} unclean={} session_ms={} lag_ms={} latency_ms={} lost_one_in={} oracle={:?}{}{}",
             self.nodes,
             self.voters(),
             self.partitions,
@@ -252,6 +252,12 @@ impl super::Plan {
             self.latency_ms,
             self.lost_one_in,
             self.oracle,
+            self.shared
+                .map(|shared| format!(
+                    " shared.producers={} shared.transactional={} shared.members={} shared.compact={}",
+                    shared.producers, shared.transactional, shared.members, shared.compact
+                ))
+                .unwrap_or_default(),
             self.settings.iter().map(|(name, value)| format!(" {name}={value}")).collect::<String>()
         )
     }

@@ -1,15 +1,19 @@
 //! What clients report to the checkers while a run goes on.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
 use ottla_chaos_check::log::Response;
+use ottla_core::{log::checkpoint, types::PartitionIndex};
 use ottla_sim::World;
 
 use crate::{NO_PANIC, operator::Effect};
+
+/// The most nodes that a plan can have.
+const NODES_MAX: usize = 9;
 
 /// A response about a partition.
 pub(crate) struct Reading {
@@ -26,6 +30,8 @@ pub(crate) struct Confirmation {
     pub(crate) asked: Duration,
     pub(crate) confirmed: Duration,
     pub(crate) effect: Effect,
+    /// After a removal of records, the log start offset in each node's checkpoint at that moment.
+    pub(crate) checkpointed_starts: BTreeMap<usize, i64>,
 }
 
 /// The reports that no checker has taken yet.
@@ -33,6 +39,8 @@ pub(crate) struct Confirmation {
 pub(crate) struct Notes {
     pub(crate) readings: Vec<Reading>,
     pub(crate) confirmations: Vec<Confirmation>,
+    /// The clients that have owned partitions, with their member ids.
+    pub(crate) members: BTreeSet<(String, String)>,
     /// How often each client has succeeded.
     pub(crate) progress: BTreeMap<String, u64>,
     /// The first violation that a client has found by itself.
@@ -80,7 +88,19 @@ impl Notebook {
         // The client's clock drifts.
         let confirmed = self.world.elapsed();
         let asked = confirmed.saturating_sub(took + took / 1_000);
-        self.notes().confirmations.push(Confirmation { asked, confirmed, effect });
+        let start_of = |node: usize| {
+            let Effect::Trimmed((topic, index), _) = &effect else { return None };
+            let file = self.world.read_file(&crate::run::name(node), checkpoint::LOG_START_FILE)?;
+            let starts = checkpoint::parse(&String::from_utf8(file).ok()?)?;
+            Some((node, starts.get(&(topic.clone(), PartitionIndex(*index)))?.0))
+        };
+        let checkpointed_starts = (1..=NODES_MAX).filter_map(start_of).collect();
+        self.notes().confirmations.push(Confirmation { asked, confirmed, effect, checkpointed_starts });
+    }
+
+    /// Notes that a client owns partitions under this member id.
+    pub(crate) fn owns_as(&self, client: &str, id: String) {
+        self.notes().members.insert((client.to_owned(), id));
     }
 
     pub(crate) fn found(&self, violation: String) {

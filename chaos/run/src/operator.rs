@@ -83,8 +83,30 @@ pub(crate) async fn operate<E: Env>(
     trimmed: Trimmed,
     confirmed: impl Fn(Duration, Effect) + Send + Sync + 'static,
 ) {
-    let operator =
-        Operator { client: Client::new(env.clone(), config), trimmed, confirmed: Box::new(confirmed) };
+    let confirmed: Confirmed = Arc::new(confirmed);
+    let operator = || Operator {
+        client: Client::new(env.clone(), config.clone()),
+        trimmed: trimmed.clone(),
+        confirmed: confirmed.clone(),
+    };
+    let is_repeatable = matches!(
+        operation,
+        Operation::Reassign(..) | Operation::Configure(_) | Operation::ConfigureBrokers(..)
+    );
+    // A request that is sent again finds its change already made, and perhaps not yet committed.
+    if is_repeatable {
+        let most_us = [1_000, 10_000, 300_000][(env.random_u64() % 3) as usize];
+        let (pause, second) = (Duration::from_micros(env.random_u64() % most_us), operator());
+        env.spawn("second-operator", async move {
+            second.client.env().sleep(pause).await;
+            carry_out(second, operation).await;
+        });
+    }
+    carry_out(operator(), operation).await;
+}
+
+async fn carry_out<E: Env>(operator: Operator<E>, operation: Operation) {
+    let env = operator.client.env().clone();
     let result = match operation {
         Operation::Reassign(topic, partition, to) => {
             operator
@@ -124,10 +146,12 @@ pub(crate) async fn operate<E: Env>(
     env.trace(format_args!("{operation:?}: {result:?}"));
 }
 
+type Confirmed = Arc<dyn Fn(Duration, Effect) + Send + Sync>;
+
 struct Operator<E: Env> {
     client: Client<E>,
     trimmed: Trimmed,
-    confirmed: Box<dyn Fn(Duration, Effect) + Send + Sync>,
+    confirmed: Confirmed,
 }
 
 impl<E: Env> Operator<E> {

@@ -226,9 +226,11 @@ impl Exhaustive {
             return println!("{told}");
         }
         unlike_the_plan(faults, missed, softened).iter().for_each(|told| println!("{told}"));
-        next.iter().for_each(|next| println!("stopped: resume with --from {next}"));
+        let named = if mechanism.is_empty() { String::new() } else { format!("--mechanism {mechanism} ") };
+        next.iter().for_each(|next| println!("stopped: resume with {named}--from {next}"));
+        let kinds = if self.kinds.len() == 1 { "kind" } else { "kinds" };
         println!(
-            "{runs} runs: {events} events under load, {} kinds of harm, {failed} failed",
+            "{runs} runs: {events} events under load, {} {kinds} of harm, {failed} failed",
             self.kinds.len()
         );
     }

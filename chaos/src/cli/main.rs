@@ -78,7 +78,7 @@ enum Command {
     /// Run a plan against real broker processes, with the same clients and checkers. Faults that need the simulator
     /// are skipped.
     Live(live::Live),
-    /// Inject known bugs and report how many seeds it takes to detect each.
+    /// Inject known bugs and report how many seeds, or how much time, it takes to detect each.
     Mutants(mutants::Mutants),
     /// Test a subsystem, such as security, with its own workload, faults and checker.
     Scenario(scenario::Scenario),

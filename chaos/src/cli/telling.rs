@@ -80,6 +80,9 @@ pub(super) fn tell(plan: &Plan, file: Option<&Path>, verdict: &Verdict, telling:
         if let Some(told) = unlike_the_plan(plan.events.len() as u64, verdict.missed, verdict.softened) {
             println!("{told}");
         }
+        if !verdict.unmodelled.is_empty() {
+            println!("not compared with a model to the end: {}", verdict.unmodelled.join(", "));
+        }
         if let Misplaced { repeated, reordered, first: Some(first), .. } = &verdict.misplaced
             && !verdict.violations.iter().any(|violation| violation.starts_with("REPEATED"))
         {
@@ -149,6 +152,7 @@ pub(super) fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {
         "faults": plan.events.len(),
         "faults_missed": v.missed,
         "faults_softened": v.softened,
+        "unmodelled": v.unmodelled,
     })
 }
 

@@ -205,14 +205,33 @@ impl CommittedLog {
         let expired = since.saturating_sub(Duration::from_millis(self.rules.tombstone_ms as u64));
         let is_old =
             |offset: i64, time: Duration| self.entry(offset).is_some_and(|entry| entry.written < time);
-        let is_obsolete =
-            |entry: &&Entry| match (entry.role, entry.record.key.and_then(|key| self.latest.get(&key))) {
-                (Role::Ended { marker, is_committed: false }, _) => is_old(marker, since),
-                (_, Some(&last)) if entry.is_visible() && entry.record.offset < last => is_old(last, since),
-                _ => entry.is_visible() && entry.record.is_tombstone && entry.written < expired,
+        let known = if self.rules.compacts { self.written_before(since) } else { 0 };
+        let (mut later_keys, mut obsolete) = (BTreeSet::new(), BTreeSet::new());
+        for entry in self.entries[..known].iter().rev() {
+            let is_obsolete = match entry.role {
+                Role::Open | Role::Marker => false,
+                Role::Ended { marker, .. } if !is_old(marker, since) => false,
+                Role::Ended { is_committed: false, .. } => true,
+                _ => {
+                    let is_replaced = entry.record.key.is_some_and(|key| !later_keys.insert(key));
+                    is_replaced || entry.record.is_tombstone && entry.written < expired
+                }
             };
-        let entries = self.entries.iter().filter(|_| self.rules.compacts);
-        entries.filter(is_obsolete).map(|entry| entry.record.offset).collect()
+            obsolete.extend(is_obsolete.then_some(entry.record.offset));
+        }
+        obsolete
+    }
+
+    /// Whether a replica can know that an [obsolete](CommittedLog::obsolete) record is so. `had` says whether it ever had an offset: one
+    /// that was away for longer than `delete.retention.ms` may have missed the tombstone of a key.
+    pub fn is_known_obsolete(&self, offset: i64, had: impl Fn(i64) -> bool) -> bool {
+        let Some(entry) = self.entry(offset) else { return false };
+        let replaces = |later: &Entry| {
+            later.is_visible() && later.record.key == entry.record.key && had(later.record.offset)
+        };
+        !entry.is_visible()
+            || entry.record.is_tombstone
+            || self.entries[offset as usize + 1..].iter().any(replaces)
     }
 
     /// The offset that retention must pass in the end, for reasons that existed at the time `since`. It is 0 for a compacted log,

@@ -17,6 +17,7 @@ use ottla_client::{
 use ottla_core::env::{Env, until};
 
 use crate::{
+    notebook::Notebook,
     plan::MemberPlan,
     workload::{TOPIC, Target, maybe_dropped},
 };
@@ -44,7 +45,7 @@ pub async fn member<E: Env>(
     history: GroupHistory,
 ) {
     let config = ClientConfig { request_timeout: Duration::from_secs(2), ..ClientConfig::new(&bootstrap) };
-    run_member(Client::new(env, config), SESSION, topic, at, plan, drops_commits, history).await;
+    run_member(Client::new(env, config), SESSION, topic, at, plan, drops_commits, (history, None)).await;
 }
 
 /// A member of a plan's group, until its node goes down.
@@ -54,6 +55,7 @@ pub(crate) fn member_of<E: Env>(
     at: usize,
     plan: MemberPlan,
     history: GroupHistory,
+    notebook: Option<Notebook>,
 ) -> impl Future<Output = ()> + use<E> {
     run_member(
         Client::new(env, of.client_config()),
@@ -62,7 +64,7 @@ pub(crate) fn member_of<E: Env>(
         at,
         plan,
         of.drops_futures,
-        history,
+        (history, notebook),
     )
 }
 
@@ -73,7 +75,7 @@ async fn run_member<E: Env>(
     at: usize,
     plan: MemberPlan,
     drops_commits: bool,
-    history: GroupHistory,
+    (history, notebook): (GroupHistory, Option<Notebook>),
 ) {
     let env = client.env().clone();
     let traced = env.clone();
@@ -142,6 +144,9 @@ async fn run_member<E: Env>(
         if owned != owns && !is_joining {
             if !owns.1.is_empty() {
                 note(Told::Owns(owns.0, owns.1.clone()));
+                if let Some(notebook) = notebook.as_ref().filter(|_| consumer.is_in()) {
+                    notebook.owns_as(&format!("m{at}"), consumer.membership().member);
+                }
                 env.remark(format_args!("member: owns {} in generation {}", in_words(&owns.1), owns.0));
             }
             owned = owns;

@@ -224,8 +224,14 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
 
     fn start_member(&mut self, at: usize) {
         self.members[at] = CancellationToken::new();
-        let member =
-            group::member_of(self.env.clone(), &self.target(), at, self.plan.members[at], self.group.clone());
+        let member = group::member_of(
+            self.env.clone(),
+            &self.target(),
+            at,
+            self.plan.members[at],
+            self.group.clone(),
+            None,
+        );
         self.spawn(&self.members[at], member);
     }
 

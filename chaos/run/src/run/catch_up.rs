@@ -174,9 +174,10 @@ impl Run<'_> {
         let (obsolete, _) = overdue.filter(|(obsolete, _)| !obsolete.is_empty() && !may_rest)?;
         let present =
             self.models.check_files(self.world, &watch.writes, node, &partition.name).unwrap_or_default();
+        let chain = watch.writes.chain(&partition.name, node)?;
         present
             .intersection(obsolete)
-            .next()
+            .find(|offset| log.is_known_obsolete(**offset, |later| chain.had(later)))
             .map(|offset| format!("offset {offset}, which compaction should remove"))
     }
 }

@@ -143,6 +143,7 @@ fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
                 softened: run.softened,
                 reached: situations::take(),
                 probes,
+                unmodelled: run.models.dropped(),
                 spent: Spent { total: spent::now() - began, ..run.spent },
                 trace: world.trace_lines().into_iter().map(named).collect(),
             }
@@ -245,7 +246,7 @@ struct Run<'a> {
     changes: Changes,
 }
 
-fn name(node: usize) -> String {
+pub(crate) fn name(node: usize) -> String {
     format!("b{node}")
 }
 
@@ -636,8 +637,14 @@ impl<'a> Run<'a> {
 
     fn boot_member(&self, at: usize) {
         let env = self.world.boot(&member_name(at));
-        let member =
-            group::member_of(env, &Target::of(self.plan), at, self.plan.members[at], self.group.clone());
+        let member = group::member_of(
+            env,
+            &Target::of(self.plan),
+            at,
+            self.plan.members[at],
+            self.group.clone(),
+            Some(self.notebook.clone()),
+        );
         self.world.spawn(&member_name(at), member);
     }
 

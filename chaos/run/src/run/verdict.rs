@@ -52,6 +52,9 @@ pub struct Verdict {
     pub reached: Reached,
     /// The finer coverage probes that the run has reached, each with the first time.
     pub probes: BTreeMap<String, Duration>,
+    /// The logs whose model was dropped, because the observed writes did not show what was committed. Only the histories and the
+    /// invariants have judged them from then on.
+    pub unmodelled: Vec<String>,
     /// The run's real time, by its uses.
     pub spent: Spent,
     /// The last lines of the trace.

@@ -60,7 +60,11 @@ impl Source {
         self.count += 1;
         let label = Bytes::from(format!("{}-{:05}", self.notebook.client(), self.count));
         // Low keys are written often, so high ones keep their last record for long.
-        let key = draw(env, 1 + draw(env, plan.keys));
+        let mut key = draw(env, 1 + draw(env, plan.keys));
+        // Other keys are in use for a second only, so that no later record repairs what compaction does to them.
+        if 20 <= plan.keys && draw(env, 2) == 0 {
+            key = plan.keys + draw(env, 10) + 10 * (env.wall().0 as u64 / 1_000 % 1_000);
+        }
         let mut headers = vec![(Bytes::from_static(b"id"), Some(label.clone()))];
         headers.extend((draw(env, 4) == 0).then(|| (Bytes::from_static(b"null"), None)));
         let record = ProducerRecord {

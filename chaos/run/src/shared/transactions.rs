@@ -7,6 +7,7 @@ use ottla_client::{
     Client,
     group::Membership,
     group_admin::Offsets,
+    member::GroupChannel,
     transaction::{TransactionError, TransactionalProducer},
 };
 use ottla_core::env::Env;
@@ -19,7 +20,9 @@ struct Writer {
     client: Client<SimEnv>,
     source: Source,
     notebook: Notebook,
-    /// The offset of its group, which has the client's name, for partition 0.
+    /// Its present group. It takes a new one now and then, because the first offset of a group is a case of its own.
+    group: String,
+    /// The offset of that group for partition 0.
     register: Register,
     /// The value of its latest commit.
     value: i64,
@@ -30,8 +33,9 @@ pub(super) async fn write(client: Client<SimEnv>, plan: SharedPlan, replicas: i1
     let env = client.env().clone();
     create_topic(&client, &plan, replicas).await;
     let source = Source::new(&env, plan, &notebook);
+    let group = notebook.client().to_owned();
     let mut writer =
-        Writer { client: client.clone(), source, notebook, register: Register::default(), value: 0 };
+        Writer { client: client.clone(), group, source, notebook, register: Register::default(), value: 0 };
     loop {
         match TransactionalProducer::create(client.clone(), writer.notebook.client(), writer.source.config())
             .await
@@ -65,13 +69,18 @@ impl Writer {
                 places.extend(self.source.settle(receipt, expected).await);
             }
         }
-        let (mut pending, mut is_sound) = (None, true);
+        let (mut pending, mut is_sound, mut hides_pending) = (None, true, false);
         if self.happens(2) {
+            if self.happens(4) {
+                (self.group, self.register) =
+                    (format!("{}-{}", self.notebook.client(), self.value), Register::default());
+            }
             self.commit_plainly().await;
             let offsets = self.next_offsets();
-            is_sound =
-                producer.send_offsets(&Membership::alone(self.notebook.client()), &offsets).await.is_ok();
+            is_sound = producer.send_offsets(&Membership::alone(&self.group), &offsets).await.is_ok();
             pending = Some(self.value);
+            // A later plain commit would replace the pending offset, and be stable.
+            hides_pending = is_sound && self.register.is_certain() && self.has_stable_offset().await;
             self.commit_plainly().await;
             self.read_offset(false).await;
         }
@@ -87,6 +96,11 @@ impl Writer {
             Err(TransactionError::End(_)) => ((!commits).then_some(false), false),
         };
         match (pending, outcome) {
+            // A transaction that commits was still open when its offset was read.
+            (Some(value), Some(true)) if hides_pending => self.notebook.found(format!(
+                "NOT STABLE: group {} had a stable offset while the offset {value} awaited its transaction",
+                self.group
+            )),
             (Some(value), Some(true)) => self.register.apply(value),
             (Some(value), None) => self.register.doubt(value),
             _ => {}
@@ -108,11 +122,25 @@ impl Writer {
     async fn commit_plainly(&mut self) {
         if self.happens(3) {
             let offsets = self.next_offsets();
-            match self.client.commit_for(self.notebook.client(), &offsets).await {
+            match self.client.commit_for(&self.group, &offsets).await {
                 Ok(()) => self.register.apply(self.value),
                 Err(_) => self.register.doubt(self.value),
             }
         }
+    }
+
+    /// Reads the group's offset with `require_stable`. `None` if that fails.
+    async fn stable_offset(&self) -> Option<Option<i64>> {
+        let (mut channel, places) =
+            (GroupChannel::new(self.client.clone(), &self.group), [(TOPIC.into(), 0)]);
+        let offsets = channel.stable_offsets(&Membership::alone(&self.group), &places).await.ok()?;
+        let (offset, _) = offsets.into_values().next()?.ok()?;
+        Some(Some(offset).filter(|offset| 0 <= *offset))
+    }
+
+    /// Sometimes asks for a stable offset, and says whether there is one.
+    async fn has_stable_offset(&self) -> bool {
+        self.happens(2) && self.stable_offset().await.is_some()
     }
 
     /// Sometimes reads the group's offset, and checks it.
@@ -120,14 +148,13 @@ impl Writer {
         if self.value == 0 || !self.happens(2) {
             return;
         }
-        let group = self.notebook.client();
-        let read = if is_stable {
-            self.client.stable_offsets(group).await
-        } else {
-            self.client.committed(group).await
+        let read = match is_stable {
+            true => self.stable_offset().await,
+            false => {
+                self.client.committed(&self.group).await.ok().map(|offsets| offsets.into_values().next())
+            }
         };
-        let checked = read.map(|offsets| self.register.check(group, offsets.into_values().next(), is_stable));
-        if let Ok(Err(violation)) = checked {
+        if let Some(Err(violation)) = read.map(|read| self.register.check(&self.group, read, is_stable)) {
             self.notebook.found(violation);
         }
     }

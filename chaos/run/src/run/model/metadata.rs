@@ -39,7 +39,7 @@ struct Version {
 pub(super) struct Metadata {
     versions: Vec<Version>,
     /// The writes no longer tell what was committed.
-    is_lost: bool,
+    pub(super) is_lost: bool,
     /// How far each node's image was compared.
     compared: [i64; 10],
     /// The number of disks that were lost, when the model was last up to date.
@@ -167,7 +167,7 @@ impl Metadata {
     /// # Errors
     /// The violation.
     pub(super) fn verdict(&self, confirmation: &Confirmation, has_ended: bool) -> Result<bool, String> {
-        let Confirmation { asked, confirmed, effect } = confirmation;
+        let Confirmation { asked, confirmed, effect, .. } = confirmation;
         let mut candidates = self.versions[self.current_at(*asked)..]
             .iter()
             .filter(|version| version.replicated <= *confirmed);

@@ -1,6 +1,7 @@
 //! Models of what is committed, built from the writes that the simulated disks receive, and the checks against them.
 
 mod durability;
+mod groups;
 mod metadata;
 mod partitions;
 
@@ -17,7 +18,7 @@ use super::{invariants::Look, monitor::Watch};
 use crate::{
     notebook::{Confirmation, Notes, Reading},
     operator::Trimmed,
-    plan::Plan,
+    plan::{Plan, Topic},
 };
 
 /// What the checks of one look need.
@@ -43,6 +44,9 @@ impl Context<'_> {
 pub(super) struct Models {
     config: BrokerConfig,
     metadata: Metadata,
+    groups: groups::Groups,
+    /// The clients that have owned partitions, with their member ids.
+    members: BTreeSet<(String, String)>,
     /// By topic and index. Topics that come and go have none.
     pub(super) partitions: BTreeMap<String, BTreeMap<i32, Partition>>,
     /// The responses that the models cannot judge yet.
@@ -59,12 +63,22 @@ impl Models {
         Models {
             config,
             metadata: Metadata::default(),
+            groups: groups::Groups::default(),
+            members: BTreeSet::new(),
             partitions: BTreeMap::new(),
             readings: Vec::new(),
             confirmations: Vec::new(),
             has_wrong_clocks: false,
             damaged: BTreeSet::new(),
         }
+    }
+
+    /// The logs that no longer have a model.
+    pub(super) fn dropped(&self) -> Vec<String> {
+        let partitions =
+            self.partitions.values().flat_map(BTreeMap::values).filter(|partition| partition.log.is_none());
+        let metadata = self.metadata.is_lost.then(|| "the metadata".to_owned());
+        partitions.map(|partition| partition.name.clone()).chain(metadata).collect()
     }
 
     pub(super) fn clock(&self, world: &World) -> Clock {
@@ -79,6 +93,7 @@ impl Models {
         durability::check(context)?;
         self.metadata.advance(context)?;
         self.confirmations.append(&mut notes.confirmations);
+        self.members.append(&mut notes.members);
         let (readings, violation) = (std::mem::take(&mut notes.readings), notes.violation.take());
         // An unclean election may replace committed records.
         if !context.plan.unclean {
@@ -86,6 +101,7 @@ impl Models {
             self.check_compacted(context)?;
             self.readings.extend(readings);
             self.check_readings(context)?;
+            self.check_members()?;
             violation.map_or(Ok(()), Err)?;
         }
         self.check_confirmations(context)
@@ -100,6 +116,7 @@ impl Models {
             .iter()
             .try_for_each(|confirmation| self.metadata.verdict(confirmation, true).map(drop))?;
         self.finish_readings()?;
+
         let logs = self
             .partitions
             .values()
@@ -113,9 +130,20 @@ impl Models {
         }
     }
 
+    /// Members are checked as soon as the model allows it: the next rebalance would store them anyway.
+    fn check_members(&mut self) -> Result<(), String> {
+        let offsets = self.partitions.get(Topic::Offsets.name());
+        if !offsets.is_some_and(|topic| topic.values().all(Partition::is_complete)) {
+            return Ok(());
+        }
+        std::mem::take(&mut self.members)
+            .iter()
+            .try_for_each(|(client, id)| self.groups.check_stored(client, id))
+    }
+
     fn check_confirmations(&mut self, context: &Context<'_>) -> Result<(), String> {
         for confirmation in std::mem::take(&mut self.confirmations) {
-            self.note_trim(context, &confirmation);
+            self.note_trim(context, &confirmation)?;
             if !self.metadata.verdict(&confirmation, false)? {
                 self.confirmations.push(confirmation);
             }

@@ -6,14 +6,15 @@ use std::{
 };
 
 use ottla_broker::inspect::ReplicaState;
-use ottla_chaos_check::log::{CommittedLog, Response, Rules, has_record};
+use ottla_chaos_check::log::{CommittedLog, Response, Rules};
 use ottla_core::{controller::TopicImage, record::batch::batches, types::LeaderEpoch};
 use ottla_sim::World;
 
-use super::{Context, Models};
+use super::{Context, Models, groups::Groups};
 use crate::{
     notebook::{Confirmation, Reading},
     operator::{Effect, SIDE_TOPIC, is_recreated},
+    plan::Topic,
     run::{
         monitor::{errors::Ailment, writes::Writes},
         name,
@@ -120,7 +121,7 @@ impl Models {
             let found =
                 self.partitions.get_mut(state.topic.as_str()).and_then(|topic| topic.get_mut(&state.index.0));
             let Some(partition) = found else { continue };
-            partition.advance(&context.watch.writes, *node, state)?;
+            partition.advance(&context.watch.writes, *node, state, &mut self.groups)?;
             let own = Some((*node, *incarnation, state.epoch));
             if state.leads && state.high_watermark == state.log_end {
                 partition.witness = partition.witness.filter(|(.., epoch)| state.epoch < *epoch).or(own);
@@ -171,15 +172,27 @@ impl Models {
     }
 
     /// Notes which replicas have promised that records are removed: those that are active and in sync since before the request.
-    pub(super) fn note_trim(&mut self, context: &Context<'_>, confirmation: &Confirmation) {
-        let Effect::Trimmed((topic, index), to) = &confirmation.effect else { return };
+    /// Each must have written that down by then, or a crash would bring the records back.
+    pub(super) fn note_trim(
+        &mut self,
+        context: &Context<'_>,
+        confirmation: &Confirmation,
+    ) -> Result<(), String> {
+        let Effect::Trimmed((topic, index), to) = &confirmation.effect else { return Ok(()) };
         let Some(partition) = self.partitions.get_mut(topic).and_then(|topic| topic.get_mut(index)) else {
-            return;
+            return Ok(());
         };
         let holds = |state: &ReplicaState| state.topic.as_str() == topic && state.index.0 == *index;
         for (node, state) in context.replicas().filter(|(_, state)| holds(state)) {
             let has_promised = self.metadata.was_in_sync(confirmation.asked, node, state);
             if has_promised && *to <= state.log_end.0 {
+                let start = confirmation.checkpointed_starts.get(&node).copied().unwrap_or(0);
+                if start < *to && !context.watch.errors.has(node, Ailment::Corruption) {
+                    return Err(format!(
+                        "LOG-11: node {node} has checkpointed the log start offset {start} for {}, when the removal below {to} is confirmed",
+                        partition.name
+                    ));
+                }
                 partition
                     .promised_starts
                     .entry(node)
@@ -187,6 +200,7 @@ impl Models {
                     .or_insert(*to);
             }
         }
+        Ok(())
     }
 
     /// LOG-9: compaction leaves in each replica what the model requires.
@@ -229,7 +243,7 @@ impl Models {
             .find(|(_, batch)| log.has_other_epoch(batch.base_offset().0, batch.leader_epoch().0));
         bytes.truncate(diverges.map_or(bytes.len(), |(at, _)| at));
         let first = batches(&bytes).next().map_or(0, |(_, batch)| batch.base_offset().0);
-        let had = |offset| chain.covering(offset).is_some_and(|written| has_record(&written.batch(), offset));
+        let had = |offset| chain.had(offset);
         log.check_replica(node, &bytes, first.max(log.start()), self.clock(world), had)
     }
 
@@ -274,7 +288,18 @@ impl Models {
 }
 
 impl Partition {
-    fn advance(&mut self, writes: &Writes, node: usize, state: &ReplicaState) -> Result<(), String> {
+    /// Whether the model has all that is committed.
+    pub(super) fn is_complete(&self) -> bool {
+        self.log.is_some() && self.is_current
+    }
+
+    fn advance(
+        &mut self,
+        writes: &Writes,
+        node: usize,
+        state: &ReplicaState,
+        groups: &mut Groups,
+    ) -> Result<(), String> {
         let Some(log) = self.log.as_mut().filter(|log| log.end() < state.high_watermark.0) else {
             return Ok(());
         };
@@ -287,7 +312,14 @@ impl Partition {
             .committed(&self.name, node, log.end(), state.high_watermark.0)
             .filter(|all| all.iter().all(is_whole))
         {
-            Some(batches) => batches.iter().try_for_each(|written| log.append(&written.batch(), written.at)),
+            Some(batches) => batches.iter().try_for_each(|written| {
+                log.append(&written.batch(), written.at)?;
+                if state.topic.as_str() == Topic::Offsets.name() {
+                    groups.append(&written.batch())
+                } else {
+                    Ok(())
+                }
+            }),
             None => {
                 self.log = None;
                 Ok(())

@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use ottla_chaos_check::log::has_record;
 use ottla_core::{
     env::disk::parent,
     log::checkpoint::RECOVERY_POINT_FILE,
@@ -44,6 +45,11 @@ pub(in crate::run) struct Chain {
 }
 
 impl Chain {
+    /// Whether the node has written the record at an offset. It has not if compaction had removed it from its leader.
+    pub(in crate::run) fn had(&self, offset: i64) -> bool {
+        self.covering(offset).is_some_and(|written| has_record(&written.batch(), offset))
+    }
+
     /// The batch that covers an offset.
     pub(in crate::run) fn covering(&self, offset: i64) -> Option<&Written> {
         self.batches
@@ -85,11 +91,20 @@ impl Writes {
             self.chains.get_mut(parent(path)).expect("the partition has chains").entry(node).or_default();
         for (start, batch) in batches(bytes) {
             let (base, size) = (batch.base_offset().0, batch.size().expect("the batch is complete"));
-            while chain.batches.last_key_value().is_some_and(|(_, last)| base < last.end()) {
+            let (bytes, position) = (bytes.slice(start..start + size), position + start as u64);
+            // A write that failed is repeated, and later ones may have succeeded meanwhile.
+            let is_retry = match chain.covering(base) {
+                Some(old) => (old.inode, old.position, &old.bytes) == (inode, position, &bytes),
+                None => chain.batches.range(base..).next().is_some_and(|(later_base, later)| {
+                    let is_before =
+                        batch.last_offset().0 < *later_base && position + size as u64 <= later.position;
+                    later.inode == inode && is_before
+                }),
+            };
+            while !is_retry && chain.batches.last_key_value().is_some_and(|(_, last)| base < last.end()) {
                 chain.batches.pop_last();
             }
             chain.verified = chain.verified.min(base);
-            let (bytes, position) = (bytes.slice(start..start + size), position + start as u64);
             chain.batches.insert(base, Written { bytes, path: path.clone(), inode, position, at });
         }
     }
