@@ -98,6 +98,7 @@ impl Models {
         // An unclean election may replace committed records.
         if !context.plan.unclean {
             self.advance_partitions(context)?;
+            self.note_markers(&context.watch.writes);
             self.check_compacted(context)?;
             self.readings.extend(readings);
             self.check_readings(context)?;

@@ -136,13 +136,6 @@ impl Models {
             let found =
                 self.partitions.get_mut(state.topic.as_str()).and_then(|topic| topic.get_mut(&state.index.0));
             let Some(Partition { name, log: Some(log), promised_starts, .. }) = found else { continue };
-            let (chain, end) = (context.watch.writes.chain(name, node), log.end());
-            log.note_uncommitted(
-                chain
-                    .into_iter()
-                    .flat_map(|chain| chain.batches.range(end..))
-                    .map(|(_, written)| written.batch()),
-            );
             if log.start() < state.log_start.0 {
                 let trimmed =
                     context.trimmed.of(state.topic.as_str()).get(&state.index.0).copied().unwrap_or(0);
@@ -169,6 +162,16 @@ impl Models {
             }
         }
         Ok(())
+    }
+
+    /// Notes the markers that any node has written beyond the committed logs. That node may have served a client, and be down by now.
+    pub(super) fn note_markers(&mut self, writes: &Writes) {
+        for Partition { name, log, .. } in self.partitions.values_mut().flat_map(BTreeMap::values_mut) {
+            let (Some(log), Some(chains)) = (log, writes.chains.get(name)) else { continue };
+            let end = log.end();
+            let tails = chains.values().flat_map(|chain| chain.batches.range(end..));
+            log.note_uncommitted(tails.map(|(_, written)| written.batch()));
+        }
     }
 
     /// Notes which replicas have promised that records are removed: those that are active and in sync since before the request.
