@@ -35,8 +35,11 @@ fn line<'a>(text: &'a str, start: &str) -> &'a str {
 #[test]
 fn the_log_of_a_sweep_leads_to_the_cause_on_another_machine() {
     let (ci, home) = (tempdir().unwrap(), tempdir().unwrap());
-    let [json, log] =
-        chaos(&ci, "hunt --json --seeds 1 --nodes one --set flush=PageCache --set oracle=Everything", 1);
+    let [json, log] = chaos(
+        &ci,
+        "hunt --json --from 2 --seeds 1 --nodes one --set flush=PageCache --set oracle=Everything",
+        1,
+    );
     let failure: Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
     let again = failure["command"].as_str().unwrap();
     assert!(
@@ -46,7 +49,7 @@ fn the_log_of_a_sweep_leads_to_the_cause_on_another_machine() {
         "{log}"
     );
     assert!(
-        1 < failure["violations"].as_array().unwrap().len() && ci.path().join("target/chaos/1.html").exists()
+        1 < failure["violations"].as_array().unwrap().len() && ci.path().join("target/chaos/2.html").exists()
     );
     let [told, _] = chaos(&home, &format!("{} --time 0s", again.strip_prefix("cargo chaos").unwrap()), 1);
     assert!(
@@ -115,7 +118,7 @@ fn repetition_is_counted_without_idempotence() {
         "{json}"
     );
     let [told, _] = chaos(&dir, "explain target/chaos/ask-repetition.ron", 0);
-    assert!(line(&told, "allowed:").ends_with(" too") && told.contains("sends a batch again"), "{told}");
+    assert!(line(&told, "allowed:").ends_with(" too") && told.contains("has sent a batch again"), "{told}");
 
     // The leader's bar ends where its node is down, and the trace says why another leads.
     let [trace, _] = chaos(&dir, "replay target/chaos/ask-repetition.ron --since 4", 0);
@@ -319,5 +322,5 @@ fn each_mechanism_has_a_plan_for_exhaustive() {
     let [list, _] = chaos(&dir, "exhaustive --list", 0);
     assert!(Mechanism::ALL.iter().all(|mechanism| list.contains(mechanism.name)), "{list}");
     chaos(&dir, "exhaustive --mechanism all --kinds power --every 9999 --from 300", 0);
-    assert!(chaos(&dir, "exhaustive --mechanism magic", 2)[1].contains("compaction"));
+    assert!(chaos(&dir, "exhaustive --mechanism magic", 2)[1].contains("--list"));
 }

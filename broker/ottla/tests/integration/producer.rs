@@ -68,9 +68,12 @@ fn flush_returns_once_everything_is_stored() {
     node.stop();
 }
 
-/// How many files and sockets this process has open.
-fn open_files() -> usize {
-    std::fs::read_dir("/proc/self/fd").expect("it is there").count()
+/// The sockets to a port that a process still holds. Other tests of this process open files too, so those cannot be counted.
+fn sockets_to(port: u16) -> usize {
+    let (table, remote) =
+        (std::fs::read_to_string("/proc/net/tcp").expect("it is there"), format!(":{port:04X}"));
+    let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    rows.filter(|row| row[2].ends_with(&remote) && row[9] != "0").count()
 }
 
 /// A call that was cut while it connected left its connection open, and each client left tasks behind.
@@ -86,23 +89,24 @@ fn sockets_end_with_their_clients() {
     TokioEnv::run(1, async |env| {
         let connect = || Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
         connect().create_topic("facts", PARTITIONS, 1, &[]).await.expect("it is made");
-        let closes = async |before: usize| {
+        let closes = async || {
             let closed = async {
-                while before < open_files()
-                    || 0 < tokio::runtime::Handle::current().metrics().num_alive_tasks()
+                while 0 < sockets_to(at) || 0 < tokio::runtime::Handle::current().metrics().num_alive_tasks()
                 {
                     env.sleep(Duration::from_millis(20)).await;
                 }
             };
             until(env.sleep(Duration::from_secs(10)), closed).await.expect("they are closed");
         };
-        env.sleep(Duration::from_millis(200)).await;
-        let before = open_files();
+        let held = connect();
+        held.topic("facts").await.expect("it is there");
+        assert!(0 < sockets_to(at), "the socket of a client is counted");
+        drop(held);
         for _ in 0..1_000 {
             let producer = Producer::create(connect(), ProducerConfig::default()).expect("it can be");
             producer.deliver(ProducerRecord::new("facts", "x")).await.expect("it is stored");
         }
-        closes(before).await;
+        closes().await;
         kill_process(pid, Signal::STOP).expect("it is there");
         for _ in 0..50 {
             let client = connect();
@@ -110,7 +114,7 @@ fn sockets_end_with_their_clients() {
             assert!(cut.is_none(), "nobody answers");
         }
         kill_process(pid, Signal::CONT).expect("it is there");
-        closes(before).await;
+        closes().await;
     });
     node.stop();
 }
