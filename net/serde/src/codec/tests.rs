@@ -74,9 +74,16 @@ fn nothing_is_rounded_or_dropped() {
         assert!(encoded(DECIMAL, &json!(wrong)).is_err(), "{wrong}");
     }
     let codec = Codec::new(&schema(Avro, LIST)).unwrap();
-    for damaged in [&[14][..], &[14, 0, 0], &[2; 100_000]] {
-        assert!(codec.to_value(&[], damaged).is_err());
-    }
+    let refuses_damage = move || {
+        for damaged in [&[14][..], &[14, 0, 0], &[2; 100_000]] {
+            assert!(codec.to_value(&[], damaged).is_err());
+        }
+    };
+    // The dev profile does not optimise the Avro decoder, so its frames are several times as large. Recursion without a limit
+    // overflows either stack.
+    let stack = if cfg!(debug_assertions) { 16 << 20 } else { 2 << 20 };
+    #[allow(clippy::disallowed_methods)]
+    std::thread::Builder::new().stack_size(stack).spawn(refuses_damage).unwrap().join().unwrap();
 }
 
 #[test]
