@@ -272,7 +272,7 @@ pub const ALL: &[Mutant] = &[
     transaction("transaction/verifies-nothing", "KIP-890, part 1: a coordinator that agrees to all", 30),
     breaking(
         mutant("compaction/removes-the-last", "compaction that leaves no record of a key", Plans::Group, 20),
-        &["LOG-8", "GROUP"],
+        &["LOG-8", "LOG-9", "GROUP"],
     ),
     mutant(
         "compaction/expires-values",

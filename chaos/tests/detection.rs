@@ -58,8 +58,8 @@ fn the_guilty_step_is_named() {
     ottla_chaos::logs::install();
     let mut unnamed = Vec::new();
     for (bug, step) in [
-        ("compaction/syncs-nothing", "logs ERROR"),
-        ("transaction/forgets-what-is-prepared", "no marker ever follows"),
+        ("compaction/syncs-nothing", "contents were not synced"),
+        ("transaction/forgets-what-is-prepared", "no coordinator has completed it"),
         ("fetcher/fetches-before-sync", "was committed before"),
         ("replica/cuts-at-high-watermark", "truncates its log"),
         ("controller/knows-no-eligible", "has elected no leader"),
@@ -67,8 +67,8 @@ fn the_guilty_step_is_named() {
         ("producer/appends-duplicates", "has sent a batch again"),
         ("raft/needs-no-majority", "votes for"),
         ("transaction/names-nothing-aborted", "writes an abort marker"),
-        ("group/keeps-its-generation", " owns history-"),
-        ("compaction/removes-the-last", "compacts offsets"),
+        ("group/keeps-its-generation", "without a new generation"),
+        ("compaction/removes-the-last", "compaction has removed the record"),
     ] {
         let scenario = fail::FailScenario::setup();
         fail::cfg(bug, "return").expect("the name of a bug");

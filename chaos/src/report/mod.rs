@@ -113,6 +113,11 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         .or_else(|| group::story(violation, &culprit, journal))
         .or_else(|| transaction::story(violation, &culprit, &name, journal))
         .unwrap_or_else(|| record::story(sentence, &culprit, &name, &observed, &moments));
+    let cause = cause.or_else(|| match verdict.id()? {
+        "STUCK" => transaction::incomplete(journal),
+        "ERROR LOGGED" => nodes::unsynced_rename(journal, &name, &format!("b{}", culprit.node?)),
+        _ => None,
+    });
     let (finding, guilty) = cause.map_or((None, Vec::new()), |cause| (Some(cause.finding), cause.steps));
     let deviation = |entry: &Entry| match &entry.fact {
         Fact::Deviated(what) => Some(Step::of(entry, Kind::Fault, what)),

@@ -172,3 +172,25 @@ pub(super) fn outage(journal: &[Entry], partition: Option<&str>, until: Duration
     let last = decisions(journal, partition?).pop().filter(|last| last.after.leader.is_none())?;
     Cause::new("the controller has elected no leader since its last decision", [last.step])
 }
+
+/// The cause of damage to a partition on a node, if a power loss has followed the rename of a file whose contents were not synced.
+pub(super) fn unsynced_rename(journal: &[Entry], partition: &str, node: &str) -> Option<Cause> {
+    let (mut unsynced, mut renamed) = (std::collections::BTreeSet::<&str>::new(), None);
+    for entry in journal.iter().filter(|entry| &*entry.node == node) {
+        match &entry.fact {
+            Fact::Wrote { path, .. } if parent(path) == partition => _ = unsynced.insert(path),
+            Fact::Synced { paths, has_failed: false, .. } => {
+                paths.iter().for_each(|path| _ = unsynced.remove(&**path))
+            }
+            Fact::Renamed { from, to } if unsynced.remove(from.as_str()) && to.ends_with(".log") => {
+                renamed = Some(Step::of(entry, Kind::Disk, format!("renames {from} to {to}")));
+            }
+            Fact::Crashed(Crash::Power) if renamed.is_some() => {
+                let steps = renamed.into_iter().chain(crash(entry, final_restart(journal)));
+                return Cause::new("a segment was replaced by a file whose contents were not synced", steps);
+            }
+            _ => {}
+        }
+    }
+    None
+}

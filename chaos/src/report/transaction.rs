@@ -1,6 +1,6 @@
 //! The story of a transaction: its records and markers in the logs, its coordinator's states, and what its client was told.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use ottla_core::{
     env::disk::parent,
@@ -11,7 +11,7 @@ use ottla_core::{
         retain::plain,
     },
     shard::LogRecord,
-    transaction::Record,
+    transaction::{Record, Status},
 };
 
 use super::{
@@ -204,4 +204,27 @@ fn outcome(journal: &[Entry], record: &Append) -> Option<Step> {
         };
         (transaction == name).then(|| Step::of(entry, Kind::Client, what.replace("{}", name)))
     })
+}
+
+/// A coordinator completes a decided transaction at once, so one that stays decided for this long is stuck.
+const COMPLETED_WITHIN: Duration = Duration::from_secs(30);
+
+/// The cause of a stall, if a transaction stays decided to the end of the run.
+pub(super) fn incomplete(journal: &[Entry]) -> Option<Cause> {
+    let (mut decided, end) = (BTreeMap::new(), journal.last()?.at);
+    let is_state =
+        |(_, partition, _): &(&Entry, &str, BatchView<'_>)| partition.starts_with(Topic::Transactions.name());
+    for (entry, _, batch) in appended(journal).into_iter().filter(is_state) {
+        for record in records(&plain(&batch).unwrap_or_default()) {
+            let Ok(Some(Record { id, value })) = Record::decode(record.key, record.value) else { continue };
+            match value.filter(|state| matches!(state.status, Status::PrepareCommit | Status::PrepareAbort)) {
+                Some(state) => decided.insert(id, (entry, state.status)),
+                None => decided.remove(&id),
+            };
+        }
+    }
+    let (id, (entry, status)) =
+        decided.into_iter().find(|(_, (entry, _))| entry.at + COMPLETED_WITHIN < end)?;
+    let step = Step::of(entry, Kind::Decision, format!("coordinates {id}: {status:?}"));
+    Cause::new("a transaction was decided, and no coordinator has completed it", [step])
 }
