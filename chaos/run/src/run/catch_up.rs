@@ -17,6 +17,9 @@ use crate::{
 /// Records count as overdue if the reason for their removal is this old. Younger ones would only make each run wait for them.
 const OVERDUE: Duration = Duration::from_secs(4);
 
+/// From this latency on, looking up a log start takes a good part of the interval between two retention checks.
+const SLOW_LINK_MS: u64 = 50;
+
 /// The state of the cluster at one moment, which all of it must pass.
 struct Marks {
     metadata: Offset,
@@ -95,7 +98,12 @@ impl Run<'_> {
     fn lagging_client(&self, before: &BTreeMap<String, u64>) -> Option<String> {
         // An unclean election may leave a transaction open for ever, which holds up writers and readers of transactions.
         let is_owed = |client: &str| !self.plan.unclean || client.starts_with(['a', 'c', 'r', 's']);
-        let mut progress = self.progress().into_iter().filter(|(client, _)| is_owed(client));
+        // Over a slow link, retention may move the log start again each time before a reader that has looked it up can fetch.
+        let outruns_readers =
+            SLOW_LINK_MS <= self.plan.latency_ms && 0 < self.plan.retained_ms + self.plan.retained_bytes;
+        let is_outrun = |client: &str| outruns_readers && client.starts_with('r');
+        let mut progress =
+            self.progress().into_iter().filter(|(client, _)| is_owed(client) && !is_outrun(client));
         progress
             .find(|(client, count)| before.get(client) == Some(count))
             .map(|(client, _)| format!("{client} makes no progress"))

@@ -62,7 +62,8 @@ impl Metadata {
         if let Some((node, view)) =
             controllers.max_by_key(|(_, view)| view.replayed).filter(|_| !self.is_lost)
         {
-            match context.watch.writes.committed(LOG, node, self.end(), view.replayed.0) {
+            let committed = context.watch.writes.committed(LOG, node, self.end(), view.replayed.0);
+            match committed.filter(|batches| !batches.iter().any(|batch| is_in_doubt(context, node, batch))) {
                 Some(batches) => batches.iter().try_for_each(|batch| self.append(context, node, batch))?,
                 None => self.is_lost = true,
             }
@@ -215,4 +216,17 @@ impl Version {
             Effect::Trimmed(..) => true,
         }
     }
+}
+
+/// Whether a batch that the controller once wrote may not be the committed one. That is so if other nodes have written another at its
+/// offset, and the controller's file is gone: a snapshot may have replaced its log without a truncation.
+fn is_in_doubt(context: &Context<'_>, controller: usize, batch: &Written) -> bool {
+    let (writes, base) = (&context.watch.writes, batch.batch().base_offset().0);
+    let copy_of = |node| writes.chain(LOG, node)?.covering(base);
+    let is_gone = |own: &Written| {
+        context.world.durability(&name(controller), &own.path, own.inode, own.position, &own.bytes)
+            == Durability::Replaced
+    };
+    (1..=context.plan.nodes).filter_map(copy_of).any(|copy| copy.bytes != batch.bytes)
+        && copy_of(controller).is_some_and(is_gone)
 }
