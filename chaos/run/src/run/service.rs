@@ -117,10 +117,10 @@ impl Run<'_> {
     fn longest_pause(&self, client: &str) -> Option<Duration> {
         let slowest = self.plan.clients.iter().map(|client| client.every_ms).max().unwrap_or(0);
         let [producers, writers, _] = self.plan.shared.as_ref().map(shared::names).unwrap_or_default();
-        // A producer with acks=0 cannot notice that its leader has lost power, so its partition may get no records.
+        // Only a producer with acks=all notices that its leader was replaced. The partition of another may get no records.
         let read = client.split_once(" in history-").and_then(|(_, index)| index.parse::<usize>().ok());
         let ms = match client {
-            _ if read.is_some_and(|index| self.plan.clients[index].acks == 0) => return None,
+            _ if read.is_some_and(|index| self.plan.clients[index].acks != -1) => return None,
             _ if client.starts_with(['c', 'r']) => 2 * slowest,
             _ if producers.iter().any(|name| name == client) => 1_000,
             _ if writers.iter().any(|name| name == client) && !self.plan.unclean => 10_000,

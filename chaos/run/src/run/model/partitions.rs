@@ -209,11 +209,11 @@ impl Models {
     /// LOG-9: compaction leaves in each replica what the model requires.
     pub(super) fn check_compacted(&self, context: &mut Context<'_>) -> Result<(), String> {
         for (node, partition) in std::mem::take(&mut context.watch.writes.compacted) {
-            if self
-                .find(&partition)
-                .and_then(|found| found.log.as_ref())
-                .is_some_and(CommittedLog::has_pending_marker)
-            {
+            // The replica may have compacted by commits that the model has not seen yet.
+            let is_behind = |found: &Partition| {
+                found.log.as_ref().is_some_and(|log| !found.is_current || log.has_pending_marker())
+            };
+            if self.find(&partition).is_some_and(is_behind) {
                 context.watch.writes.compacted.insert((node, partition));
             } else {
                 self.check_files(context.world, &context.watch.writes, node, &partition)?;
