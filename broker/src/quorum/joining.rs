@@ -202,6 +202,9 @@ impl<E: Env> Quorum<E> {
             }
             self.env.sleep(self.settings.timing.election_timeout / 8).await;
         }
+        if self.stopping.is_cancelled() {
+            return;
+        }
         if let Some((_, at)) = found.values().filter(is_other).find(|(node, _)| *node == self.node) {
             // Otherwise this node takes the other one's vote for its own, and begins a cluster without it.
             self.gives_up(&format!(
