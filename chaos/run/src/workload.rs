@@ -120,6 +120,13 @@ pub(crate) struct Target {
     pub(crate) latency: Duration,
     /// A transaction marker may arrive after its retry, which only version 2 of the transaction protocol survives (KAFKA-19446).
     pub(crate) has_late_markers: bool,
+    /// A partition remembers an idle producer, and with it the epoch of its coordinator, for the whole run.
+    pub(crate) remembers_producers: bool,
+}
+
+fn delays_markers(fault: &Fault) -> bool {
+    let Fault::Message { api, response: false, fate, .. } = fault else { return false };
+    api.0 == ApiKey::WriteTxnMarkers && matches!(fate, Fate::Delay(_) | Fate::Repeat(_))
 }
 
 impl Target {
@@ -164,13 +171,12 @@ impl Target {
             oversized_bytes,
             never_takes_oversized: plan.events.iter().all(is_too_little),
             drops_futures: plan.drops_futures,
-request_timeout: Duration::from_millis(plan.timeout_ms),
-group_session: Duration::from_millis(plan.group_session_ms),
-fetch_bytes: plan.fetch_bytes,
-latency: Duration::from_millis(plan.latency_ms),
-has_late_markers: plan.events.iter().any(|event| {
-    matches!(event.fault, Fault::Message { api, response: false, fate: Fate::Delay(_) | Fate::Repeat(_), .. } if api.0 == ApiKey::WriteTxnMarkers)
-}),
+            request_timeout: Duration::from_millis(plan.timeout_ms),
+            group_session: Duration::from_millis(plan.group_session_ms),
+            fetch_bytes: plan.fetch_bytes,
+            latency: Duration::from_millis(plan.latency_ms),
+            remembers_producers: crate::run::settings::remembers_producers(plan),
+            has_late_markers: plan.events.iter().any(|event| delays_markers(&event.fault)),
         }
     }
 }

@@ -17,7 +17,7 @@ mod remains;
 mod retained;
 mod rot;
 mod service;
-mod settings;
+pub(crate) mod settings;
 mod spent;
 mod units;
 pub(crate) mod verdict;

@@ -91,6 +91,7 @@ struct Zombie<E: Env> {
     /// The next sequence number in each partition.
     sequences: [i32; PARTITIONS as usize],
     late: Option<Late>,
+    remembers_producers: bool,
 }
 
 /// Writes one transaction after the other until it is told to stop.
@@ -106,7 +107,13 @@ pub(crate) async fn write<E: Env>(
     let version =
         if env.random_u64().is_multiple_of(2) && !to.has_late_markers { Version::One } else { Version::Two };
     let wire = Wire::new(client, &format!("z{at}"), version);
-    let mut zombie = Zombie { wire, transactions, sequences: Default::default(), late: None };
+    let mut zombie = Zombie {
+        wire,
+        transactions,
+        sequences: Default::default(),
+        late: None,
+        remembers_producers: to.remembers_producers,
+    };
     let mut known = None;
     while !stop.load(Ordering::Relaxed) {
         let next = match known {
@@ -177,8 +184,8 @@ impl<E: Env> Zombie<E> {
             }
             (Twist::LateEnd, Version::Two) => self.late = Some(Late::End { producer, commits }),
             (Twist::LateMarker, Version::Two) => self.late = Some(marker(coordinator_epoch)),
-            // Version 1 fences only the markers of an earlier coordinator.
-            (Twist::LateMarker, Version::One) if 0 < coordinator_epoch => {
+            // Version 1 fences only the markers of an earlier coordinator, and only until the producer's state expires.
+            (Twist::LateMarker, Version::One) if 0 < coordinator_epoch && self.remembers_producers => {
                 self.late = Some(marker(coordinator_epoch - 1))
             }
             _ => {}
