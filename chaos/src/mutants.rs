@@ -367,6 +367,12 @@ pub const ALL: &[Mutant] = &[
         Plans::Transactions,
         0,
     ),
+    mutant(
+        "broker/ignores-late-damage-report",
+        "a rebuilt replica stays marked as damaged, and never rejoins the in-sync set",
+        Plans::Several,
+        0,
+    ),
     // Bugs that were written without knowledge of the checks, to measure the detection rate.
     mutant(
         "log/syncs-only-the-last-segment",

@@ -126,6 +126,7 @@ impl<E: Env> Broker<E> {
         self.name_changes(&delta, before, image);
         let changed = self.replicas.apply(&delta, image).await;
         for partition in &changed {
+            self.follow_late_damage_report(partition, before, image);
             // A leader that counted on a broker as not eligible may count on it now.
             self.in_sync.propose(partition);
         }
@@ -140,6 +141,21 @@ impl<E: Env> Broker<E> {
                     self.groups.clone().forget_topic(topic.name.to_string(), topic.id),
                 );
             }
+        }
+    }
+
+    /// Rebuilds a replica once more if the controller marks it as damaged after it was rebuilt, because a copy of the report arrived
+    /// late. The leader ignores a marked replica until it fetches from the log start.
+    fn follow_late_damage_report(&self, partition: &Partition<E>, before: &Image, image: &Image) {
+        planted!("broker/ignores-late-damage-report", return;);
+        let is_marked = |image: &Image| {
+            image
+                .partition(partition.topic_id, partition.index)
+                .is_some_and(|p| p.damaged.contains(&self.node.0))
+        };
+        let is_about_this_process = image.broker(self.node).is_some_and(|b| b.epoch == self.channel.epoch());
+        if is_about_this_process && is_marked(image) && !is_marked(before) {
+            partition.discard("the controller has marked it as damaged");
         }
     }
 

@@ -22,7 +22,7 @@ use crate::{
 
 /// The start of the names of topics that come and go.
 pub(crate) const SIDE_TOPIC: &str = "side-";
-/// The setting that marks a topic which has the name of a deleted one, and to which nobody writes.
+/// The setting that marks a topic which has the name of a deleted one, and to which no client writes.
 const RECREATED: (&str, &str) = ("retention.ms", "123456789");
 
 /// How far operators asked to have each partition's records removed.

@@ -125,7 +125,7 @@ pub(super) fn decisions<'a>(journal: &'a [Entry], name: &str) -> Vec<Decision<'a
     let decision = |entry: &'a Entry| {
         let Fact::Decided { partition, before, after, cause } = &entry.fact else { return None };
         let leader = match (after.leader, before) {
-            (None, _) => "nobody leads".to_owned(),
+            (None, _) => "no broker leads".to_owned(),
             (Some(node), Some(before)) if before.leader != after.leader => {
                 let how = match [&before.in_sync, &before.eligible].map(|set| set.contains(&node.0)) {
                     [true, _] => "",
@@ -155,7 +155,7 @@ pub(super) fn decisions<'a>(journal: &'a [Entry], name: &str) -> Vec<Decision<'a
     journal.iter().filter_map(decision).collect()
 }
 
-/// The cause of a partition or cluster that does not serve, if a node refuses to start or nobody may lead.
+/// The cause of a partition or cluster that does not serve, if a node refuses to start or no replica may lead.
 pub(super) fn outage(journal: &[Entry], partition: Option<&str>, until: Duration) -> Option<Cause> {
     let journal = &journal[..journal.partition_point(|entry| entry.at < until)];
     let faults = faults(journal);

@@ -183,6 +183,15 @@ impl<E: Env> Partition<E> {
         errors.has_refused_truncation
     }
 
+    /// Takes an intact replica offline as damaged, so that it is rebuilt.
+    pub(crate) fn discard(&self, why: &str) {
+        let mut inner = self.lock();
+        if inner.log.is_ok() {
+            tracing::warn!("{}-{}: {why}; rebuilding this replica from its leader", self.topic, self.index);
+            inner.take_offline(why, Trouble::Damaged);
+        }
+    }
+
     /// Returns the reason why the log is offline, or `None` if it is online.
     pub(crate) fn offline(&self) -> Option<String> {
         self.lock().log.as_ref().err().map(|offline| offline.why.clone())

@@ -122,7 +122,7 @@ impl Run<'_> {
     /// Counts a fault that has nobody to hit.
     pub(super) fn miss(&mut self) {
         self.missed += 1;
-        self.deviate("finds nobody to hit");
+        self.deviate("finds no node to hit");
     }
 
     /// Whether the cluster stands the loss of any one disk: what is committed is on two at least, everybody is there, every

@@ -127,7 +127,7 @@ impl Writes {
     }
 
     /// Returns the batches from `from` to `to` that `node` calls committed, each as its first writer wrote it. `None` if the writes
-    /// do not tell: nobody has looked while the node skipped those offsets, and the others disagree about them.
+    /// do not tell: no check has looked while the node skipped those offsets, and the others disagree about them.
     pub(in crate::run) fn committed(
         &self,
         partition: &str,
