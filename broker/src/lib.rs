@@ -38,6 +38,7 @@ mod server;
 mod storage;
 
 pub use broker::Broker;
+pub use broker::pages::HttpPages;
 pub use common::{
     StartError,
     timing::{PHASES, Timed},

@@ -1,6 +1,7 @@
 //! The parts of a broker, put together for those who answer requests.
 
 pub(crate) mod fetch_session;
+pub(crate) mod pages;
 
 use std::sync::{Arc, Mutex, atomic::AtomicBool};
 
@@ -56,6 +57,8 @@ pub struct Broker<E: Env> {
     /// The image that the replicas have applied last; none before they serve. A task that changes the
     /// replicas holds the lock.
     pub(crate) taken_in: tokio::sync::Mutex<Option<Arc<Image>>>,
+    /// What serves the other paths of the HTTP port.
+    pub(crate) pages: std::sync::OnceLock<Box<dyn pages::HttpPages>>,
     /// Clients are served.
     pub(crate) is_ready: AtomicBool,
     /// A registration is on its way: the controller may know a later epoch than the log directory.
@@ -124,6 +127,7 @@ impl<E: Env> Broker<E> {
             sessions: Mutex::new(FetchSessions::new(slots)),
             connections,
             taken_in: tokio::sync::Mutex::default(),
+            pages: std::sync::OnceLock::new(),
             is_ready: false.into(),
             registers: false.into(),
             is_leaving: false.into(),

@@ -58,6 +58,8 @@ pub struct Running<E: Env> {
     pub broker: Arc<Broker<E>>,
     /// Where it listens: host and port of each listener, those for clients first.
     pub addresses: Vec<String>,
+    /// The host and port of the HTTP server, if it runs.
+    pub http_address: Option<(String, u16)>,
     /// Clients can use it; else it is a controller alone.
     pub is_broker: bool,
     /// For what this start formatted the log directory, if it did.
@@ -313,6 +315,8 @@ impl<E: Env> Broker<E> {
                 }
             })
         });
+        let http_address =
+            http.as_ref().map(|(listener, host)| (host.clone(), ottla_core::env::Listener::port(listener)));
         if let Some((listener, host)) = http {
             env.spawn("accept-http", broker.clone().accept_http(listener, host));
         }
@@ -356,6 +360,7 @@ impl<E: Env> Broker<E> {
         Ok(Some(Running {
             broker,
             addresses,
+            http_address,
             is_broker,
             formatted,
             leaves_unrecovered,

@@ -1,8 +1,10 @@
 //! The part of a node's security configuration that a service in the same process builds on.
 
+use std::collections::BTreeMap;
+
 use ottla_client::Security;
 use ottla_core::{config::BrokerConfig, env::ReadFile};
-use ottla_security::Protocol;
+use ottla_security::{Protocol, sasl::Mechanism};
 
 use super::setup::NodeSecurity;
 use crate::common::error::Mistakes;
@@ -26,6 +28,10 @@ pub struct SharedSecurity {
     pub inter_broker: String,
     /// The node's credentials for that listener, or why it has none.
     pub client: Result<Security, String>,
+    /// The protocol and the truststore with which a client reaches the shared listener. It has no credentials.
+    pub trust: BTreeMap<String, String>,
+    /// The SASL mechanisms of the shared listener.
+    pub mechanisms: Vec<Mechanism>,
 }
 
 impl SharedSecurity {
@@ -65,7 +71,18 @@ impl SharedSecurity {
             })?;
         // A single node need not have the inter-broker listener.
         let inter_broker = node.listener(&topology.inter_broker).unwrap_or(chosen).name.to_string();
+        let of_listener = config.all_given().chain(config.overrides(&chosen.name));
+        let mut trust: BTreeMap<String, String> = of_listener
+            .filter(|(key, _)| {
+                key.starts_with("ssl.truststore.") || *key == "ssl.endpoint.identification.algorithm"
+            })
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .collect();
+        trust.retain(|_, _| chosen.protocol.has_tls());
+        trust.insert("security.protocol".into(), chosen.protocol.to_string());
         Ok(SharedSecurity {
+            trust,
+            mechanisms: chosen.sasl.mechanisms.to_vec(),
             listener: chosen.name.to_string(),
             protocol: chosen.protocol,
             is_open: chosen.is_open,

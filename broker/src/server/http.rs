@@ -1,6 +1,7 @@
-//! The operator's endpoints: `/metrics` for Prometheus, `/healthz`, `/readyz`. They only read.
+//! The operator's endpoints: `/metrics` for Prometheus, `/healthz`, `/readyz`. They only read. All other paths belong to the
+//! node's [`HttpPages`], if it has any.
 //!
-//! Scrapes within a second get the same answer. A scrape ends after 10 s, or when 1,024 newer ones have begun.
+//! Scrapes within a second get the same answer. A scrape ends after 20 s, or when 1,024 newer ones have begun.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -13,17 +14,39 @@ use ottla_core::{
     types::BrokerEpoch,
 };
 use ottla_http::{
-    Method, Parts, Peer, Request, Response, StatusCode, response,
+    Method, Parts, Peer, Request, Response, StatusCode, header, response,
     server::{Server, Service},
     text,
 };
 use ottla_net::messages::ApiKey;
 
 use super::http_users::HttpUsers;
-use crate::{broker::Broker, handlers::caller::Caller};
+use crate::{
+    broker::{Broker, pages::HttpPages},
+    handlers::caller::Caller,
+};
 
 /// A node stays ready without a controller for so long: an election takes less.
 const ELECTION_MAX: Duration = Duration::from_secs(10);
+
+/// The time for a request, which is longer than any page takes.
+const REQUEST_MAX: Duration = Duration::from_secs(20);
+/// The largest form that a page accepts.
+const BODY_MAX_BYTES: usize = 2 << 20;
+
+/// The sender of a request.
+enum Visitor {
+    /// It asks for one of the node's own endpoints. A probe that may not describe the cluster gets only a status.
+    Operator { may_describe: bool },
+    /// It asks for a page.
+    Browser(Peer),
+}
+
+/// Tools that read one response to its end rely on this.
+fn closing(mut response: Response) -> Response {
+    response.headers_mut().insert(header::CONNECTION, header::HeaderValue::from_static("close"));
+    response
+}
 
 struct Endpoints<E: Env> {
     broker: Arc<Broker<E>>,
@@ -31,10 +54,32 @@ struct Endpoints<E: Env> {
 }
 
 impl<E: Env> Service for Endpoints<E> {
-    /// Whether the client may describe the cluster. A probe without credentials gets only a status.
-    type User = bool;
+    type User = Visitor;
 
-    async fn authenticate(&self, head: &Parts, peer: &Peer) -> Result<bool, Response> {
+    async fn authenticate(&self, head: &Parts, peer: &Peer) -> Result<Visitor, Response> {
+        let is_own = ["/metrics", "/healthz", "/readyz"].iter().any(|own| head.uri.path().starts_with(own));
+        if !is_own && self.broker.pages.get().is_some() {
+            return Ok(Visitor::Browser(peer.clone()));
+        }
+        Ok(Visitor::Operator { may_describe: self.may_describe(head, peer).await.map_err(closing)? })
+    }
+
+    async fn respond(&self, request: Request, visitor: Visitor) -> Response {
+        match visitor {
+            Visitor::Operator { may_describe } => closing(self.endpoint(request, may_describe).await),
+            Visitor::Browser(peer) => {
+                self.broker.pages.get().expect("pages are never removed").respond(request, peer).await
+            }
+        }
+    }
+
+    fn refusal(&self, status: StatusCode, why: &str) -> Response {
+        closing(text(status, format!("{why}\n")))
+    }
+}
+
+impl<E: Env> Endpoints<E> {
+    async fn may_describe(&self, head: &Parts, peer: &Peer) -> Result<bool, Response> {
         let broker = &*self.broker;
         let Some(listener) = &broker.security.http else { return Ok(true) };
         let is_probe = matches!(head.uri.path(), "/healthz" | "/readyz");
@@ -59,7 +104,7 @@ impl<E: Env> Service for Endpoints<E> {
         }
     }
 
-    async fn respond(&self, request: Request, may_describe: bool) -> Response {
+    async fn endpoint(&self, request: Request, may_describe: bool) -> Response {
         if ![Method::GET, Method::HEAD].contains(request.method()) {
             return text(StatusCode::METHOD_NOT_ALLOWED, "only GET is served here\n");
         }
@@ -76,16 +121,26 @@ impl<E: Env> Service for Endpoints<E> {
                 "text/plain; version=0.0.4; charset=utf-8",
                 self.broker.scrape().await,
             ),
+            "/" if let Some(why) = self.broker.why_not_ready() => {
+                text(StatusCode::SERVICE_UNAVAILABLE, format!("this node is not ready: {why}\n"))
+            }
             _ => text(StatusCode::NOT_FOUND, "try /metrics, /healthz or /readyz\n"),
         }
     }
 }
 
 impl<E: Env> Broker<E> {
+    /// Serves pages on the HTTP port from now on. Only the first call has an effect.
+    pub fn serve_pages(&self, pages: Box<dyn HttpPages>) {
+        self.pages.get_or_init(|| pages);
+    }
+
     /// Accepts connections for as long as the broker serves.
     pub(crate) async fn accept_http(self: Arc<Self>, listener: impl Listener, host: String) {
         let mut server = Server::new(&host);
         server.tls = self.security.http.as_ref().and_then(|shared| shared.tls.clone());
+        server.names = self.settings.latest().config.list("ottla.console.hosts");
+        (server.keep_alive, server.body_max_bytes) = (Some(REQUEST_MAX), BODY_MAX_BYTES);
         let endpoints = Arc::new(Endpoints { broker: self.clone(), users: HttpUsers::new() });
         server.run(self.env.clone(), listener, endpoints, self.stopping.clone()).await;
     }

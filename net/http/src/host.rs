@@ -5,10 +5,15 @@ use std::net::IpAddr;
 use hyper::{StatusCode, header, http::request::Parts};
 
 /// `loopback_host` is the configured host, if it is a loopback one. Any other listener has names that only its clients know.
-pub(crate) fn check(head: &Parts, loopback_host: Option<&str>) -> Result<(), (StatusCode, &'static str)> {
+pub(crate) fn check(
+    head: &Parts,
+    loopback_host: Option<&str>,
+    others: &[String],
+) -> Result<(), (StatusCode, &'static str)> {
     let named = head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     // DNS rebinding: a page whose name now resolves to this address must not read anything here.
-    if loopback_host.is_some_and(|configured| !is_ours(named, configured)) {
+    let is_listed = || others.iter().any(|other| !other.is_empty() && is_ours(named, other));
+    if loopback_host.is_some_and(|configured| !is_ours(named, configured) && !is_listed()) {
         return Err((StatusCode::MISDIRECTED_REQUEST, "this host is not served here"));
     }
     // A browser adds stored credentials to a form that any page submits.
@@ -46,6 +51,7 @@ mod tests {
         }
         let (head, ()) =
             hyper::Request::get("/").header("host", "broker1:9644").body(()).unwrap().into_parts();
-        assert!(check(&head, None).is_ok() && check(&head, Some("localhost")).is_err());
+        assert!(check(&head, None, &[]).is_ok() && check(&head, Some("localhost"), &[]).is_err());
+        assert!(check(&head, Some("localhost"), &["broker1".into()]).is_ok());
     }
 }

@@ -60,6 +60,8 @@ pub trait Service: Send + Sync + 'static {
 pub struct Server {
     /// The host that the listener is bound to.
     pub host: String,
+    /// Further names that a listener on a loopback address serves, such as that of a proxy in front of it.
+    pub names: Vec<String>,
     /// Serves HTTPS.
     pub tls: Option<Arc<Tls>>,
     /// The largest body of a request.
@@ -86,6 +88,7 @@ impl Server {
     pub fn new(host: &str) -> Server {
         Server {
             host: host.into(),
+            names: Vec::new(),
             tls: None,
             body_max_bytes: 64 << 10,
             connections_max: 1_024,
@@ -171,7 +174,7 @@ impl<E: Env, S: Service> Running<E, S> {
         place: &Place,
     ) -> Result<Response, Response> {
         let (head, mut body) = request.into_parts();
-        host::check(&head, self.is_loopback.then_some(&self.config.host))
+        host::check(&head, self.is_loopback.then_some(&self.config.host), &self.config.names)
             .map_err(|(status, why)| self.service.refusal(status, why))?;
         let user = self.service.authenticate(&head, peer).await?;
         if let Some(time) = self.config.keep_alive {

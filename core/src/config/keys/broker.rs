@@ -11,6 +11,21 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.audit.file", String, Some(""), Any, false)
         .effect(Authorization, "The file to which audit events are appended as JSON lines. Without it, a node that has an authorizer or \
             a secured listener writes them to its log."),
+    row("ottla.console.allow.anonymous", Boolean, Some("false"), Any, false)
+        .effect(Console, "Serves the console without a sign-in, also on an address that other hosts can reach. Every visitor then \
+            acts as the principal of `ottla.console.client.config`, or as `User:ANONYMOUS`."),
+    row("ottla.console.client.config", String, Some(""), Any, false)
+        .effect(Console, "A client properties file with which the console connects to the cluster. Without it, the console uses \
+            this node's listener and truststore, but never its credentials."),
+    row("ottla.console.connect.url", String, Some(""), Any, false)
+        .effect(Console, "The URL of a Connect worker whose connectors the console shows."),
+    row("ottla.console.hosts", List, Some(""), Any, false)
+        .effect(Console, "Further host names under which browsers reach the console. IP addresses and `localhost` are always \
+            accepted. So are this machine's name and the advertised names, unless the address is a loopback one."),
+    row("ottla.console.mode", String, Some("read-write"), OneOf(&["read-write", "read-only", "off"]), false)
+        .effect(Console, "Whether the console at `/` of `ottla.http.listener` may change things, only shows them, or is off."),
+    row("ottla.console.registry.url", String, Some(""), Any, false)
+        .effect(Console, "The URL of the schema registry that the console uses. The default is this node's own registry."),
     row("ottla.cores", Int, Some("0"), Between(0, 1024), false)
         .effect(Node, "The number of threads that serve connections. 0 starts one for each available CPU core."),
     row("ottla.format.directory", Boolean, Some("true"), Any, false)
@@ -20,8 +35,8 @@ pub(in crate::config) const OTTLA: &[Key] = &[
         .effect(Groups, "The maximum number of groups, divided evenly among the partitions of `__consumer_offsets`. A \
             partition that has reached its share rejects new groups."),
     row("ottla.http.listener", String, Some("127.0.0.1:9644"), Any, false)
-        .effect(Network, "The `host:port` of the HTTP server for metrics and health probes. An empty value turns the server \
-            off."),
+        .effect(Network, "The `host:port` of the HTTP server for the console, metrics and health probes. An empty value \
+            turns the server off."),
     row("ottla.http.security.listener", String, Some(""), Any, false)
         .effect(Authentication, "The name of a listener whose TLS configuration and users the HTTP server shares. Reading metrics then \
             needs `Describe` on the cluster."),

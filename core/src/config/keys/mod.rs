@@ -39,6 +39,7 @@ pub enum Subject {
     Authorization,
     Quotas,
     Schemas,
+    Console,
 }
 
 /// A configuration key.
