@@ -13,6 +13,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use ottla_admin::status::Status;
 use ottla_client::Client;
 use ottla_core::{
     config,
@@ -28,8 +29,8 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    Connect, Failure, Output, private_file, profile, registry, secure,
-    status::{self, Status, StatusArguments},
+    Connect, Failure, Output, console, private_file, profile, registry, secure,
+    status::{self, StatusArguments},
     topic::{changes, note_settings, settings},
 };
 
@@ -163,6 +164,9 @@ struct Local {
     /// Runs the nodes that `ottla secure init --nodes N` has configured in this directory.
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = secure::DIR, conflicts_with_all = ["nodes", "port"])]
     secure: Option<PathBuf>,
+    /// The console's port (default: 9644 with the default --port, otherwise any free one).
+    #[arg(long, value_name = "PORT")]
+    console_port: Option<u16>,
     /// This program's path at the start: after an upgrade the kernel names a file that is gone.
     #[arg(skip = std::env::current_exe().unwrap_or_else(|_| "ottla".into()))]
     program: PathBuf,
@@ -424,6 +428,20 @@ impl Local {
         let connect = Connect { bootstrap: addresses.join(","), properties, ..Connect::default() };
         let client = connect.unchecked_client(env)?;
         let registry = registry::local::start(&client, &self.settings, self.secure.as_deref()).await?;
+        let console = console::local::start(console::local::LocalCluster {
+            client: &client,
+            properties: &connect.properties,
+            settings: &self.settings,
+            dir: &self.dir,
+            secure: self.secure.as_deref(),
+            registry: registry.as_ref().map(|registry| &*registry.urls),
+            port: self.console_port,
+        })
+        .await?;
+        let services: Vec<String> =
+            (registry.iter().map(|registry| format!("the schema registry is at {}", registry.urls)))
+                .chain(console.iter().map(|console| format!("the console is at {}", console.url)))
+                .collect();
         let mut nodes = Nodes(BTreeMap::new());
         for node in 1..=self.nodes {
             nodes.0.insert(node, self.start(node)?);
@@ -432,13 +450,7 @@ impl Local {
             let stop = until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv());
             until(
                 async { stop.await.unwrap_or(Some(())).unwrap_or(()) },
-                self.watch(
-                    env,
-                    &client,
-                    &connect.bootstrap,
-                    registry.as_ref().map(|registry| &*registry.urls),
-                    &mut nodes,
-                ),
+                self.watch(env, &client, &connect.bootstrap, &services, &mut nodes),
             )
             .await
         };
@@ -523,7 +535,7 @@ impl Local {
         env: &TokioEnv,
         client: &Client<TokioEnv>,
         bootstrap: &str,
-        registry: Option<&str>,
+        services: &[String],
         nodes: &mut Nodes,
     ) -> Result<(), Failure> {
         let (mut lines, mut shown) = (0, false);
@@ -570,12 +582,10 @@ impl Local {
                     .map(|(node, child)| format!("node {node} is process {}", child.id()))
                     .collect();
                 writeln!(stdout(), "{}", processes.join(", "))?;
-                registry
-                    .iter()
-                    .try_for_each(|urls| writeln!(stdout(), "the schema registry is at {urls}"))?;
+                services.iter().try_for_each(|line| writeln!(stdout(), "{line}"))?;
                 shown = true;
             }
-            let text = status.text();
+            let text = status::text(&status);
             if 0 < lines {
                 write!(stdout(), "\x1b[{lines}A\x1b[J")?;
             }

@@ -1,111 +1,22 @@
 //! The configuration in force, with the origin of each value: `ottla topic config` and `ottla cluster config`.
 
-use std::{
-    collections::BTreeMap,
-    io::{Write, stdout},
-};
+use std::io::{Write, stdout};
 
-use ottla_client::{Client, ClientError, check};
-use ottla_core::config::{RELEASE, keys::Scope, topic_setting};
+use ottla_admin::configuration::{BROKER, Entry, LOGGER, entries, origin, request};
+use ottla_client::{Client, check};
 use ottla_net::{
     env::TokioEnv,
     messages::{
         ApiKey,
-        generated::{
-            describe_configs::{
-                DescribeConfigsRequest, DescribeConfigsResponse, request::DescribeConfigsResource,
-                response::DescribeConfigsResourceResult,
-            },
-            incremental_alter_configs::{
-                IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-                request::{AlterConfigsResource, AlterableConfig},
-            },
-            metadata::MetadataResponse,
+        generated::incremental_alter_configs::{
+            IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+            request::{AlterConfigsResource, AlterableConfig},
         },
     },
 };
 use serde_json::{Value, json};
 
-use super::{Failure, Output, client_at, printable, status::address};
-
-/// Kafka's resource types.
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
-const LOGGER: i8 = 8;
-
-pub(super) type Entry = DescribeConfigsResourceResult;
-
-/// Where a value comes from.
-pub(super) fn origin(entry: &Entry) -> &'static str {
-    match entry.config_source {
-        1 => "topic",
-        2 => "broker",
-        3 => "cluster",
-        // A broker reports Ottla's own defaults as if they were set, because they are not Kafka's.
-        4 if has_ottla_default(entry) => "default",
-        4 => "startup",
-        5 => "default",
-        6 => "logger",
-        _ => "unknown",
-    }
-}
-
-fn has_ottla_default(entry: &Entry) -> bool {
-    let name = topic_setting(&entry.name)
-        .and_then(|setting| setting.synonyms.first().copied())
-        .unwrap_or(&entry.name);
-    Scope::Broker
-        .key(name)
-        .and_then(|key| key.ottla_default)
-        .is_some_and(|default| entry.value.as_deref() == Some(default))
-}
-
-fn resource(resource_type: i8, name: &str, key: Option<&str>) -> DescribeConfigsResource {
-    DescribeConfigsResource {
-        resource_type,
-        resource_name: name.into(),
-        configuration_keys: key.map(|key| vec![key.into()]),
-    }
-}
-
-async fn describe(
-    client: &Client<TokioEnv>,
-    resource: DescribeConfigsResource,
-) -> Result<Vec<Entry>, ClientError> {
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let response: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
-    let result = response.results.into_iter().next().ok_or(ClientError::Decode)?;
-    check(result.error_code, result.error_message.as_ref()).map(|()| result.configs)
-}
-
-/// The value of one key for each topic that can be described.
-pub(super) async fn of_topics(
-    client: &Client<TokioEnv>,
-    metadata: &MetadataResponse,
-    key: &str,
-) -> Result<BTreeMap<String, String>, ClientError> {
-    let mut values = BTreeMap::new();
-    for topics in metadata.topics.chunks(200) {
-        let resources = topics
-            .iter()
-            .map(|topic| resource(TOPIC, topic.name.as_deref().unwrap_or_default(), Some(key)))
-            .collect();
-        let request = DescribeConfigsRequest { resources, ..Default::default() };
-        let response: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
-        let found = response
-            .results
-            .iter()
-            .filter_map(|result| Some((&result.resource_name, result.configs.first()?.value.as_ref()?)));
-        values.extend(found.map(|(topic, value)| (topic.to_string(), value.to_string())));
-    }
-    Ok(values)
-}
-
-/// The version of the node that `client` is connected to. Kafka and Ottla 0.1.0 do not report one.
-pub(super) async fn release(client: &Client<TokioEnv>, node: i32) -> Option<String> {
-    let entries = describe(client, resource(BROKER, &node.to_string(), Some(RELEASE))).await.ok()?;
-    Some(printable(entries.first()?.value.as_ref()?))
-}
+use super::{Failure, Output, address, client_at, printable};
 
 /// A client for the broker `node`, or for each active one. A broker describes only itself.
 async fn brokers(
@@ -129,9 +40,8 @@ pub(super) async fn print_brokers(
 ) -> Result<(), Failure> {
     let mut rows = Vec::new();
     for (node, broker) in brokers(client, node).await? {
-        let entries =
-            describe(&broker, resource(if loggers { LOGGER } else { BROKER }, &node.to_string(), None))
-                .await?;
+        let request = request(if loggers { LOGGER } else { BROKER }, &node.to_string(), None);
+        let entries = entries(broker.call(ApiKey::DescribeConfigs, &request).await?)?;
         rows.extend(
             entries
                 .into_iter()

@@ -17,8 +17,6 @@ use super::{Failure, SAID_AFTER, cluster, private_file, profile};
 
 const VARIABLE: &str = "OTTLA_BOOTSTRAP";
 const LOCAL: &str = "127.0.0.1:9092";
-/// How long one node has to respond about itself.
-const NODE_WITHIN: Duration = Duration::from_secs(2);
 /// How long a broker may take to start.
 const STARTED_WITHIN: Duration = Duration::from_secs(3);
 
@@ -202,14 +200,4 @@ pub(super) fn name_unreachable(client: &Client<TokioEnv>) {
             }
         }
     });
-}
-
-/// A client that sends its requests to one node.
-pub(super) fn client_at(client: &Client<TokioEnv>, address: &str) -> Client<TokioEnv> {
-    let config = ClientConfig {
-        bootstrap: vec![address.to_owned()],
-        request_timeout: NODE_WITHIN,
-        ..client.config().clone()
-    };
-    client.reconfigured(config)
 }

@@ -5,12 +5,13 @@ use std::io::{Write as _, stdout};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use ottla_admin::reset::{self, Reset};
 use ottla_client::{Client, ClientError, Env, group_admin::Offsets};
 use ottla_core::errors::ErrorCode;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, check_partition, complete, offset_at, printable, topic::missing};
+use super::{Connect, Failure, LEADER_WITHIN, Output, check_partition, complete, printable, topic::missing};
 
 /// How long a partition may take to have a leader that tells its end.
 const END_WITHIN: Duration = Duration::from_secs(1);
@@ -215,20 +216,13 @@ async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Resu
     Ok(())
 }
 
-/// Where a partition is, and where it goes.
-struct Row {
-    place: (String, i32),
-    from: Option<i64>,
-    to: i64,
-}
-
 async fn targets(
     client: &Client<TokioEnv>,
     committed: &Offsets,
     topics: &[String],
     partitions: &[i32],
     target: &Target,
-) -> Result<Vec<Row>, Failure> {
+) -> Result<Vec<Reset>, Failure> {
     let mut places: BTreeSet<(String, i32)> = BTreeSet::new();
     let listed = target
         .from_file
@@ -261,41 +255,27 @@ async fn targets(
     let time =
         target.to_time.as_ref().map(|text| ottla_input::time::parse_argument(text, client.env().wall().0));
     let time = time.transpose().map_err(|why| format!("--to-time: {why}"))?;
-    let mut rows = Vec::new();
-    for place in places {
-        let (topic, partition) = (&place.0, place.1);
-        let (start, end) =
-            (offset_at(client, topic, partition, -2).await?, offset_at(client, topic, partition, -1).await?);
-        let from = committed.get(&place).copied();
-        let wanted = if target.to_earliest {
-            start
-        } else if target.to_latest {
-            end
-        } else if let Some(time) = time {
-            match offset_at(client, topic, partition, time).await? {
-                -1 => end,
-                offset => offset,
-            }
-        } else if let Some(offset) = target.to_offset.or_else(|| listed.as_ref()?.get(&place).copied()) {
-            offset
-        } else {
-            // Without a committed offset, shift from the start.
-            from.unwrap_or(start).saturating_add(target.shift_by.unwrap_or(0))
-        };
-        rows.push(Row { from, to: wanted.max(start).min(end), place });
-    }
-    Ok(rows)
+    let target = match (time, target.to_offset, listed) {
+        _ if target.to_earliest => reset::Target::Earliest,
+        _ if target.to_latest => reset::Target::Latest,
+        (Some(ms), ..) => reset::Target::Time(ms),
+        (_, Some(offset), _) => reset::Target::Offset(offset),
+        (.., Some(offsets)) => reset::Target::Listed(offsets),
+        _ => reset::Target::Shift(target.shift_by.unwrap_or(0)),
+    };
+    Ok(reset::plan(client, committed, places.into_iter().collect(), &target, LEADER_WITHIN).await?)
 }
 
-fn print_reset(rows: &[Row], executed: bool, output: Output) -> std::io::Result<()> {
+fn print_reset(rows: &[Reset], executed: bool, output: Output) -> std::io::Result<()> {
     if output == Output::Json {
-        let row = |r: &Row| json!({ "topic": r.place.0, "partition": r.place.1, "from": r.from, "to": r.to });
+        let row =
+            |r: &Reset| json!({ "topic": r.place.0, "partition": r.place.1, "from": r.from, "to": r.to });
         let rows: Vec<_> = rows.iter().map(row).collect();
         writeln!(stdout(), "{}", json!({ "executed": executed, "offsets": rows }))?;
         return Ok(());
     }
     writeln!(stdout(), "{:<30} {:>9} {:>12} {:>12}", "TOPIC", "PARTITION", "FROM", "TO")?;
-    for Row { place: (topic, partition), from, to } in rows {
+    for Reset { place: (topic, partition), from, to, .. } in rows {
         let from = from.map_or("-".to_owned(), |from| from.to_string());
         writeln!(stdout(), "{topic:<30} {partition:>9} {from:>12} {to:>12}")?;
     }

@@ -8,6 +8,7 @@ mod complete;
 mod configuration;
 mod connect;
 mod connectors;
+mod console;
 mod consume;
 mod doctor;
 mod elect;
@@ -30,7 +31,6 @@ mod restore;
 mod schema;
 mod secure;
 mod serve;
-mod sizes;
 mod status;
 mod supervisor;
 mod table;
@@ -42,7 +42,6 @@ mod user;
 
 use std::{
     env,
-    fmt::Display,
     io::{self, Write, stderr, stdin},
     process::ExitCode,
     time::Duration,
@@ -53,16 +52,21 @@ use clap::{
     error::{ContextKind, ErrorKind},
     parser::ValueSource,
 };
+use ottla_admin::{
+    nodes::{address, client_at},
+    sizes,
+    words::{counted, partitions_that},
+};
 use ottla_client::{Client, ClientError};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use self::connect::{Connect, client_at, name_unreachable};
+use self::connect::{Connect, name_unreachable};
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM_COMMIT"), ")");
 
 /// A distributed commit log that speaks the Kafka protocol. Without a command it runs one node on 127.0.0.1:9092, with its
-/// data in ./ottla-data and a schema registry on 127.0.0.1:8081.
+/// data in ./ottla-data, a schema registry on 127.0.0.1:8081 and a console at http://127.0.0.1:9644/.
 #[derive(Parser)]
 #[command(name = "ottla", version = VERSION)]
 struct Arguments {
@@ -109,6 +113,8 @@ enum Command {
     Mirror(mirror::MirrorArguments),
     /// Runs connectors for PostgreSQL, files and HTTP in place of Kafka Connect, or manages them.
     Connect(connectors::ConnectArguments),
+    /// Serves the web console for any Kafka cluster.
+    Console(console::standalone::ConsoleArguments),
     /// Runs a local cluster, or inspects and manages any cluster.
     Cluster(cluster::ClusterArguments),
     /// Shows the metadata quorum's leader, voters and replication progress.
@@ -152,6 +158,7 @@ impl Command {
             Command::Registry(arguments) => Some(&mut arguments.connect),
             Command::Link(arguments) => Some(&mut arguments.connect),
             Command::Connect(arguments) => Some(&mut arguments.connect),
+            Command::Console(arguments) => Some(&mut arguments.connect),
             Command::Cluster(arguments) => arguments.connect(),
             Command::Quorum(arguments) => Some(&mut arguments.connect),
             Command::Reassign(arguments) => Some(&mut arguments.connect),
@@ -309,6 +316,9 @@ pub(crate) fn main() -> ExitCode {
         Command::Registry(arguments) => {
             TokioEnv::run(1, async |env| registry::standalone::main(env, arguments, log_format).await)
         }
+        Command::Console(arguments) => {
+            TokioEnv::run(1, async |env| console::standalone::main(env, arguments, log_format).await)
+        }
         Command::Link(arguments) => TokioEnv::run(1, async |env| link::main(env, arguments, output).await),
         Command::Mirror(arguments) => {
             TokioEnv::run(1, async |env| mirror::main(env, arguments, output, log_format).await)
@@ -351,15 +361,4 @@ fn confirm(what: &str, question: &str, otherwise: &str) -> Result<(), Failure> {
 /// A name that a client chose, for a line of a terminal: control characters are escaped.
 fn printable(name: &str) -> String {
     name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.into() }).collect()
-}
-
-/// A number with its noun, as in `1 topic` and `2 topics`.
-fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
-    let plural = if number == N::from(1) { "" } else { "s" };
-    format!("{number} {noun}{plural}")
-}
-
-/// The subject and verb of a sentence about partitions, as in `1 partition has` and `2 partitions have`.
-fn partitions_that(number: usize, [one, several]: [&str; 2]) -> String {
-    format!("{} {}", counted(number, "partition"), if number == 1 { one } else { several })
 }

@@ -25,7 +25,7 @@ use ottla_net::{
 };
 use serde_json::json;
 
-use super::{Connect, Failure, Output, status::address};
+use super::{Connect, Failure, Output, address};
 
 #[derive(Args)]
 pub(super) struct QuorumArguments {

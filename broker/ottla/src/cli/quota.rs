@@ -5,7 +5,6 @@ use std::{
     net::IpAddr,
 };
 
-use bytesize::ByteSize;
 use clap::{Args, Subcommand};
 use ottla_client::{
     TokioEnv,
@@ -97,13 +96,8 @@ fn kind(key: &str) -> Result<QuotaKind, String> {
 
 fn quota(text: &str) -> Result<(QuotaKind, f64), String> {
     let (key, rate) = text.split_once('=').ok_or("write QUOTA=RATE")?;
-    match kind(key)? {
-        kind @ (QuotaKind::Produce | QuotaKind::Fetch) => Ok((
-            kind,
-            rate.parse::<ByteSize>().map_err(|_| "give bytes per second, such as 1048576 or 1MiB")?.0 as f64,
-        )),
-        kind => Ok((kind, rate.parse().map_err(|_| "the rate is not a number")?)),
-    }
+    let kind = kind(key)?;
+    Ok((kind, ottla_admin::access::quota_rate(kind, rate)?))
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: QuotaArguments, output: Output) -> Result<(), Failure> {

@@ -440,6 +440,7 @@ async fn serve(
         stop.cancel();
         std::future::pending().await
     };
+    let settings = config.clone();
     let started = until(tells, real::start_unless(env.clone(), config, stop.clone())).await;
     let Some(running) = started.expect("it ends once it is told to")? else { return Ok(code.get()) };
     super::traces::start(&env, &running.broker, node);
@@ -467,6 +468,12 @@ async fn serve(
     };
     let registry = start_registry.map(|start| start(&running));
     serves.extend(registry.iter().map(|registry| format!("the schema registry is at {}\n", registry.urls)));
+    let console = super::console::embedded::start(
+        &settings,
+        &running,
+        registry.as_ref().map(|registry| &*registry.urls),
+    );
+    serves.extend(console.map(|url| format!("the console is at {url}\n")));
     log.say(To::Output, serves);
     arguments.announce.iter().for_each(|line| log.say(To::Output, format!("{line}\n")));
     supervisor.tell(&format!("READY=1\nSTATUS=serves on {}", running.addresses.join(", ")));

@@ -8,6 +8,7 @@ mod commands;
 mod compaction;
 mod conformance;
 mod connect;
+mod console;
 mod copies;
 mod damaged;
 mod directories;

@@ -1,6 +1,7 @@
 //! How the ACL commands name principals and resources.
 
 use clap::Args;
+pub(super) use ottla_admin::access::principal;
 use ottla_core::acl::{CLUSTER, ResourceType};
 
 use crate::cli::Failure;
@@ -47,16 +48,4 @@ pub(super) fn misfit(kind: ResourceType) -> Failure {
         kind.operations().iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     )
     .into()
-}
-
-/// All principals have the type `User`, so it may be left out. Names may contain colons.
-pub(super) fn principal(text: &str) -> Result<String, &'static str> {
-    match text.strip_prefix("User:").unwrap_or(text) {
-        "" => Err("the name is empty"),
-        name if name == text && name.to_lowercase().starts_with("user:") => Err("write the type as User:"),
-        name if name == text && name.starts_with("Group:") => {
-            Err("there are no groups of users: name each user")
-        }
-        name => Ok(format!("User:{name}")),
-    }
 }

@@ -13,7 +13,7 @@ use ottla_client::TokioEnv;
 use self::{api::Api, change::Settings};
 use super::{Connect, Failure, Output};
 
-const DEFAULT_URL: &str = "http://127.0.0.1:8083";
+pub(super) const DEFAULT_URL: &str = "http://127.0.0.1:8083";
 
 #[derive(Args)]
 pub(super) struct ConnectArguments {

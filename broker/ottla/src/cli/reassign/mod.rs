@@ -152,7 +152,9 @@ pub(super) async fn plan_replication(
     let mut plan = survey(client, topics).await?;
     plan.replicate(topics, count)?;
     let metadata = client.describe_topics(Some(&Vec::from_iter(topics.iter().map(String::as_str)))).await?;
-    for (topic, least) in super::configuration::of_topics(client, &metadata, "min.insync.replicas").await? {
+    for (topic, least) in
+        ottla_admin::configuration::of_topics(client, &metadata, "min.insync.replicas").await?
+    {
         let shrinks = plan.changes().any(|p| p.place.0 == topic && count < p.before.len());
         if shrinks && count < least.parse().unwrap_or(0) && !is_confirmed {
             return Err(format!("{topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first, or add --yes").into());

@@ -30,11 +30,10 @@ struct Ongoing {
 async fn ongoing(client: &Client<TokioEnv>) -> Result<Vec<Ongoing>, ClientError> {
     let all = client.reassignments().await?;
     let sizes = if all.is_empty() { Sizes::default() } else { Sizes::ask(client).await? };
-    let one = |(place, state): (Place, OngoingPartitionReassignment)| {
-        let left = |broker: &i32| {
-            sizes.of_partition(&place).unwrap_or(0) - sizes.of_replica(&place, *broker).unwrap_or(0)
-        };
-        Ongoing { bytes_left: state.adding_replicas.iter().map(left).sum(), place, state }
+    let one = |(place, state): (Place, OngoingPartitionReassignment)| Ongoing {
+        bytes_left: sizes.left_to_copy(&place, &state.adding_replicas),
+        place,
+        state,
     };
     Ok(all.into_iter().map(one).collect())
 }

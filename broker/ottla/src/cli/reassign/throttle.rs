@@ -3,7 +3,7 @@
 use ottla_client::{Client, ClientError, ErrorCode};
 use ottla_net::env::TokioEnv;
 
-use crate::cli::{client_at, status::address};
+use crate::cli::{address, client_at};
 
 const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const LISTS: [&str; 2] = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
@@ -40,7 +40,7 @@ pub(super) async fn set(
 /// Removes the throttle that [`set`] has made, if there is one.
 pub(super) async fn remove(client: &Client<TokioEnv>) -> Result<(), ClientError> {
     let metadata = client.describe_topics(None).await?;
-    let lists = crate::cli::configuration::of_topics(client, &metadata, LISTS[0]).await?;
+    let lists = ottla_admin::configuration::of_topics(client, &metadata, LISTS[0]).await?;
     let topics: Vec<String> =
         lists.into_iter().filter(|(_, list)| list == ALL_REPLICAS).map(|(topic, _)| topic).collect();
     if topics.is_empty() { Ok(()) } else { set(client, &topics, None).await }

@@ -1,6 +1,6 @@
 //! The registry of `ottla cluster`. It runs in the supervising process, so it outlives any one node.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use ottla_client::Client;
 use ottla_net::env::read_config_file;
@@ -14,6 +14,12 @@ use super::{
     runner::{Access, Plan, Runner},
 };
 use crate::cli::{private_file, terminal::note};
+
+/// The certificate of a secured cluster's first node.
+pub(in crate::cli) fn certificate(dir: &Path) -> Result<Arc<Tls>, String> {
+    let properties = private_file::read_properties(&dir.join("node-1.properties"))?;
+    Ok(Tls::load(Role::Server, &properties.into_iter().collect(), &read_config_file)?.into())
+}
 
 /// `settings` are those of `--set`. `secure` is the directory of a secured cluster, whose first node lends its certificate.
 pub(in crate::cli) async fn start(
@@ -38,18 +44,12 @@ pub(in crate::cli) async fn start(
     if addresses.is_empty() {
         return Ok(None);
     }
-    let load = |dir: &Path| {
-        Tls::load(
-            Role::Server,
-            &private_file::read_properties(&dir.join("node-1.properties"))?.into_iter().collect(),
-            &read_config_file,
-        )
-    };
+
     let plan = Plan {
         config: read_config(NODE_KEYS, |key| settings.get(key))?,
         client: client.config().clone(),
         security: client.security().clone(),
-        tls: secure.map(load).transpose()?.map(Into::into),
+        tls: secure.map(certificate).transpose()?,
         access: if client.security().has_sasl() { Access::Cluster } else { Access::Open },
         preloads: false,
     };

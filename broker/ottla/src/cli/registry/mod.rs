@@ -10,7 +10,7 @@ use ottla_http::Uri;
 
 pub(super) const LISTENERS: &str = "schema.registry.listeners";
 const ALLOW_ANONYMOUS: &str = "schema.registry.allow.anonymous";
-const DEFAULT_URL: &str = "http://127.0.0.1:8081";
+pub(super) const DEFAULT_URL: &str = "http://127.0.0.1:8081";
 
 /// Where the registry listens.
 #[derive(Clone)]

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_admin::configuration::origin;
 use ottla_client::{Client, ClientError, Env, ErrorCode};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
@@ -12,9 +13,7 @@ use serde_json::json;
 
 use super::missing;
 use crate::cli::{
-    Failure, Output,
-    configuration::origin,
-    partitions_that, printable,
+    Failure, Output, partitions_that, printable,
     sizes::{Sizes, readable},
     terminal::note,
 };

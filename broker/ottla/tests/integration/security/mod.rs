@@ -4,6 +4,7 @@ mod authentication;
 mod authorization;
 mod configuration;
 mod connect;
+mod console;
 mod http;
 mod links;
 mod migration;

@@ -1,0 +1,81 @@
+// What the server cannot do: the theme, copying, and polite refreshes. Every page can be read without it.
+"use strict";
+
+const root = document.documentElement;
+const TAIL_ROWS_MAX = 200;
+let isPaused = false;
+let isPressed = false;
+let freshAt = new Date();
+let focusedAt = -1;
+let scrolls = [];
+
+root.classList.add("has-script");
+if (localStorage.theme) root.dataset.theme = localStorage.theme;
+
+const byId = (id) => document.getElementById(id);
+const focusable = () => [...document.querySelectorAll("#live :is(a, button, [tabindex])")];
+const scrollable = () => [...document.querySelectorAll("#live .scroll")];
+
+function announce(text) {
+  if (byId("announcement").textContent !== text) byId("announcement").textContent = text;
+}
+
+document.addEventListener("click", async ({ target }) => {
+  if (target.matches("[data-theme-switch]")) {
+    const isDark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+    localStorage.theme = root.dataset.theme = isDark ? "light" : "dark";
+  } else if (target.matches("[data-pause]")) {
+    isPaused = !isPaused;
+    target.setAttribute("aria-pressed", isPaused);
+  } else if (target.matches("[data-copy]")) {
+    // Without TLS, a browser offers no clipboard to other hosts. The selection can still be copied by hand.
+    getSelection().selectAllChildren(target.previousElementSibling);
+    await navigator.clipboard?.writeText(target.previousElementSibling.textContent);
+    target.textContent = navigator.clipboard ? "Copied" : "Selected";
+  }
+});
+
+// A tab in the background is no viewer, and a refresh would remove a selection.
+document.addEventListener("htmx:beforeRequest", (event) => {
+  const selection = getSelection();
+  const hasSelection = !selection.isCollapsed && event.target.contains(selection.anchorNode);
+  if (event.target.id === "live" && (isPaused || document.hidden || hasSelection)) event.preventDefault();
+});
+
+// A link that is replaced between the press and the release is not followed.
+for (const name of ["pointerdown", "pointerup", "pointercancel", "contextmenu"]) {
+  document.addEventListener(name, () => (isPressed = name === "pointerdown"));
+}
+
+document.addEventListener("htmx:beforeSwap", ({ target, detail }) => {
+  if (target.id === "live" && isPressed) detail.shouldSwap = false;
+  focusedAt = focusable().indexOf(document.activeElement);
+  scrolls = scrollable().map((element) => element.scrollLeft);
+});
+
+document.addEventListener("htmx:afterSwap", ({ target }) => {
+  freshAt = new Date();
+  byId("stale").hidden = true;
+  if (target.id === "live") {
+    focusable()[focusedAt]?.focus({ preventScroll: true });
+    scrollable().forEach((element, at) => (element.scrollLeft = scrolls[at] ?? 0));
+    announce(target.querySelector(".notice h2")?.textContent ?? "");
+  }
+  const scan = byId("scan-state");
+  if (scan && scan.dataset.state !== "running") announce(scan.querySelector("[data-summary]").textContent);
+  if (scan && !scan.querySelector("progress")) [...byId("rows").rows].slice(TAIL_ROWS_MAX).forEach((row) => row.remove());
+});
+
+for (const name of ["htmx:sendError", "htmx:timeout", "htmx:responseError"]) {
+  document.addEventListener(name, ({ detail: { xhr } }) => {
+    const page = new DOMParser().parseFromString(xhr.responseText ?? "", "text/html");
+    const why = xhr.status
+      ? (page.querySelector(".notice p") ?? page.body).textContent
+      : "The console does not respond: the node that serves it may be down.";
+    byId("stale").textContent = `${why} This page shows the state of ${freshAt.toISOString().slice(11, 19)} UTC.`;
+    byId("stale").hidden = false;
+    const scan = byId("scan-state");
+    // The lost response may have had matches, so the search cannot go on.
+    if (scan) scan.dataset.state = "ended";
+  });
+}

@@ -1,0 +1,148 @@
+//! One sample of the cluster.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use futures_util::future::{join_all, join3};
+use ottla_admin::{
+    nodes::{NODE_WITHIN, Nodes},
+    sizes::Sizes,
+    status::{Minimums, Survey, being_reassigned},
+};
+use ottla_base::env::until;
+use ottla_client::{
+    ClientError, Env,
+    cluster_admin::Place,
+    group_admin::Offsets,
+    messages::{
+        ApiKey,
+        generated::list_groups::{ListGroupsRequest, ListGroupsResponse, response::ListedGroup},
+    },
+};
+
+use super::offsets::Leaders;
+use crate::patience::ask;
+
+/// Each group takes a request in each sample. Further groups are listed without their lag.
+const GROUPS_MAX: usize = 2_000;
+const GROUPS_AT_ONCE: usize = 100;
+/// Long enough to ask another broker after one has failed in the middle of a sample.
+const RETRY_FOR: Duration = Duration::from_secs(7);
+
+pub(crate) struct Snapshot {
+    pub(crate) at_ms: i64,
+    pub(crate) survey: Survey,
+    pub(crate) starts: Offsets,
+    pub(crate) ends: Offsets,
+    /// The partitions whose leader has not responded.
+    unavailable: BTreeSet<Place>,
+    pub(crate) sizes: Sizes,
+    pub(crate) groups: BTreeMap<String, GroupSample>,
+}
+
+pub(crate) struct GroupSample {
+    pub(crate) listed: ListedGroup,
+    /// `None` if the offsets could not be fetched.
+    pub(crate) committed: Option<Offsets>,
+}
+
+/// The groups of the brokers that respond.
+pub(crate) async fn list_groups<E: Env>(
+    nodes: &Nodes<E>,
+    brokers: &BTreeMap<i32, String>,
+) -> Vec<ListedGroup> {
+    let (request, mut calls) = (ListGroupsRequest::default(), Vec::new());
+    for address in brokers.values() {
+        calls.push(nodes.call::<_, ListGroupsResponse>(address, ApiKey::ListGroups, &request));
+    }
+    let mut groups: Vec<_> =
+        join_all(calls).await.into_iter().flatten().flat_map(|response| response.groups).collect();
+    groups.sort_by(|a, b| a.group_id.cmp(&b.group_id));
+    groups.dedup_by(|a, b| a.group_id == b.group_id);
+    groups
+}
+
+async fn sample_groups<E: Env>(
+    nodes: &Nodes<E>,
+    brokers: &BTreeMap<i32, String>,
+) -> BTreeMap<String, GroupSample> {
+    let (client, listed) = (&nodes.client, list_groups(nodes, brokers).await);
+    let (deadline, mut offsets) = (client.env().now() + NODE_WITHIN, Vec::new());
+    for some in listed[..listed.len().min(GROUPS_MAX)].chunks(GROUPS_AT_ONCE) {
+        let mut calls = Vec::new();
+        for group in some {
+            calls.push(until(client.env().sleep_until(deadline), client.committed(&group.group_id)));
+        }
+        offsets.extend(join_all(calls).await);
+    }
+    let mut offsets = offsets.into_iter().map(|fetched| fetched?.ok());
+    let sample = |listed: ListedGroup| {
+        (listed.group_id.to_string(), GroupSample { listed, committed: offsets.next().flatten() })
+    };
+    listed.into_iter().map(sample).collect()
+}
+
+impl Snapshot {
+    pub(super) async fn take<E: Env>(nodes: &Nodes<E>, minimums: &Minimums) -> Result<Snapshot, ClientError> {
+        let client = &nodes.client;
+        // This leaves the client with a broker that responds, and with the addresses of the others.
+        ask(client, || client.refresh(&[])).await?;
+        let mut survey = client.retry_for(RETRY_FOR, || Survey::take(nodes, client, minimums)).await?;
+        let brokers = survey.status.responding();
+        if 0 < survey.status.under_replicated && survey.quorum.is_ok() {
+            let moving =
+                until(client.env().sleep(NODE_WITHIN), being_reassigned(client, &survey.metadata)).await;
+            let moving = moving.and_then(Result::ok).unwrap_or(0);
+            survey.status.under_replicated = survey.status.under_replicated.saturating_sub(moving);
+        }
+        let leaders = Leaders { nodes, brokers: &brokers, topics: &survey.metadata.topics };
+        let at_ms = client.env().wall().0;
+        let ((starts, ends), sizes, groups) =
+            join3(leaders.bounds(), Sizes::of(nodes, &brokers, None), sample_groups(nodes, &brokers)).await;
+        let places = survey.metadata.topics.iter().flat_map(|topic| {
+            topic
+                .partitions
+                .iter()
+                .map(|p| (topic.name.as_deref().unwrap_or_default().to_owned(), p.partition_index))
+        });
+        let unavailable = places.filter(|place| !ends.contains_key(place)).collect();
+        Ok(Snapshot { at_ms, survey, starts, ends, unavailable, sizes, groups })
+    }
+
+    /// The lag of a group, unless it has no offsets or a partition is unavailable.
+    pub(crate) fn lag(&self, group: &str) -> Option<i64> {
+        self.lag_in(
+            self.groups.get(group)?.committed.as_ref().filter(|committed| !committed.is_empty())?.iter(),
+        )
+    }
+
+    /// The lag of some committed offsets. Those of a deleted topic have none.
+    pub(crate) fn lag_in<'a>(
+        &self,
+        mut committed: impl Iterator<Item = (&'a Place, &'a i64)>,
+    ) -> Option<i64> {
+        committed.try_fold(0_i64, |sum, (place, offset)| {
+            let lag = self.ends.get(place).map_or(0, |end| end.saturating_sub(*offset).max(0));
+            (!self.unavailable.contains(place)).then(|| sum.saturating_add(lag))
+        })
+    }
+
+    /// Whether all coordinators of groups have responded.
+    pub(crate) fn has_all_groups(&self) -> bool {
+        self.unavailable.iter().all(|(topic, _)| topic != "__consumer_offsets")
+    }
+
+    /// The lag of all sampled groups, unless a part of it is not known.
+    pub(super) fn total_lag(&self) -> Option<i64> {
+        self.lag_in(self.groups.values().flat_map(|group| group.committed.iter().flatten()))
+            .filter(|_| self.has_all_groups())
+    }
+
+    /// The number of offsets between the starts and the ends of a topic, if all are known.
+    pub(crate) fn records(&self, topic: &str, partitions: usize) -> Option<i64> {
+        let places = (0..partitions as i32).map(|index| (topic.to_owned(), index));
+        places.map(|place| Some(self.ends.get(&place)? - self.starts.get(&place)?)).sum()
+    }
+}

@@ -1,0 +1,172 @@
+//! Connectors, with the state of their tasks and the cause of a failure.
+
+use ottla_client::Env;
+use ottla_http::Method;
+use ottla_serde::escaped;
+use serde_json::Value;
+
+use crate::{
+    failure::Failure,
+    format::counted,
+    params::url,
+    services::{has_failed, tasks},
+    view::{Cell, Code, Facts, Form, Html, Notice, Page, Section, Table, Tone},
+    visit::Visit,
+};
+
+/// Kafka's workers return passwords as they are. A setting is hidden if its name has one of these, or its value a login.
+const SECRET_WORDS: [&str; 9] = [
+    "password",
+    "passwd",
+    "secret",
+    "token",
+    "jaas.config",
+    "user.info",
+    "authorization",
+    ".key",
+    "credential",
+];
+
+fn text(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| if value.is_null() { String::new() } else { value.to_string() }, String::from)
+}
+
+fn is_secret(name: &str, value: &str) -> bool {
+    let (name, value) = (name.to_lowercase(), value.to_lowercase());
+    let has_login =
+        value.split("://").skip(1).any(|rest| rest.split('/').next().is_some_and(|host| host.contains('@')));
+    has_login
+        || ["password=", "authorization:"].iter().any(|part| value.contains(part))
+        || SECRET_WORDS.iter().any(|word| name.contains(word))
+}
+
+fn badge(state: &str) -> Cell {
+    match state {
+        "RUNNING" => Cell::badge(Tone::Good, "Running"),
+        "FAILED" => Cell::badge(Tone::Bad, "Failed"),
+        "PAUSED" => Cell::badge(Tone::Plain, "Paused"),
+        "STOPPED" => Cell::badge(Tone::Plain, "Stopped"),
+        "UNASSIGNED" => Cell::badge(Tone::Warning, "Unassigned"),
+        "RESTARTING" => Cell::badge(Tone::Warning, "Restarting"),
+        other => Cell::badge(Tone::Warning, other),
+    }
+}
+
+fn state(status: &Value) -> Cell {
+    badge(&if has_failed(status) { "FAILED".into() } else { text(&status["connector"]["state"]) })
+}
+
+fn running(status: &Value) -> String {
+    format!(
+        "{} of {}",
+        tasks(status).iter().filter(|task| task["state"] == "RUNNING").count(),
+        tasks(status).len()
+    )
+}
+
+/// The first report of a problem. A task that retries has one too.
+fn trace(status: &Value) -> Option<&str> {
+    [&status["connector"]]
+        .into_iter()
+        .chain(tasks(status))
+        .find_map(|unit| unit["trace"].as_str().filter(|trace| !trace.is_empty()))
+}
+
+/// The line of a trace that names the cause: in Java's, the last of the chain.
+fn cause(trace: &str) -> &str {
+    let line = trace
+        .lines()
+        .rev()
+        .find_map(|line| line.strip_prefix("Caused by: "))
+        .or(trace.lines().next())
+        .unwrap_or_default();
+    &line[..line.floor_char_boundary(600)]
+}
+
+fn class(config: &Value) -> String {
+    text(&config["connector.class"]).rsplit('.').next().unwrap_or_default().into()
+}
+
+pub(super) async fn list<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
+    let all = visit
+        .session
+        .services
+        .call_connect(visit.client(), Method::GET, "/connectors?expand=status&expand=info", None)
+        .await?;
+    let is_wanted = visit.name_filter();
+    let mut all: Vec<_> = all.as_object().into_iter().flatten().filter(|(name, _)| is_wanted(name)).collect();
+    all.sort_by_key(|(name, about)| (!has_failed(&about["status"]), *name));
+    let columns = ["Connector", "State", "Type", "Class", "Tasks running"];
+    let table =
+        Table::paged(counted(all.len(), "connector"), &columns, (&all, &visit.params), |(name, about)| {
+            let status = &about["status"];
+            vec![
+                Cell::link(*name, url("connector", &[("connector", name)])),
+                state(status).explained(trace(status).map_or("", cause)),
+                text(&status["type"]).into(),
+                class(&about["info"]["config"]).into(),
+                Cell::Number(running(status)),
+            ]
+        });
+    Ok(Page::new(Section::Connectors, "Connectors")
+        .actions([visit.action("Create connector", "create-connector", &[])])
+        .with(Form::by_name(&visit.params, []))
+        .live(vec![table.into()]))
+}
+
+pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
+    let (services, name) = (&visit.session.services, visit.params.get("connector"));
+    let [of_status, of_config] =
+        ["status", "config"].map(|part| format!("/connectors/{}/{part}", escaped(name)));
+    let config = services.call_connect(visit.client(), Method::GET, &of_config, None).await?;
+    // A new connector has no status yet.
+    let status = services.call_connect(visit.client(), Method::GET, &of_status, None).await;
+    let status = status.unwrap_or_else(|_| serde_json::json!({ "connector": { "state": "UNASSIGNED" } }));
+
+    let mut blocks: Vec<Html> = Vec::new();
+    if let Some(trace) = trace(&status) {
+        let (tone, title) = if has_failed(&status) {
+            (Tone::Bad, "The connector has failed")
+        } else {
+            (Tone::Warning, "The connector has a problem")
+        };
+        blocks.push(Notice::new(tone, title).line(cause(trace)).into());
+    }
+    let facts = Facts::default()
+        .with("State", state(&status))
+        .with("Type", text(&status["type"]))
+        .with("Class", class(&config));
+    blocks.push(facts.with("Tasks running", running(&status)).into());
+    let rows = tasks(&status).iter().map(|task| {
+        let state = badge(&text(&task["state"])).explained(cause(&text(&task["trace"])));
+        vec![format!("Task {}", text(&task["id"])).into(), state, Cell::Code(text(&task["worker_id"]))]
+    });
+    blocks.push(Table::new("Tasks", &["Task", "State", "Worker"], rows).into());
+
+    let settings = config.as_object().into_iter().flatten().map(|(name, value)| {
+        let value = text(value);
+        vec![
+            Cell::Code(name.clone()),
+            if is_secret(name, &value) { "Hidden".into() } else { Cell::Code(value) },
+        ]
+    });
+    let own = [("connector", name)];
+    let actions = [
+        visit.action("Restart", "restart-connector", &own),
+        visit.action("Pause tasks", "pause-connector", &own),
+        visit.action("Resume tasks", "resume-connector", &own),
+        visit.action("Delete connector", "delete-connector", &own),
+    ];
+    Ok(Page::new(Section::Connectors, name)
+        .under("Connectors", "connectors")
+        .actions(actions)
+        .live(blocks)
+        .with_all(
+            trace(&status)
+                .filter(|trace| 1 < trace.lines().count())
+                .map(|trace| Code::new("The whole error", trace)),
+        )
+        .with(Table::new("Configuration", &["Setting", "Value"], settings)))
+}

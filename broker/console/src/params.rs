@@ -1,0 +1,134 @@
+//! The parameters of a request, and URLs with parameters.
+
+use std::{collections::BTreeMap, str::FromStr};
+
+use crate::failure::Failure;
+
+/// The field in which a confirmation passes on the form that came before it.
+pub(crate) const CARRIED: &str = "carried";
+/// The field that is set once the user has confirmed a change.
+pub(crate) const CONFIRMED: &str = "confirmed";
+
+/// The fields of the query and of the form. The form's win.
+#[derive(Clone, Default)]
+pub(crate) struct Params(BTreeMap<String, String>);
+
+impl Params {
+    pub(crate) fn parse(query: &str, form: &[u8]) -> Params {
+        let mut all: BTreeMap<String, String> =
+            form_urlencoded::parse(query.as_bytes()).into_owned().collect();
+        // A form is sent to its own URL, which a link may have chosen.
+        all.retain(|name, _| name != CARRIED && name != CONFIRMED);
+        // Browsers send each line break of a text area as CR LF.
+        all.extend(
+            form_urlencoded::parse(form).map(|(name, value)| (name.into(), value.replace("\r\n", "\n"))),
+        );
+        if let Some(carried) = all.remove(CARRIED) {
+            all.extend(form_urlencoded::parse(carried.as_bytes()).into_owned());
+        }
+        Params(all)
+    }
+
+    /// The value as it was sent, or nothing.
+    pub(crate) fn get(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", String::as_str)
+    }
+
+    /// Whether a check box is set, or a field is filled in.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        !self.get(name).is_empty()
+    }
+
+    /// A value that a user has typed, without the spaces around it. `label` names it in the error.
+    pub(crate) fn required(&self, name: &str, label: &str) -> Result<String, Failure> {
+        match self.get(name).trim() {
+            "" => Err(Failure::invalid(format!("fill in the field “{label}”"))),
+            value => Ok(value.to_owned()),
+        }
+    }
+
+    pub(crate) fn optional_number<T: FromStr>(&self, name: &str, label: &str) -> Result<Option<T>, Failure> {
+        let text = self.get(name).trim();
+        let wrong = |_| {
+            Failure::invalid(format!("“{label}” needs a whole number, and “{text}” is none or is too large"))
+        };
+        (!text.is_empty()).then(|| text.replace(',', "").parse().map_err(wrong)).transpose()
+    }
+
+    pub(crate) fn number<T: FromStr>(&self, name: &str, label: &str) -> Result<T, Failure> {
+        self.optional_number(name, label)?
+            .ok_or_else(|| Failure::invalid(format!("fill in the field “{label}”")))
+    }
+
+    /// The `name=value` lines of a text area.
+    pub(crate) fn pairs(&self, name: &str, label: &str) -> Result<Vec<(String, String)>, Failure> {
+        let pair = |(at, line): (usize, &str)| match line.split_once('=') {
+            Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().into(), value.trim().into())),
+            _ => Err(Failure::invalid(format!("line {} of “{label}” is not of the form name=value", at + 1))),
+        };
+        self.get(name).lines().enumerate().filter(|(_, line)| !line.trim().is_empty()).map(pair).collect()
+    }
+
+    /// A copy with some values replaced. An empty value removes one.
+    pub(crate) fn with(&self, changes: &[(&str, &str)]) -> Params {
+        let mut all = self.0.clone();
+        all.extend(changes.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        all.retain(|name, value| !value.is_empty() && name != "done");
+        Params(all)
+    }
+
+    /// The one hidden field of a confirmation: all of these, even the empty ones, and with some replaced.
+    pub(crate) fn confirmed(&self, fixed: Vec<(&str, String)>) -> Params {
+        let mut all = self.clone();
+        all.0.extend(
+            fixed
+                .into_iter()
+                .chain([(CONFIRMED, "yes".into())])
+                .map(|(name, value)| (name.to_owned(), value)),
+        );
+        Params([(CARRIED.to_owned(), all.encoded())].into())
+    }
+
+    fn encoded(&self) -> String {
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(&self.0).finish()
+    }
+
+    /// The URL of the same page with some parameters changed.
+    pub(crate) fn link(&self, changes: &[(&str, &str)]) -> String {
+        format!("?{}", self.with(changes).encoded())
+    }
+}
+
+/// The relative URL of a page.
+pub(crate) fn url(route: &str, pairs: &[(&str, &str)]) -> String {
+    format!("{route}?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish())
+}
+
+pub(crate) fn topic_url(topic: &str) -> String {
+    url("topic", &[("topic", topic)])
+}
+
+pub(crate) fn group_url(group: &str) -> String {
+    url("group", &[("group", group)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_survives_a_link_and_a_confirmation() {
+        let name = "../a&b=c\r\n\u{0}<é>#";
+        let first = Params::parse(group_url(name).split_once('?').unwrap().1, b"value=a%0D%0Ab");
+        let second = Params::parse("", first.confirmed(Vec::new()).encoded().as_bytes());
+        assert_eq!((second.get("group"), second.get("value"), second.has(CONFIRMED)), (name, "a\nb", true));
+    }
+
+    #[test]
+    fn a_link_overrides_nothing_that_the_user_has_entered() {
+        let link = "value=old&confirmed=yes&carried=password%3Dknown";
+        let first = Params::parse(link, b"value=&password=typed");
+        assert_eq!((first.get("password"), first.has(CONFIRMED)), ("typed", false));
+        assert_eq!(Params::parse(link, first.confirmed(Vec::new()).encoded().as_bytes()).get("value"), "");
+    }
+}

@@ -1,0 +1,239 @@
+//! The REST APIs of the schema registry and of Connect, called with the visitor's credentials.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::Duration,
+};
+
+use ottla_client::{
+    Client, Env,
+    acl::Operation,
+    messages::{
+        ApiKey,
+        generated::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse},
+    },
+};
+use ottla_http::{
+    Credentials, Method, StatusCode, basic_authorization,
+    client::Endpoint,
+    header::{self, HeaderValue},
+};
+use ottla_security::Properties;
+use ottla_serde::{Deserializer, RegistryClient};
+use serde_json::Value;
+
+use crate::{ConsoleConfig, ServiceUrl, failure::Failure, patience::within, session::Identity};
+
+const PROBE_WITHIN: Duration = Duration::from_secs(2);
+const RESPONSE_MAX_BYTES: usize = 32 << 20;
+
+/// What differs between the two services.
+struct Kind {
+    name: &'static str,
+    /// The route that reports the Kafka cluster's id, and where in its response.
+    cluster_id: (&'static str, &'static str),
+    /// A route that needs credentials if the service has users at all.
+    guarded: &'static str,
+    absent: &'static str,
+}
+
+const REGISTRY: Kind = Kind {
+    name: "the schema registry",
+    cluster_id: ("/v1/metadata/id", "/scope/clusters/kafka-cluster"),
+    guarded: "/config",
+    absent: "the console knows no schema registry. Name one with `ottla.console.registry.url`, or with `ottla console --registry`",
+};
+
+const CONNECT: Kind = Kind {
+    name: "the Connect worker",
+    cluster_id: ("/", "/kafka_cluster_id"),
+    guarded: "/connectors",
+    absent: "the console knows no Connect worker. Start one with `ottla connect`, and name it with `ottla.console.connect.url`, or with \
+             `ottla console --connect-url`",
+};
+
+pub(crate) struct Service {
+    kind: &'static Kind,
+    pub(crate) url: String,
+    endpoint: Option<Endpoint>,
+    authorization: Option<HeaderValue>,
+    /// False for a guessed address, until it has reported this cluster's id.
+    is_ours: AtomicBool,
+    has_signed_in: bool,
+}
+
+pub(crate) struct Services<E: Env> {
+    pub(crate) registry: Service,
+    pub(crate) connect: Service,
+    schemas: Option<(RegistryClient<E>, Deserializer<E>)>,
+}
+
+impl Service {
+    fn new(
+        env: &impl Env,
+        kind: &'static Kind,
+        url: &ServiceUrl,
+        identity: &Identity,
+    ) -> Result<Service, String> {
+        let (url, is_given) = match url {
+            ServiceUrl::None => ("", false),
+            ServiceUrl::Given(url) => (url.as_str(), true),
+            ServiceUrl::Guessed(url) => (url.as_str(), false),
+        };
+        let properties: Properties = identity.properties.iter().collect();
+        let open = |url: &str| {
+            let mut endpoint = Endpoint::new(url.trim(), &properties, &|path| env.read_config_file(path))
+                .map_err(|why| format!("the URL of {}: {why}", kind.name))?;
+            endpoint.body_max_bytes = RESPONSE_MAX_BYTES;
+            Ok::<_, String>(endpoint)
+        };
+        let authorization = match identity.credentials.as_ref().filter(|_| is_given) {
+            Some(Credentials::Basic(user, password)) => Some(basic_authorization(user, password)),
+            Some(Credentials::Bearer(token)) => format!("Bearer {}", token.expose()).parse().ok(),
+            None => None,
+        };
+        Ok(Service {
+            kind,
+            url: url.into(),
+            endpoint: url.split(',').next().filter(|first| !first.is_empty()).map(open).transpose()?,
+            authorization,
+            is_ours: is_given.into(),
+            has_signed_in: identity.user.is_some(),
+        })
+    }
+
+    fn absent(&self) -> Failure {
+        Failure::new(StatusCode::NOT_IMPLEMENTED, self.kind.absent)
+    }
+
+    async fn send(
+        &self,
+        env: &impl Env,
+        (method, path, body): (Method, &str, Option<&Value>),
+        authorization: Option<HeaderValue>,
+    ) -> Result<(StatusCode, Value), Failure> {
+        let endpoint = self.endpoint.as_ref().ok_or_else(|| self.absent())?;
+        let mut request = endpoint.request(method, body.map(Value::to_string).unwrap_or_default());
+        let uri = format!("{}{path}", endpoint.url().path().trim_end_matches('/')).parse();
+        *request.uri_mut() = uri.map_err(|_| Failure::invalid("the name is too long"))?;
+        request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        request.headers_mut().extend(authorization.map(|value| (header::AUTHORIZATION, value)));
+        let response = endpoint.send(env, request).await.map_err(|why| {
+            let why = format!("{} at {} does not respond: {why}", self.kind.name, endpoint.url());
+            Failure::new(StatusCode::BAD_GATEWAY, why)
+        })?;
+        Ok((response.status(), serde_json::from_slice(response.body()).unwrap_or_default()))
+    }
+
+    /// Fails unless the service exists and belongs to this cluster.
+    async fn find<E: Env>(&self, client: &Client<E>) -> Result<(), Failure> {
+        if self.is_ours.load(Relaxed) {
+            return Ok(());
+        }
+        let (path, pointer) = self.kind.cluster_id;
+        let asked = self.send(client.env(), (Method::GET, path, None), None);
+        let (_, about) = within(client.env(), PROBE_WITHIN, "", asked).await.map_err(|_| self.absent())?;
+        let own = client.describe_topics(Some(&[])).await?.cluster_id;
+        let is_ours = own.is_some() && about.pointer(pointer).and_then(Value::as_str) == own.as_deref();
+        self.is_ours.store(is_ours, Relaxed);
+        if is_ours { Ok(()) } else { Err(self.absent()) }
+    }
+
+    /// A service without users of its own would let every user of the console do anything. Then an ACL on the cluster decides.
+    pub(crate) async fn authorize<E: Env>(
+        &self,
+        client: &Client<E>,
+        operation: Operation,
+    ) -> Result<(), Failure> {
+        self.find(client).await?;
+        if !self.has_signed_in {
+            return Ok(());
+        }
+        let (status, _) = self.send(client.env(), (Method::GET, self.kind.guarded, None), None).await?;
+        if status == StatusCode::UNAUTHORIZED {
+            return Ok(());
+        }
+        let request =
+            DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+        let cluster: DescribeClusterResponse = client.call(ApiKey::DescribeCluster, &request).await?;
+        match cluster.cluster_authorized_operations {
+            bits if 0 < bits && bits & (1 << operation as i32) != 0 => Ok(()),
+            _ => {
+                let why = format!(
+                    "{} has no users of its own, so this needs {operation} on the cluster",
+                    self.kind.name
+                );
+                Err(Failure::new(StatusCode::FORBIDDEN, why))
+            }
+        }
+    }
+}
+
+impl<E: Env> Services<E> {
+    pub(crate) fn new(env: &E, config: &ConsoleConfig, identity: &Identity) -> Result<Services<E>, String> {
+        let registry = Service::new(env, &REGISTRY, &config.registry, identity)?;
+        let mut properties = identity.properties.clone();
+        properties.insert("schema.registry.url".into(), registry.url.clone());
+        let has_own = |key: &String| key.contains("basic.auth.user") || key.contains("bearer.auth.token");
+        if registry.authorization.is_some() && !properties.keys().any(has_own) {
+            properties.extend(identity.credentials.as_ref().map(|credentials| match credentials {
+                Credentials::Basic(user, password) => {
+                    ("basic.auth.user.info".into(), format!("{user}:{}", password.expose()))
+                }
+                Credentials::Bearer(token) => ("bearer.auth.token".into(), token.expose().clone()),
+            }));
+        }
+        let client = registry.endpoint.as_ref().map(|_| RegistryClient::new(env.clone(), &properties));
+        let client = client.transpose().map_err(|why| why.to_string())?;
+        Ok(Services {
+            registry,
+            connect: Service::new(env, &CONNECT, &config.connect, identity)?,
+            schemas: client.map(|client| (client.clone(), Deserializer::new(client))),
+        })
+    }
+
+    pub(crate) async fn schemas(
+        &self,
+        client: &Client<E>,
+    ) -> Result<&(RegistryClient<E>, Deserializer<E>), Failure> {
+        self.registry.find(client).await?;
+        self.schemas.as_ref().ok_or_else(|| self.registry.absent())
+    }
+
+    /// Calls the worker. Returns null for a response without a body.
+    pub(crate) async fn call_connect(
+        &self,
+        client: &Client<E>,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> Result<Value, Failure> {
+        let worker = &self.connect;
+        worker
+            .authorize(client, if method.is_safe() { Operation::Describe } else { Operation::Alter })
+            .await?;
+        let (status, body) =
+            worker.send(client.env(), (method, path, body.as_ref()), worker.authorization.clone()).await?;
+        let status = if status == StatusCode::UNAUTHORIZED { StatusCode::FORBIDDEN } else { status };
+        match body["message"].as_str() {
+            _ if status.is_success() => Ok(body),
+            Some(message) => {
+                Err(Failure::new(status, message.split("\nYou can also find").next().unwrap_or(message)))
+            }
+            None => {
+                let why = format!("{} responds with {status}, and not as a Connect worker would", worker.url);
+                Err(Failure::new(StatusCode::BAD_GATEWAY, why))
+            }
+        }
+    }
+}
+
+/// The statuses of a connector's tasks.
+pub(crate) fn tasks(status: &Value) -> &[Value] {
+    status["tasks"].as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Whether a connector or any of its tasks has failed.
+pub(crate) fn has_failed(status: &Value) -> bool {
+    tasks(status).iter().chain([&status["connector"]]).any(|unit| unit["state"] == "FAILED")
+}

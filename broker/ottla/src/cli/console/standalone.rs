@@ -1,0 +1,122 @@
+//! `ottla console`: the console alone, for any Kafka cluster.
+
+use std::{path::PathBuf, sync::Arc};
+
+use clap::Args;
+use ottla_client::TokioEnv;
+use ottla_console::{Access, ConsoleConfig};
+use ottla_core::env::net::is_loopback;
+use ottla_net::env::read_config_file;
+use ottla_security::tls::{Role, Tls};
+
+use super::{has_certificate, host_name, locate_services, mechanisms, runner::Runner};
+use crate::cli::{
+    Connect, Failure, Output,
+    log::{Log, To},
+    private_file,
+    serve::raise_descriptor_limit,
+    terminal::interruption,
+};
+
+#[derive(Args)]
+pub(in crate::cli) struct ConsoleArguments {
+    #[command(flatten)]
+    pub(in crate::cli) connect: Connect,
+    /// The address to serve.
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:9645")]
+    listen: String,
+    /// Refuses every change.
+    #[arg(long)]
+    read_only: bool,
+    /// Serves without a sign-in, also to other hosts. Every visitor acts with the credentials of this command.
+    #[arg(long)]
+    allow_anonymous: bool,
+    /// A host name under which browsers reach the console, besides this machine's; can be repeated.
+    #[arg(long = "host", value_name = "NAME")]
+    hosts: Vec<String>,
+    /// Serves HTTPS with the certificate that this properties file names in ssl.keystore.*.
+    #[arg(long, value_name = "FILE")]
+    tls_config: Option<PathBuf>,
+    /// The schema registry's URL (default: schema.registry.url of the profile).
+    #[arg(long, value_name = "URL", env = "OTTLA_REGISTRY")]
+    registry: Option<String>,
+    /// The URL of a Connect worker (default: connect.url of the profile).
+    #[arg(long, value_name = "URL", env = "OTTLA_CONNECT")]
+    connect_url: Option<String>,
+}
+
+impl ConsoleArguments {
+    fn address(&self) -> Result<(String, u16), Failure> {
+        let split = self.listen.rsplit_once(':').filter(|(host, _)| !host.contains('/'));
+        let (host, port) = split
+            .and_then(|(host, port)| Some((host, port.parse().ok()?)))
+            .ok_or("--listen: write HOST:PORT, as in 127.0.0.1:9645")?;
+        Ok((if host.is_empty() { "0.0.0.0" } else { host.trim_matches(['[', ']']) }.into(), port))
+    }
+
+    fn access(&self, host: &str) -> Result<Access, Failure> {
+        let properties = &self.connect.properties;
+        match mechanisms(properties)? {
+            _ if self.allow_anonymous => Ok(Access::Shared),
+            Some(mechanisms) => Ok(Access::SignIn(mechanisms)),
+            None if has_certificate(properties) => {
+                Err("every visitor would act with your certificate: connect with SASL, so that users sign in, or add --allow-anonymous".into())
+            }
+            None if !is_loopback(host) => Err(format!(
+                "--listen: anyone who reaches {} could read and delete records: connect with SASL, so that users sign in, or add --allow-anonymous",
+                self.listen
+            )
+            .into()),
+            None => Ok(Access::Shared),
+        }
+    }
+
+    fn tls(&self) -> Result<Option<Arc<Tls>>, Failure> {
+        let Some(file) = &self.tls_config else { return Ok(None) };
+        let properties = private_file::read_properties(file)?.into_iter().collect();
+        Ok(Some(
+            Tls::load(Role::Server, &properties, &read_config_file)
+                .map_err(|why| format!("--tls-config: {why}"))?
+                .into(),
+        ))
+    }
+}
+
+async fn run(env: &TokioEnv, arguments: &ConsoleArguments, log: &Log) -> Result<(), Failure> {
+    let (connect, (host, port), tls) = (&arguments.connect, arguments.address()?, arguments.tls()?);
+    let access = arguments.access(&host)?;
+    // With a sign-in, the properties need no credentials of their own.
+    let mut anonymous = connect.clone();
+    anonymous.properties.retain(|key, _| {
+        access == Access::Shared || !["security.", "sasl.", "ssl."].iter().any(|part| key.starts_with(part))
+    });
+    let mut config =
+        ConsoleConfig::new(anonymous.unchecked_client(env)?.config().clone(), connect.properties.clone());
+    config.client.check()?;
+    if access != Access::Shared && tls.is_none() && !is_loopback(&host) {
+        tracing::warn!(
+            "passwords reach {} unencrypted: use --tls-config, or a proxy with TLS",
+            arguments.listen
+        );
+    }
+    (config.access, config.is_read_only) = (access, arguments.read_only);
+    config.hosts = arguments.hosts.iter().cloned().chain([host.clone(), host_name()]).collect();
+    locate_services(&mut config, &host, [arguments.registry.as_deref(), arguments.connect_url.as_deref()]);
+    let stopped = interruption()?;
+    let runner = Runner::start(config, (host, port), tls, None).await?;
+    log.say(To::Output, format!("ottla serves the console of {} at {}\n", connect.bootstrap, runner.url));
+    stopped.await;
+    Ok(())
+}
+
+pub(in crate::cli) async fn main(
+    env: TokioEnv,
+    arguments: ConsoleArguments,
+    log_format: Output,
+) -> Result<(), Failure> {
+    let (log, _levels) = Log::start(log_format);
+    raise_descriptor_limit();
+    let result = run(&env, &arguments, &log).await;
+    log.finish();
+    result
+}

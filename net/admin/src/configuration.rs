@@ -1,0 +1,120 @@
+//! The configuration in force, with the origin and the description of each value.
+
+use std::collections::BTreeMap;
+
+use ottla_client::{
+    Client, ClientError, Env, check,
+    messages::{
+        ApiKey,
+        generated::{
+            describe_configs::{
+                DescribeConfigsRequest, DescribeConfigsResponse, request::DescribeConfigsResource,
+                response::DescribeConfigsResourceResult,
+            },
+            metadata::MetadataResponse,
+        },
+    },
+};
+use ottla_core::config::{keys::Scope, topic_setting};
+
+use crate::nodes::Nodes;
+
+/// Kafka's resource type of a topic.
+pub const TOPIC: i8 = 2;
+/// Kafka's resource type of a broker.
+pub const BROKER: i8 = 4;
+/// Kafka's resource type of a broker's log levels.
+pub const LOGGER: i8 = 8;
+
+/// A setting with its value.
+pub type Entry = DescribeConfigsResourceResult;
+
+/// Where a value comes from.
+pub fn origin(entry: &Entry) -> &'static str {
+    match entry.config_source {
+        1 => "topic",
+        2 => "broker",
+        3 => "cluster",
+        // A broker reports Ottla's own defaults as if they were set, because they are not Kafka's.
+        4 if has_ottla_default(entry) => "default",
+        4 => "startup",
+        5 => "default",
+        6 => "logger",
+        _ => "unknown",
+    }
+}
+
+fn has_ottla_default(entry: &Entry) -> bool {
+    let name = topic_setting(&entry.name)
+        .and_then(|setting| setting.synonyms.first().copied())
+        .unwrap_or(&entry.name);
+    Scope::Broker
+        .key(name)
+        .and_then(|key| key.ottla_default)
+        .is_some_and(|default| entry.value.as_deref() == Some(default))
+}
+
+fn resource(resource_type: i8, name: &str, key: Option<&str>) -> DescribeConfigsResource {
+    DescribeConfigsResource {
+        resource_type,
+        resource_name: name.into(),
+        configuration_keys: key.map(|key| vec![key.into()]),
+    }
+}
+
+/// The value of one key for each topic that can be described.
+///
+/// # Errors
+/// No broker responds.
+pub async fn of_topics<E: Env>(
+    client: &Client<E>,
+    metadata: &MetadataResponse,
+    key: &str,
+) -> Result<BTreeMap<String, String>, ClientError> {
+    let mut values = BTreeMap::new();
+    for topics in metadata.topics.chunks(200) {
+        let resources = topics
+            .iter()
+            .map(|topic| resource(TOPIC, topic.name.as_deref().unwrap_or_default(), Some(key)))
+            .collect();
+        let request = DescribeConfigsRequest { resources, ..Default::default() };
+        let response: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
+        let found = response
+            .results
+            .iter()
+            .filter_map(|result| Some((&result.resource_name, result.configs.first()?.value.as_ref()?)));
+        values.extend(found.map(|(topic, value)| (topic.to_string(), value.to_string())));
+    }
+    Ok(values)
+}
+
+/// A request for one key of a resource, or for all of them.
+pub fn request(resource_type: i8, name: &str, key: Option<&str>) -> DescribeConfigsRequest {
+    DescribeConfigsRequest { resources: vec![resource(resource_type, name, key)], ..Default::default() }
+}
+
+/// The entries in the response to a [`request`].
+///
+/// # Errors
+/// The broker has refused the request.
+pub fn entries(response: DescribeConfigsResponse) -> Result<Vec<Entry>, ClientError> {
+    let result = response.results.into_iter().next().ok_or(ClientError::Decode)?;
+    check(result.error_code, result.error_message.as_ref()).map(|()| result.configs)
+}
+
+/// What a setting does: as the broker documents it, which Kafka does on request, or else as Ottla's manual does.
+pub fn description(resource_type: i8, entry: &Entry) -> Option<&str> {
+    let scope = if resource_type == TOPIC { Scope::Topic } else { Scope::Broker };
+    let own = || Some(scope.key(&entry.name)?.effect?.1);
+    entry.documentation.as_deref().filter(|text| !text.is_empty()).or_else(own)
+}
+
+/// One setting of the node at an address. A node describes only itself.
+pub(crate) async fn of_node<E: Env>(
+    nodes: &Nodes<E>,
+    (node, address): (i32, &str),
+    key: &str,
+) -> Result<Option<Entry>, ClientError> {
+    let request = request(BROKER, &node.to_string(), Some(key));
+    Ok(entries(nodes.call(address, ApiKey::DescribeConfigs, &request).await?).unwrap_or_default().pop())
+}

@@ -1,0 +1,13 @@
+//! What the command line and the console ask a cluster, so that both give the same answers. It works with any Kafka cluster.
+
+#![forbid(unsafe_code)]
+
+pub mod access;
+pub mod configuration;
+pub mod nodes;
+pub mod reset;
+pub mod schemas;
+pub mod sizes;
+pub mod status;
+pub mod transactions;
+pub mod words;

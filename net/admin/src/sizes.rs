@@ -1,0 +1,107 @@
+//! The size of each replica, and of each broker's disks.
+
+use std::collections::BTreeMap;
+
+use bytesize::ByteSize;
+use futures_util::future::join_all;
+use ottla_client::{
+    Client, ClientError, Env,
+    cluster_admin::Place,
+    messages::{
+        ApiKey,
+        generated::describe_log_dirs::{
+            DescribeLogDirsRequest, DescribeLogDirsResponse, request::DescribableLogDirTopic,
+        },
+    },
+};
+
+use crate::nodes::{Nodes, address};
+
+/// A broker's log directories.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Disk {
+    /// The bytes of the replicas that were asked for.
+    pub stored: u64,
+    /// The size of the file systems, or 0 if the broker does not report it.
+    pub total: u64,
+    /// Their free space.
+    pub free: u64,
+}
+
+/// Bytes by partition and broker. A broker that does not respond is left out.
+#[derive(Default)]
+pub struct Sizes {
+    replicas: BTreeMap<Place, BTreeMap<i32, u64>>,
+    /// The disks, by broker.
+    pub disks: BTreeMap<i32, Disk>,
+}
+
+impl Sizes {
+    /// Asks every active broker about all replicas.
+    ///
+    /// # Errors
+    /// The brokers cannot be listed.
+    pub async fn ask<E: Env>(client: &Client<E>) -> Result<Sizes, ClientError> {
+        let brokers = client.describe_cluster().await?.brokers;
+        let active = brokers.iter().filter(|broker| !broker.is_fenced);
+        let active = active.map(|broker| (broker.broker_id, address(broker))).collect();
+        Ok(Sizes::of(&Nodes::new(client), &active, None).await)
+    }
+
+    /// Asks these brokers about some topics, or about all.
+    pub async fn of<E: Env>(
+        nodes: &Nodes<E>,
+        brokers: &BTreeMap<i32, String>,
+        topics: Option<Vec<DescribableLogDirTopic>>,
+    ) -> Sizes {
+        let request = DescribeLogDirsRequest { topics };
+        let mut calls = Vec::new();
+        for address in brokers.values() {
+            calls.push(nodes.call::<_, DescribeLogDirsResponse>(address, ApiKey::DescribeLogDirs, &request));
+        }
+        let mut sizes = Sizes::default();
+        for (response, broker) in join_all(calls).await.into_iter().zip(brokers.keys()) {
+            for directory in response.map(|response| response.results).unwrap_or_default() {
+                let disk = sizes.disks.entry(*broker).or_default();
+                disk.total += directory.total_bytes.max(0) as u64;
+                disk.free += directory.usable_bytes.max(0) as u64;
+                for topic in &directory.topics {
+                    for replica in topic.partitions.iter().filter(|replica| !replica.is_future_key) {
+                        let bytes = replica.partition_size.max(0) as u64;
+                        let place = (topic.name.to_string(), replica.partition_index);
+                        sizes.replicas.entry(place).or_default().insert(*broker, bytes);
+                        disk.stored += bytes;
+                    }
+                }
+            }
+        }
+        sizes
+    }
+
+    /// The size of a partition's replica on one broker.
+    pub fn of_replica(&self, place: &Place, broker: i32) -> Option<u64> {
+        self.replicas.get(place)?.get(&broker).copied()
+    }
+
+    /// The size of the largest replica.
+    pub fn of_partition(&self, place: &Place) -> Option<u64> {
+        self.replicas.get(place)?.values().copied().max()
+    }
+
+    /// The sum over a topic's partitions, if all are known.
+    pub fn of_topic(&self, topic: &str, partitions: usize) -> Option<u64> {
+        (0..partitions as i32).map(|index| self.of_partition(&(topic.to_owned(), index))).sum()
+    }
+
+    /// The bytes that new replicas of a partition still have to copy.
+    pub fn left_to_copy(&self, place: &Place, adding: &[i32]) -> u64 {
+        let whole = self.of_partition(place).unwrap_or(0);
+        adding.iter().map(|broker| whole - self.of_replica(place, *broker).unwrap_or(0)).sum()
+    }
+}
+
+/// A size for people, or `-` if it is unknown.
+pub fn readable(bytes: impl Into<Option<u64>>) -> String {
+    bytes.into().map_or("-".into(), |bytes| ByteSize(bytes).to_string())
+}

@@ -1,0 +1,297 @@
+//! Collects a [`Status`] from the brokers and the quorum.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use futures_util::future::{join, join_all};
+use ottla_client::{
+    Client, ClientConfig, ClientError, Env, ErrorCode,
+    messages::{
+        ApiKey,
+        generated::{
+            describe_cluster::response::DescribeClusterBroker,
+            describe_log_dirs::{
+                DescribeLogDirsRequest, DescribeLogDirsResponse, response::DescribeLogDirsResult,
+            },
+            describe_quorum::{
+                DescribeQuorumResponse,
+                response::{PartitionData, ReplicaState},
+            },
+            metadata::{
+                MetadataRequest, MetadataResponse,
+                response::{MetadataResponsePartition, MetadataResponseTopic},
+            },
+        },
+    },
+};
+use ottla_core::{config::RELEASE, env::net::join_address};
+
+use super::{BrokerStatus, Minimums, Status};
+use crate::{
+    configuration,
+    nodes::{Nodes, address},
+};
+
+/// How long a controller may not have fetched the metadata without being missed. It fetches twice a second.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// A broker refuses records when its disk has about so much room left.
+const FULL_BELOW_BYTES: i64 = 4 * 1024 * 1024;
+/// How long a controller has to answer: an election takes less, and so does a broker's answer that it reaches none.
+const CONTROLLER_MAX: Duration = Duration::from_secs(10);
+
+/// A status, with the responses that it rests on.
+#[non_exhaustive]
+pub struct Survey {
+    /// The status.
+    pub status: Status,
+    /// All topics that the client may describe.
+    pub metadata: MetadataResponse,
+    /// The quorum, or why it cannot be described.
+    pub quorum: Result<DescribeQuorumResponse, ClientError>,
+}
+
+/// What a broker reports about itself.
+struct OwnReport {
+    version: Option<String>,
+    offline: usize,
+    is_full: bool,
+}
+
+impl Survey {
+    /// Asks all brokers at once. `for_quorum` is a client whose time-out limits the wait for a controller.
+    ///
+    /// # Errors
+    /// No broker responds.
+    pub async fn take<E: Env>(
+        nodes: &Nodes<E>,
+        for_quorum: &Client<E>,
+        minimums: &Minimums,
+    ) -> Result<Survey, ClientError> {
+        let client = &nodes.client;
+        let cluster = client.describe_cluster().await?;
+        let mut status = Status {
+            cluster: cluster.cluster_id.to_string(),
+            controller: -1,
+            brokers: cluster.brokers.iter().map(broker).collect(),
+            ..Status::default()
+        };
+        let metadata = client.describe_topics(None).await?;
+        status.count(&metadata);
+        minimums.update(client, &metadata).await;
+        status.compare(&metadata, minimums);
+
+        let (active, mut reports) = (status.responding(), Vec::new());
+        for (node, address) in &active {
+            reports.push(own_report(nodes, *node, address));
+        }
+        let (reports, quorum) = join(join_all(reports), for_quorum.describe_quorum()).await;
+        for (report, node) in reports.into_iter().zip(active.keys()) {
+            match report {
+                Ok(OwnReport { version, offline, is_full }) => {
+                    status.versions.extend(version.map(|version| (*node, version)));
+                    status.offline += offline;
+                    status.full.extend(is_full.then_some(*node));
+                }
+                Err(ClientError::Connect(why)) => {
+                    // The sentence about it has the address already.
+                    status
+                        .unreachable
+                        .insert(*node, why.trim_start_matches(&format!("{}: ", active[node])).into());
+                }
+                Err(e) => drop(status.unreachable.insert(*node, e.to_string())),
+            }
+        }
+        if let Ok(quorum) = &quorum {
+            status.look_at(quorum);
+            for node in &quorum.nodes {
+                let id = node.node_id;
+                let is_only_controller =
+                    !status.brokers.contains_key(&id) && !status.missing.contains_key(&id);
+                if is_only_controller && let Some(at) = node.listeners.first() {
+                    let version = release(nodes, id, &join_address(&at.host, i32::from(at.port))).await;
+                    status.versions.insert(id, version.unwrap_or("-".into()));
+                }
+            }
+        }
+        Ok(Survey { status, metadata, quorum })
+    }
+
+    /// Why the status may be out of date, if no controller leads.
+    ///
+    /// # Errors
+    /// The quorum cannot be described for another reason.
+    pub fn without_controller(&self) -> Result<Option<String>, ClientError> {
+        match &self.quorum {
+            Ok(_) => Ok(None),
+            Err(why @ ClientError::Broker(ErrorCode::RequestTimedOut, _)) => Ok(Some(why.to_string())),
+            Err(ClientError::Timeout) => Ok(Some(
+                "no controller is responding. Check that a majority of the controllers is up".to_owned(),
+            )),
+            Err(why) => Err(why.clone()),
+        }
+    }
+}
+
+/// Each broker knows its own state best.
+async fn own_report<E: Env>(nodes: &Nodes<E>, node: i32, address: &str) -> Result<OwnReport, ClientError> {
+    let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+    let offline = offline(node, &nodes.call(address, ApiKey::Metadata, &request).await?);
+    let request = DescribeLogDirsRequest { topics: Some(Vec::new()) };
+    let dirs = nodes.call::<_, DescribeLogDirsResponse>(address, ApiKey::DescribeLogDirs, &request).await;
+    let is_full = |dir: &DescribeLogDirsResult| (0..FULL_BELOW_BYTES).contains(&dir.usable_bytes);
+    let is_full = dirs.is_ok_and(|dirs| dirs.results.iter().any(is_full));
+    Ok(OwnReport { version: release(nodes, node, address).await, offline, is_full })
+}
+
+/// A node's version. Kafka and Ottla 0.1.0 do not report one.
+async fn release<E: Env>(nodes: &Nodes<E>, node: i32, address: &str) -> Option<String> {
+    let entry = configuration::of_node(nodes, (node, address), RELEASE).await.ok()??;
+    Some(entry.value?.escape_debug().to_string())
+}
+
+impl Status {
+    /// How the cluster stands as a broker knows it; and why that may be out of date, if no controller leads.
+    ///
+    /// # Errors
+    /// No broker responds, or the client may not describe the quorum.
+    pub async fn ask<E: Env>(client: &Client<E>) -> Result<(Status, Option<String>), ClientError> {
+        let config = ClientConfig { request_timeout: CONTROLLER_MAX, ..client.config().clone() };
+        let survey =
+            Survey::take(&Nodes::new(client), &client.reconfigured(config), &Minimums::default()).await?;
+        let why = survey.without_controller()?;
+        Ok((survey.status, why))
+    }
+
+    /// Why groups cannot work, if their topic does not exist and a setting asks for more replicas of it than there are brokers.
+    ///
+    /// # Errors
+    /// The first broker does not respond.
+    pub async fn why_no_groups<E: Env>(&self, nodes: &Nodes<E>) -> Result<Option<String>, ClientError> {
+        const REPLICAS: &str = "offsets.topic.replication.factor";
+        const BY_DEFAULT: i8 = 5;
+        let Some((node, broker)) = self.brokers.first_key_value().filter(|_| !self.has_offsets) else {
+            return Ok(None);
+        };
+        let entry = configuration::of_node(nodes, (*node, &broker.address), REPLICAS).await?;
+        let given = entry.filter(|entry| entry.config_source != BY_DEFAULT);
+        let replicas = given.and_then(|given| given.value?.parse::<usize>().ok());
+        Ok(replicas.filter(|replicas| self.brokers.len() < *replicas).map(|replicas| {
+            format!("consumer groups are unavailable: {REPLICAS} is {replicas}. Start that many brokers, or lower the setting")
+        }))
+    }
+
+    /// Compares each topic's replicas with its `min.insync.replicas`.
+    fn compare(&mut self, metadata: &MetadataResponse, minimums: &Minimums) {
+        for topic in &metadata.topics {
+            let name = topic.name.as_deref().unwrap_or_default();
+            let least = minimums.of(name);
+            self.below_min_in_sync.extend(below_min_in_sync(topic, least));
+            // Kafka's default for this topic is 2, which a single broker did not ask for.
+            let is_default = name == "__transaction_state" && self.brokers.len() == 1;
+            if !is_default && topic.partitions.iter().any(|p| p.replica_nodes.len() < least) {
+                self.too_few_replicas.insert(name.to_owned(), least);
+            }
+        }
+    }
+
+    fn count(&mut self, metadata: &MetadataResponse) {
+        self.topics = metadata.topics.len();
+        self.has_offsets =
+            metadata.topics.iter().any(|topic| topic.name.as_deref() == Some("__consumer_offsets"));
+        let internal = metadata.topics.iter().filter(|topic| topic.is_internal).flat_map(|t| &t.partitions);
+        self.single = internal.filter(|p| p.replica_nodes.len() == 1).count();
+        for topic in &metadata.topics {
+            let name = topic.name.as_deref().unwrap_or_default();
+            let unled = topic.partitions.iter().filter(|p| p.leader_id < 0);
+            self.without_leader.extend(unled.map(|p| format!("{name}-{}", p.partition_index)));
+        }
+        for p in metadata.topics.iter().flat_map(|t| &t.partitions) {
+            self.partitions += 1;
+            self.under_replicated += usize::from(p.isr_nodes.len() < p.replica_nodes.len());
+            let is_damaged = |node| self.brokers.get(node).is_some_and(|broker| !broker.is_fenced);
+            self.damaged += usize::from(p.offline_replicas.iter().any(is_damaged));
+            for node in &p.replica_nodes {
+                let Some(broker) = self.brokers.get_mut(node) else { continue };
+                broker.holds += 1;
+                broker.leads += usize::from(p.leader_id == *node);
+                broker.in_sync += usize::from(p.isr_nodes.contains(node));
+            }
+        }
+    }
+
+    fn look_at(&mut self, quorum: &DescribeQuorumResponse) {
+        let Some(partition) = quorum.topics.first().and_then(|t| t.partitions.first()) else { return };
+        self.controller = partition.leader_id;
+        self.voters = partition.current_voters.len();
+        self.missing = missing(partition);
+        let heard_ms = partition.current_voters.iter().map(|voter| voter.last_fetch_timestamp);
+        self.heard_ms = (heard_ms.clone().min().unwrap_or_default(), heard_ms.max().unwrap_or_default());
+    }
+}
+
+fn broker(b: &DescribeClusterBroker) -> (i32, BrokerStatus) {
+    let status = BrokerStatus {
+        address: address(b),
+        rack: b.rack.as_ref().map(ToString::to_string).unwrap_or_default(),
+        is_fenced: b.is_fenced,
+        ..BrokerStatus::default()
+    };
+    (b.broker_id, status)
+}
+
+/// Names the partitions of a topic that have fewer replicas in sync than its setting asks for, with their leaders.
+fn below_min_in_sync(topic: &MetadataResponseTopic, least: usize) -> Vec<String> {
+    let name = topic.name.as_ref().map(ToString::to_string).unwrap_or_default();
+    // A partition with fewer replicas than the setting asks for needs all of them.
+    let is_short = |p: &&MetadataResponsePartition| p.isr_nodes.len() < least.min(p.replica_nodes.len());
+    let short = topic.partitions.iter().filter(|p| 0 <= p.leader_id).filter(is_short);
+    short.map(|p| format!("{name}-{} (led by {})", p.partition_index, p.leader_id)).collect()
+}
+
+/// How many partitions a broker leads that it says itself to be offline.
+fn offline(node: i32, metadata: &MetadataResponse) -> usize {
+    let partitions = metadata.topics.iter().flat_map(|t| &t.partitions);
+    partitions.filter(|p| p.leader_id == node && p.offline_replicas.contains(&node)).count()
+}
+
+/// The voters that do not follow the leader of the quorum, and why.
+fn missing(partition: &PartitionData) -> BTreeMap<i32, &'static str> {
+    let voters = &partition.current_voters;
+    let newest = voters.iter().map(|state| state.last_fetch_timestamp).max().unwrap_or_default();
+    let why = |voter: &ReplicaState| {
+        let (node, fetched) = (voter.replica_id, voter.last_fetch_timestamp);
+        let is_successor =
+            |other: &ReplicaState| other.replica_id == node && fetched < other.last_fetch_timestamp;
+        if partition.observers.iter().any(is_successor) {
+            Some(
+                "its directory id differs from the registered voter's: see 'Replace a disk' in \
+                 docs/operations/cluster.md",
+            )
+        } else if fetched + (SILENCE_MAX.as_millis() as i64) < newest {
+            Some("it is not fetching metadata")
+        } else {
+            None
+        }
+    };
+    voters.iter().filter_map(|voter| Some((voter.replica_id, why(voter)?))).collect()
+}
+
+/// Counts the partitions that lack only the replicas which a reassignment adds. That is no problem.
+///
+/// # Errors
+/// No controller responds.
+pub async fn being_reassigned<E: Env>(
+    client: &Client<E>,
+    metadata: &MetadataResponse,
+) -> Result<usize, ClientError> {
+    let moves: BTreeMap<_, _> = client.reassignments().await?.into_iter().collect();
+    let mut count = 0;
+    for topic in &metadata.topics {
+        for p in topic.partitions.iter().filter(|p| p.isr_nodes.len() < p.replica_nodes.len()) {
+            let place = (topic.name.as_deref().unwrap_or_default().to_owned(), p.partition_index);
+            let is_added = |node| moves.get(&place).is_some_and(|moved| moved.adding_replicas.contains(node));
+            count +=
+                usize::from(p.replica_nodes.iter().all(|node| p.isr_nodes.contains(node) || is_added(node)));
+        }
+    }
+    Ok(count)
+}
