@@ -1,0 +1,77 @@
+"""Tasks on a secured local cluster: signing in, users, ACLs and quotas."""
+
+from __future__ import annotations
+
+import re
+
+import nodes
+from registry_node import free_ports
+
+from .browser import Browser
+from .servers import PORT, Servers
+
+
+def give_a_user_access_to_one_topic(browser: Browser, servers: Servers) -> None:
+    secure, port = servers.work / "secure", free_ports(1)[0]
+    own = f"XDG_CONFIG_HOME={secure} ottla"
+    servers.shell(f"{own} secure init --dir {secure} --nodes 3 --port {PORT + 10}")
+    options = ["--secure", secure, "--dir", secure / "data", "--console-port", port, "--set", "schema.registry.listeners="]
+    cluster = servers.launch("secure", [nodes.OTTLA, "cluster", *options, "--set", "ottla.cores=1"])
+    try:
+        nodes.wait(
+            "the secured cluster does not start", lambda: "the console is at" in (servers.work / "secure.log").read_text()
+        )
+        admin = f"{own} --command-config {secure}/admin.properties"
+        servers.shell(f"echo hello | {admin} produce public && echo salary | {admin} produce private")
+        found = re.search(r'password="([^"]+)"', (secure / "admin.properties").read_text())
+        assert found
+        browser.page.goto(f"https://127.0.0.1:{port}/users")
+        browser.submit("Sign in", {"User": "admin", "Password": "wrong"})
+        browser.shows("does not accept")
+        browser.inspect("sign-in")
+        browser.submit("Sign in", {"Password": found[1]})
+        administer(browser)
+        servers.shell(browser.command().replace("ottla", admin, 1))
+        browser.submit("Sign out")
+        browser.submit("Sign in", {"User": "analyst", "Password": "correct horse"})
+        use_as_analyst(browser)
+        log = (secure / "data/console.log").read_text()
+        assert "ottla user create analyst" in log and "correct horse" not in log
+        assert re.search(r'"principal":"User:analyst".*ottla topic delete public.*"error"', log), log
+        browser.page.goto(servers.url)
+    finally:
+        cluster.terminate()
+        cluster.wait()
+
+
+def administer(browser: Browser) -> None:
+    browser.follow("Create user")
+    browser.submit("Create user", {"Name": "analyst", "Password": "correct horse"})
+    browser.inspect("users")
+    browser.follow("ACLs", "Create ACL")
+    browser.inspect("create-acl")
+    browser.submit("Create ACL", {"Principal": "analyst", "Resource name": "pub", "The name is a prefix": "on"})
+    browser.inspect("acls")
+    browser.follow("Quotas", "Set a quota")
+    browser.submit("Review", {"User": "analyst", "Quota": "consumer_byte_rate", "Limit per second and broker": "2MiB"})
+    browser.submit("Set quota")
+    nodes.wait("the quota is not listed", lambda: browser.page.reload() and "2.0 MiB/s" in browser.page.content())
+    browser.inspect("quotas")
+
+
+def use_as_analyst(browser: Browser) -> None:
+    browser.shows("All is well")
+    browser.follow("Topics")
+    assert browser.cells(1) == ["public"]
+    browser.follow("public")
+    assert browser.cells(5) == ["hello"]
+    url = browser.page.url
+    browser.follow("Delete topic")
+    browser.submit("Delete topic")
+    browser.shows("Not allowed")
+    browser.page.goto(url.replace("public", "private"))
+    browser.shows("Not allowed")
+    assert "salary" not in browser.page.content()
+
+
+TASKS = [give_a_user_access_to_one_topic]
