@@ -80,7 +80,13 @@ impl Site {
 
     pub(crate) fn instance(&self, topology: &Topology, config: Config) -> Streams {
         let _entered = self.runtime.enter();
-        Streams::start(topology, self.client(), config).unwrap()
+        // A process that another test is spawning shares the lock of an instance that has just stopped, until it calls exec.
+        ottla_harness::wait_for("the state directory's lock", || {
+            match Streams::start(topology, self.client(), config.clone()) {
+                Err(error) if error.to_string().contains("another instance uses") => None,
+                started => Some(started.unwrap()),
+            }
+        })
     }
 
     pub(crate) fn stop(&self, streams: Streams) {
