@@ -430,13 +430,22 @@ impl<D: Disk> Compaction<D> {
             return Action::Keep;
         }
         match delete_horizon(view) {
-            Some(horizon) if self.is_over(horizon) => Action::Remove,
+            Some(horizon) if self.is_over(horizon) && !self.is_indexed(view) => Action::Remove,
             Some(_) => Action::Keep,
             None => {
                 let marked = retain(batch, view.payload(), Some(self.horizon_ms), |_| true);
                 marked.map_or(Action::Keep, Action::Rewrite)
             }
         }
+    }
+
+    /// Whether the index of aborted transactions still names a marker. That index is removed after the segment is replaced, so a
+    /// crash can restore it. Without the marker, consumers would then skip the producer's later transactions too.
+    fn is_indexed(&self, marker: &BatchView<'_>) -> bool {
+        let ranges = marker.producer_id().and_then(|producer| self.aborted.get(&producer));
+        ranges.is_some_and(|ranges| {
+            ranges.binary_search_by_key(&marker.base_offset(), |(_, last)| *last).is_ok()
+        })
     }
 
     /// Whether the delete horizon of a tombstone or marker has passed.

@@ -1,6 +1,7 @@
 //! Compaction on a full disk, across a crash between its renames, and of extreme logs.
 
 use super::*;
+use crate::env::disk::{read_file, replace_file};
 
 impl Bench {
     fn begin(&self) -> Compaction<MemDisk> {
@@ -122,4 +123,33 @@ fn a_tombstone_stays_behind_a_batch_that_cannot_be_compacted() {
     bench.write(&[(1, 0)], Codec::None, false);
     (0..3).for_each(|_| bench.compact_later(100));
     assert_eq!(bench.values(&[1]), [Some(vec![7]), None]);
+}
+
+/// Regression test: consumers skipped a producer's committed records, because an aborted transaction had lost its marker.
+#[test]
+fn a_restored_index_names_no_marker_that_is_gone() {
+    let mut bench = Bench::new();
+    for (key, commits) in [(1, false), (2, true)] {
+        bench.act(Act::WriteWithin(vec![(key, 5)]));
+        bench.act(Act::End(commits));
+    }
+    let path = segment::path(DIR, Offset(0), segment::TXNINDEX);
+    for _ in 0..2 {
+        (0..40).for_each(|n| bench.act(Act::Write(vec![(11, n + 1)], false)));
+        bench.checkpoint();
+        let index = read_file(&bench.disk, &path).unwrap().expect("the segment has an aborted transaction");
+        bench.compact(100, None);
+        // A power loss undoes the removal of the index.
+        ready(&mut std::pin::pin!(replace_file(&bench.disk, &path, index.into()))).unwrap().unwrap();
+        bench.checkpoint();
+        bench.reopen();
+        bench.now += 2 * COMPACTED.delete_retention_ms;
+    }
+    let listed = bench.log.aborted.between(Offset(0), bench.log.log_end());
+    let slice = bench.log.read(Offset(0), 100_000, true, bench.log.log_end()).unwrap().unwrap();
+    let bytes = slice.region().read().unwrap();
+    assert_eq!(listed.iter().map(|aborted| aborted.last).collect::<Vec<_>>(), [Offset(1)]);
+    assert!(batches(&bytes).any(|(_, batch)| batch.is_control()
+        && batch.base_offset() == Offset(1)
+        && 0 < batch.record_count()));
 }
