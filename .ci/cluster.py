@@ -5,79 +5,28 @@ acknowledged record is there once, in the order of its partition, and was delive
 cluster.py ROUNDS WORK JARS SEED: WORK has venv/ with confluent-kafka; JARS is Java's class path for Kafka's tools, or empty
 where there is no Java."""
 
+import contextlib
 import json
-import os
 import pathlib
 import random
 import signal
-import socket
 import statistics
 import subprocess
 import sys
 import time
 
-import nodes
-from nodes import wait
+from support.java import JAVA
+from support.paths import OTTLA
+from support.ports import Ports
+from support.processes import Programs, supervised
+from support.servers import Ottla
+from support.waiting import wait
 
 rounds, work, jars = int(sys.argv[1]), pathlib.Path(sys.argv[2]), sys.argv[3]
 seed = int(sys.argv[4]) if len(sys.argv) > 4 else int(time.time())
-OTTLA = os.path.abspath("target/release/ottla")
 draw = random.Random(seed)
 PARTITIONS = 6
-
-
-def port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
-
-
-NODES = {n: (port(), port()) for n in (1, 2, 3)}
-BOOTSTRAP = ",".join(f"127.0.0.1:{p}" for p, _ in NODES.values())
-VOTERS = ",".join(f"{n}@127.0.0.1:{c}" for n, (_, c) in NODES.items())
-running: dict[int, subprocess.Popen] = {}
 clients: list[subprocess.Popen] = []
-
-
-def start(n):
-    p, c = NODES[n]
-    settings = [
-        f"node.id={n}",
-        f"controller.quorum.voters={VOTERS}",
-        f"log.dirs={work}/node-{n}",
-        f"listeners=PLAINTEXT://127.0.0.1:{p},CONTROLLER://127.0.0.1:{c}",
-        "ottla.http.listener=",
-        "ottla.cores=1",
-        "default.replication.factor=3",
-        "min.insync.replicas=2",
-        "group.initial.rebalance.delay.ms=500",
-    ]
-    command = [OTTLA, "serve", *[x for s in settings for x in ("--set", s)]]
-    with open(work / f"node-{n}.log", "ab") as out:
-        running[n] = subprocess.Popen(command, stdout=out, stderr=out)
-
-
-def end():
-    for process in [*clients, *running.values()]:
-        process.send_signal(signal.SIGCONT)
-        process.kill()
-
-
-def ottla(*arguments):
-    done = subprocess.run(
-        [OTTLA, *arguments],
-        check=False,
-        capture_output=True,
-        text=True,
-        timeout=60,
-        env=dict(os.environ, OTTLA_BOOTSTRAP=BOOTSTRAP),
-    )
-    return done.stdout if done.returncode == 0 else None
-
-
-def is_whole():
-    return nodes.is_whole(ottla("cluster", "status", "--output", "json"), len(NODES))
-
 
 PRODUCER = """
 import sys, time, signal
@@ -125,8 +74,7 @@ python = str(work / "venv/bin/python")
 
 
 def quiet(name, *arguments):
-    with open(f"{arguments[0]}.log", "w") as log:
-        return subprocess.Popen([python, str(work / name), BOOTSTRAP, *arguments], stdout=log, stderr=log)
+    return processes.launch(pathlib.Path(arguments[0]).name, [python, work / name, cluster.bootstrap, *arguments])
 
 
 def print_state() -> None:
@@ -140,20 +88,18 @@ def print_state() -> None:
 
 
 def inflict(kind, n):
-    process = running[n]
+    node = cluster.node(n)
     if kind == "kill -9":
-        process.kill()
-        process.wait()
+        node.kill()
         time.sleep(draw.uniform(0.5, 3))
-        start(n)
+        node.start()
     elif kind == "SIGSTOP":
-        process.send_signal(signal.SIGSTOP)
+        node.child.send_signal(signal.SIGSTOP)
         time.sleep(draw.uniform(1, 14))
-        process.send_signal(signal.SIGCONT)
+        node.child.send_signal(signal.SIGCONT)
     else:
-        process.send_signal(signal.SIGTERM)
-        assert process.wait(30) == 0, f"node {n} did not stop cleanly"
-        start(n)
+        assert node.terminate(30) == 0, f"node {n} did not stop cleanly"
+        node.start()
 
 
 def gap(told, begin, until):
@@ -165,10 +111,21 @@ def gap(told, begin, until):
     return longest
 
 
-try:
-    [start(n) for n in NODES]
+@contextlib.contextmanager
+def state_on_failure():
+    try:
+        yield
+    except AssertionError:
+        print_state()
+        raise
+
+
+with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes, contextlib.ExitStack() as stack:
+    cluster = Ottla(processes, "node", 3, {"group.initial.rebalance.delay.ms": 500})
+    ottla, is_whole = cluster.try_ottla, cluster.is_whole
+    stack.enter_context(state_on_failure())
     wait(
-        "the cluster does not form",
+        "the topic is not created",
         lambda: (
             ottla("topic", "create", "chaos", "-p", str(PARTITIONS), "-r", "3") or "chaos" in (ottla("topic", "list") or "")
         ),
@@ -177,13 +134,12 @@ try:
     producers = [quiet("produce.py", str(work / "told.txt"), str(PARTITIONS))]
     if jars:
         java = [
-            "java",
-            "-Xmx128m",
+            *JAVA,
             "-cp",
             jars,
             "org.apache.kafka.tools.VerifiableProducer",
             "--bootstrap-server",
-            BOOTSTRAP,
+            cluster.bootstrap,
             "--topic",
             "chaos",
             "--acks",
@@ -194,13 +150,13 @@ try:
             "7",
         ]
         with open(work / "java.txt", "w") as out:
-            producers.append(subprocess.Popen(java, stdout=out, stderr=subprocess.DEVNULL))
+            producers.append(processes.launch("java", java, stdout=out))
     members = [quiet("consume.py", str(work / f"read-{n}.txt")) for n in range(2)]
     clients = producers + members
     windows = []
     for round in range(rounds):
         time.sleep(1)
-        kind, n = draw.choice(["kill -9", "SIGSTOP", "clean restart"]), draw.choice(list(NODES))
+        kind, n = draw.choice(["kill -9", "SIGSTOP", "clean restart"]), draw.choice(list(cluster.brokers))
         begin = time.time()
         inflict(kind, n)
         windows.append((kind, begin, time.time()))
@@ -219,18 +175,21 @@ try:
             said = json.loads(line)
             acknowledged[(said["partition"], said["offset"])] = said["value"]
             java_told += 1
-    ends = {p["partition"]: p["end"] for p in json.loads(ottla("topic", "describe", "chaos", "--output", "json"))["partitions"]}
+    ends = {
+        p["partition"]: p["end"]
+        for p in json.loads(cluster.ottla("topic", "describe", "chaos", "--output", "json"))["partitions"]
+    }
 
     def is_read():
         described = json.loads(ottla("group", "describe", "readers", "--output", "json") or "{}")
         offsets = {p["partition"]: p["offset"] for p in described.get("partitions", [])}
         return offsets == ends
 
-    wait(f"the group does not read to the end, {ends} (seed {seed})", is_read, 90)
+    wait(f"the group does not read to the end, {ends} (seed {seed})", is_read)
     for m in members:
         m.send_signal(signal.SIGTERM)
     for m in members:
-        m.wait(30)
+        m.wait(120)
     read: dict = {}
     for n in range(2):
         for line in (work / f"read-{n}.txt").read_text().splitlines():
@@ -255,8 +214,3 @@ try:
                 f"{kind}: a partition was without service for {statistics.median(gaps):.0f} ms (median of {len(gaps)} "
                 f"rounds, the worst partition of each), {max(gaps):.0f} ms at most"
             )
-except AssertionError:
-    print_state()
-    raise
-finally:
-    end()

@@ -4,20 +4,19 @@ joins; every record is delivered, nothing is skipped behind a committed offset, 
 groups.py ADDRESS WORK JARS: WORK has venv/ with confluent-kafka and node_modules/ with kafkajs; JARS is Java's class
 path for Kafka's tools, or empty where there is no Java."""
 
-import functools
 import json
 import os
 import pathlib
 import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
-import nodes
-
-wait = functools.partial(nodes.wait, seconds=90)
+from support.java import JAVA
+from support.paths import OTTLA
+from support.waiting import wait
 
 address, work, jars = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
-OTTLA = "target/release/ottla"
 PARTITIONS, PHASE = 12, 20000
 
 PYTHON = """
@@ -70,8 +69,7 @@ def command(kind, topic, group):
     if kind == "kafkajs":
         return ["node", str(work / "member.js"), address, topic, group]
     return [
-        "java",
-        "-Xmx128m",
+        *JAVA,
         "-cp",
         jars,
         "org.apache.kafka.tools.consumer.ConsoleConsumer",
@@ -146,7 +144,7 @@ def run(kind):
     got = {line for line in lines if line.isdigit()}
     missing = [n for n in range(3 * PHASE) if str(n) not in got]
     assert not missing, f"{kind}: {len(missing)} records were skipped, the first {missing[:5]}"
-    print(f"{kind}: three members, one killed, one more: {3 * PHASE} records, all delivered, lag 0")
+    print(f"{kind}: three members, one killed, one more: {3 * PHASE} records, all delivered, lag 0\n", end="")
     return topic, group
 
 
@@ -155,12 +153,13 @@ kinds = (
     + (["kafkajs"] if (work / "node_modules/kafkajs").exists() else [])
     + (["java", "java-consumer"] if jars else [])
 )
-for kind in kinds:
-    topic, group = run(kind)
+# Each kind has its own topic and group, and mostly waits for rebalances and for the killed member's session to expire.
+with ThreadPoolExecutor(3) as pool:
+    topic, group = list(pool.map(run, kinds))[-1]
 
 
 def tool(*arguments):
-    classes = ["java", "-cp", jars, "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"]
+    classes = [*JAVA, "-cp", jars, "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"]
     done = subprocess.run([*classes, "--bootstrap-server", address, *arguments], check=False, capture_output=True, text=True)
     assert done.returncode == 0 and "Error" not in done.stdout, done.stdout + done.stderr
     return done.stdout

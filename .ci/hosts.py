@@ -10,16 +10,17 @@ import pathlib
 import subprocess
 import sys
 
-import nodes
-from nodes import wait
+from support import servers
+from support.paths import OTTLA
+from support.ports import Ports
+from support.processes import Programs, supervised
+from support.waiting import wait
 
 work = pathlib.Path(sys.argv[1])
-OTTLA = os.path.abspath("target/release/ottla")
 NAME = f"ottla{os.getpid()}"
 BRIDGE = f"o{os.getpid() % 1000000}"
 NODES = [1, 2, 3, 4]
 SERVERS = ",".join(f"{h}:9093" for h in ("10.77.0.1", "10.77.0.2", "10.77.0.3"))
-running: dict[int, subprocess.Popen] = {}
 
 PRODUCE = """
 import sys
@@ -82,9 +83,6 @@ def up():
 
 
 def down():
-    for process in running.values():
-        process.kill()
-        process.wait()
     for n in NODES:
         sh("ip", "netns", "del", f"{NAME}-{n}")
     sh("ip", "link", "del", BRIDGE)
@@ -105,8 +103,7 @@ def start(n):
         f"broker.rack=r{n % 3}",
     ]
     command = ["ip", "netns", "exec", f"{NAME}-{n}", OTTLA, "serve", *[x for s in settings for x in ("--set", s)]]
-    with open(work / f"host-{n}.log", "ab") as out:
-        running[n] = subprocess.Popen(command, stdout=out, stderr=out)
+    processes.start(f"host-{n}", command)
 
 
 def ottla(n, *arguments):
@@ -115,7 +112,7 @@ def ottla(n, *arguments):
 
 
 def is_whole(n, brokers):
-    return nodes.is_whole(ottla(n, "cluster", "status", "--output", "json"), brokers)
+    return servers.is_whole(ottla(n, "cluster", "status", "--output", "json"), brokers)
 
 
 def leader(n):
@@ -176,10 +173,10 @@ if not up():
     print("hosts: this machine does not let network namespaces be made: not run")
     sys.exit(0)
 try:
-    main()
+    with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes:
+        main()
 except AssertionError:
-    for n in running:
-        print(f"--- host {n}", *(work / f"host-{n}.log").read_text().splitlines()[-15:], sep="\n", file=sys.stderr)
+    print(processes.log_ends(), file=sys.stderr)
     raise
 finally:
     down()

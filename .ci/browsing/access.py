@@ -4,23 +4,22 @@ from __future__ import annotations
 
 import re
 
-import nodes
-from registry_node import free_ports
+from support.paths import OTTLA
+from support.ports import SECURED_CLUSTER
+from support.waiting import wait
 
 from .browser import Browser
-from .servers import PORT, Servers
+from .servers import Servers
 
 
 def give_a_user_access_to_one_topic(browser: Browser, servers: Servers) -> None:
-    secure, port = servers.work / "secure", free_ports(1)[0]
+    secure, port = servers.work / "secure", servers.processes.ports.take()
     own = f"XDG_CONFIG_HOME={secure} ottla"
-    servers.shell(f"{own} secure init --dir {secure} --nodes 3 --port {PORT + 10}")
+    servers.shell(f"{own} secure init --dir {secure} --nodes 3 --port {SECURED_CLUSTER}")
     options = ["--secure", secure, "--dir", secure / "data", "--console-port", port, "--set", "schema.registry.listeners="]
-    cluster = servers.launch("secure", [nodes.OTTLA, "cluster", *options, "--set", "ottla.cores=1"])
+    cluster = servers.processes.launch("secure", [OTTLA, "cluster", *options, "--set", "ottla.cores=1"])
     try:
-        nodes.wait(
-            "the secured cluster does not start", lambda: "the console is at" in (servers.work / "secure.log").read_text()
-        )
+        wait("the secured cluster does not start", lambda: "the console is at" in (servers.work / "secure.log").read_text())
         admin = f"{own} --command-config {secure}/admin.properties"
         servers.shell(f"echo hello | {admin} produce public && echo salary | {admin} produce private")
         found = re.search(r'password="([^"]+)"', (secure / "admin.properties").read_text())
@@ -55,7 +54,7 @@ def administer(browser: Browser) -> None:
     browser.follow("Quotas", "Set a quota")
     browser.submit("Review", {"User": "analyst", "Quota": "consumer_byte_rate", "Limit per second and broker": "2MiB"})
     browser.submit("Set quota")
-    nodes.wait("the quota is not listed", lambda: browser.page.reload() and "2.0 MiB/s" in browser.page.content())
+    wait("the quota is not listed", lambda: browser.page.reload() and "2.0 MiB/s" in browser.page.content())
     browser.inspect("quotas")
 
 

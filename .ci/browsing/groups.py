@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
-import nodes
 from confluent_kafka import Consumer
+from support.waiting import wait
 
 from .browser import Browser
 from .records import MARKUP
@@ -17,7 +17,7 @@ def explain_why_a_consumer_lags(browser: Browser, servers: Servers) -> None:
     consumer = Consumer({"bootstrap.servers": servers.bootstrap, **settings})
     try:
         consumer.subscribe(["payments"])
-        nodes.wait("the consumer gets no record", lambda: consumer.poll(1))
+        wait("the consumer gets no record", lambda: consumer.poll(1))
         consumer.commit(asynchronous=False)
         browser.follow("Groups", "billing")
         browser.shows("A consumer makes no progress", 60)

@@ -6,9 +6,10 @@ import re
 import signal
 import time
 
-import nodes
 from playwright.sync_api import expect
-from registry_node import free_ports
+from support.paths import OTTLA
+from support.servers import Ottla
+from support.waiting import wait
 
 from .browser import Browser
 from .proxy import prefixed
@@ -31,7 +32,7 @@ def manage_a_topic_behind_a_proxy(browser: Browser, servers: Servers) -> None:
         browser.submit("Review", {"Value": "60000"})
         browser.shows("can be deleted at once")
         browser.submit("Change setting")
-        nodes.wait(
+        wait(
             "the setting is unchanged",
             lambda: re.search(r"\b60000\b", servers.shell("ottla topic config invoices | grep ^retention.ms")),
         )
@@ -39,7 +40,7 @@ def manage_a_topic_behind_a_proxy(browser: Browser, servers: Servers) -> None:
         browser.inspect("delete-topic")
         assert "invoices" in servers.shell("ottla topic list")
         browser.submit("Delete topic")
-        nodes.wait("the topic is not deleted", lambda: "invoices" not in servers.shell("ottla topic list"))
+        wait("the topic is not deleted", lambda: "invoices" not in servers.shell("ottla topic list"))
         assert browser.page.url.startswith(url + "topics")
         browser.page.goto(servers.url)
     audited = [line for line in (servers.work / "node-1.log").read_text().splitlines() if "Console" in line]
@@ -128,22 +129,18 @@ def repair_a_failed_connector(browser: Browser, servers: Servers) -> None:
 
 
 def see_why_a_link_and_a_mirror_stall(browser: Browser, servers: Servers) -> None:
-    source = f"127.0.0.1:{free_ports(1)[0]}"
-    settings = {
-        "log.dirs": servers.work / "source",
-        "listeners": f"PLAINTEXT://{source}",
-        "ottla.http.listener": "",
-        "ottla.cores": 1,
-    }
-    node = servers.launch("source", [nodes.OTTLA, "serve", servers.write_properties("source", settings)])
+    legacy = Ottla(servers.processes, "source", settings={})
+    source = legacy.bootstrap
     servers.shell(f"seq 500 | ottla produce legacy -b {source} && ottla link create old --source {source} --topics legacy")
     flow = {"clusters": "east, west", "east.bootstrap.servers": source, "west.bootstrap.servers": servers.bootstrap}
     flow.update({"east->west.enabled": "true", "east->west.topics": "legacy", "emit.heartbeats.enabled": "false"})
-    mirror = servers.launch("mirror", [nodes.OTTLA, "mirror", servers.write_properties("mirror", flow)])
+    mirror = servers.processes.launch(
+        "mirror", [OTTLA, "mirror", servers.processes.properties("mirror", flow), "--http", servers.processes.free_address()]
+    )
     browser.follow("Mirrors and links")
     browser.shows(re.compile(r"east->west\s+Copying"), 60)
     browser.shows(re.compile(r"old\s+Following"))
-    node.kill()
+    legacy.node(1).kill()
     browser.shows(re.compile(rf"old\s+Stalled\s+.*{source}"), 60)
     mirror.terminate()
     browser.shows(re.compile(r"east->west\s+Stalled\s+\w"), 60)
@@ -156,23 +153,23 @@ def notice_brokers_that_hang_or_are_killed(browser: Browser, servers: Servers) -
     browser.shows("All is well", 60)
     browser.shows(re.compile(r"Written [1-9]"))
     browser.inspect("overview")
-    servers.nodes[3].send_signal(signal.SIGSTOP)
+    servers.node(3).child.send_signal(signal.SIGSTOP)
     browser.shows(re.compile("Broker 3 (does not respond|is down)"))
     browser.follow("Topics", "flights")
     assert browser.cells(3), "the other brokers' records are shown"
-    servers.nodes[3].send_signal(signal.SIGCONT)
+    servers.node(3).child.send_signal(signal.SIGCONT)
     browser.follow("Overview")
     browser.shows("All is well", 90)
 
     began = time.monotonic()
-    servers.nodes[2].kill()
+    servers.node(2).kill()
     browser.shows(re.compile("Broker 2 (does not respond|is down)"))
     print(f"  the overview has reported the killed broker after {time.monotonic() - began:.1f} s")
     browser.inspect("overview-broker-down")
-    servers.nodes[3].kill()
+    servers.node(3).kill()
     browser.shows("Brokers 2, 3 are down, and there is no controller", 60)
     browser.inspect("overview-no-quorum")
-    servers.nodes[1].kill()
+    servers.node(1).kill()
     browser.shows("The console does not respond")
     browser.inspect("overview-console-down")
 

@@ -7,11 +7,10 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from copying import usage
-from copying.benchmark import JVM
-from copying.processes import Processes
-from copying.servers import Ottla
-from serdes import flights
+from support import flights, usage
+from support.java import PRODUCTION_OPTIONS
+from support.processes import Processes
+from support.servers import Ottla
 
 from connecting import events, postgres, workers
 from connecting.inputs import Inputs
@@ -90,9 +89,10 @@ def compare(
 
 def run(processes: Processes, inputs: Inputs) -> None:
     rows = inputs.flights()
-    both = [Debezium(Ottla(processes, "theirs"), ["java", *JVM]), Worker(Ottla(processes, "ours"), "worker")]
+    both = [Debezium(Ottla(processes, "theirs"), ["java", *PRODUCTION_OPTIONS]), Worker(Ottla(processes, "ours"), "worker")]
     print(
-        f"{len(rows)} flights, then as many changes in transactions of {CHANGES}; exactly once; Java with {JVM[1]}", flush=True
+        f"{len(rows)} flights, then as many changes in transactions of {CHANGES}; exactly once; Java with {PRODUCTION_OPTIONS[1]}",
+        flush=True,
     )
     with postgres.started(processes) as server:
         for n, (title, converters) in enumerate(CONVERTERS.items()):

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
-from copying.processes import DEADLINE_SECONDS
-from copying.servers import Server
+from support.servers import Server
+from support.waiting import DEADLINE_SECONDS
 
 # With `partition`, `headers`, `key`, `value`, `key schema` and `value schema`. A tombstone's value is None.
 Event = dict[str, Any]

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from copying.processes import Processes
-from copying.servers import Ottla
-from secure import certificates
+from support import certificates
+from support.processes import Processes
+from support.servers import Ottla
 
 from connecting import events, postgres, workers
 from connecting.inputs import Inputs

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from pathlib import Path
 
-from serdes import flights
+from support import flights
 
 
 @dataclasses.dataclass(frozen=True)

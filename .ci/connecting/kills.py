@@ -10,9 +10,9 @@ import random
 import time
 from collections.abc import Sequence
 
-from copying import records
-from copying.processes import Process, Processes
-from copying.servers import Ottla
+from support import records
+from support.processes import Process, Processes
+from support.servers import Ottla
 
 from connecting import events, postgres, workers
 from connecting.events import Event

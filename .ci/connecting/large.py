@@ -2,9 +2,9 @@
 
 The worker is killed early on, and must resume in the middle of the transaction."""
 
-from copying import usage
-from copying.processes import Processes
-from copying.servers import Ottla
+from support import usage
+from support.processes import Processes
+from support.servers import Ottla
 
 from connecting import events, postgres, workers
 from connecting.inputs import Inputs

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
-from serdes import flights
+from support import flights
 
 from connecting.postgres import Database
 

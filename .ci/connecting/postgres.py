@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
-from copying.processes import Processes
-from serdes import flights
+from support import flights
+from support.processes import Processes
 
 USER = "postgres"
 PASSWORD = "right-Zq7-secret"
@@ -96,7 +96,7 @@ def started(processes: Processes, certificate: Path | None = None) -> Iterator[P
     """Logins use SCRAM. With a certificate, which is a PEM file that also has the key, the user `secure` must use TLS."""
     versions = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     assert versions, "PostgreSQL is missing: run .ci/install"
-    programs, port = versions[-1].parent, int(processes.free_address().split(":")[1])
+    programs, port = versions[-1].parent, processes.ports.take()
     # PostgreSQL refuses to run as root, and its own user may not be able to enter the work directory.
     is_root = os.geteuid() == 0
     as_owner = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] if is_root else []

@@ -5,8 +5,8 @@ from __future__ import annotations
 import functools
 
 import psycopg
-from copying.processes import Processes
-from copying.servers import Ottla
+from support.processes import Processes
+from support.servers import Ottla, OttlaWithRegistry
 
 from connecting import events, postgres, workers
 from connecting.columns import COLUMNS, DEFINITIONS
@@ -52,14 +52,7 @@ MODES: dict[str, Config] = {
 }
 
 
-class WithRegistry(Ottla):
-    def __init__(self, processes: Processes) -> None:
-        self.registry = f"http://{processes.free_address()}"
-        super().__init__(processes, "broker")
-
-    def settings(self, n: int) -> dict[str, object]:
-        return {**super().settings(n), "schema.registry.listeners": self.registry}
-
+class WithRegistry(OttlaWithRegistry):
     def avro(self) -> Config:
         settings = {"converter": "io.confluent.connect.avro.AvroConverter", "converter.schema.registry.url": self.registry}
         return {f"{part}.{name}": value for part in ("key", "value") for name, value in settings.items()}
@@ -107,7 +100,7 @@ def assert_arrived(origin: Database, target: Database) -> None:
 
 
 def check(processes: Processes, _: Inputs) -> str:
-    debezium, broker = Debezium(Ottla(processes, "reference")), WithRegistry(processes)
+    debezium, broker = Debezium(Ottla(processes, "reference")), WithRegistry(processes, "broker")
     worker = Worker(broker, "worker")
     with postgres.started(processes) as server:
         origin = server.create("origin")

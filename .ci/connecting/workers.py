@@ -7,8 +7,8 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-import nodes
-from copying.servers import Server
+from support.java import JAVA
+from support.servers import Server
 
 from connecting.postgres import PASSWORD, USER, Database
 
@@ -127,7 +127,7 @@ class Worker:
 class Debezium(Worker):
     """A worker of Kafka Connect, with exactly-once sources."""
 
-    def __init__(self, server: Server, java: Sequence[str] = (*nodes.JAVA, "-Xmx384m")) -> None:
+    def __init__(self, server: Server, java: Sequence[str] = (*JAVA, "-Xmx384m")) -> None:
         self.java = java
         super().__init__(server, "debezium")
 

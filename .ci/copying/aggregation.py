@@ -3,11 +3,12 @@
 import random
 import time
 
+from support.processes import Process, Processes
+from support.records import Record
+from support.servers import Ottla
+
 from copying import load, mirrors
 from copying.load import PARTITIONS, Client
-from copying.processes import Process, Processes
-from copying.records import Record
-from copying.servers import Ottla
 
 GROUP = "billing"
 SETTINGS = {

@@ -6,17 +6,18 @@ import dataclasses
 import random
 import time
 
-from copying import mirrors, usage
-from copying.processes import Process, Processes
-from copying.servers import Ottla
+from support import usage
+from support.java import PRODUCTION_OPTIONS
+from support.processes import Process, Processes
+from support.servers import Ottla
+
+from copying import mirrors
 
 RECORD_BYTES = 1000
 # The Java producer's default.
 BATCH_BYTES = 16384
 PARTITIONS = 6
 PARTITIONS_PER_IDLE_TOPIC = 50
-# The options of Kafka's connect-mirror-maker.sh, but for its heap limit of 2 GB.
-JVM = ["-Xms256m", "-Xmx512m", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -74,7 +75,7 @@ class Benchmark:
     def mirror_maker(self) -> Cost:
         file = mirrors.write_file(self.processes, {"maker": self.source, "target": self.target}, self.flow("maker", "data"))
         copier = self.processes.start(
-            "maker", ["java", *JVM, "-cp", self.processes.programs.class_path, mirrors.MIRROR_MAKER, file]
+            "maker", ["java", *PRODUCTION_OPTIONS, "-cp", self.processes.programs.class_path, mirrors.MIRROR_MAKER, file]
         )
         cost = self.measure(copier, "maker.data")
         copier.kill()
@@ -139,7 +140,7 @@ def run(processes: Processes, gigabytes: float) -> None:
     print(f"{gigabytes:g} GB after a warm-up of as much, in {PARTITIONS} partitions", flush=True)
     print(f"records of {RECORD_BYTES} bytes, in uncompressed batches of {BATCH_BYTES} bytes", flush=True)
     theirs = benchmark.mirror_maker()
-    print(f"MirrorMaker 2, at least once, {JVM[1]}: {theirs}", flush=True)
+    print(f"MirrorMaker 2, at least once, {PRODUCTION_OPTIONS[1]}: {theirs}", flush=True)
     ours = benchmark.mirror()
     print(f"ottla mirror, exactly once: {ours}")
     cpu, memory = theirs.cpu_seconds_per_gb / ours.cpu_seconds_per_gb, theirs.peak_megabytes / ours.peak_megabytes

@@ -1,9 +1,10 @@
 """Apache Kafka's RemoteClusterUtils reads a chain of three clusters that only Ottla's mirror has written to."""
 
+from support.processes import Processes
+from support.servers import Ottla
+
 from copying import mirrors, remote
 from copying.load import PARTITIONS
-from copying.processes import Processes
-from copying.servers import Ottla
 
 SETTINGS = {**mirrors.OFTEN, "A->B.enabled": "true", "B->C.enabled": "true", "topics": ".*orders"}
 

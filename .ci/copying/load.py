@@ -4,11 +4,12 @@ Each takes the arguments BOOTSTRAP TOPIC NAME JOURNAL STOP, and ends cleanly whe
 group, or the start of a producer's values. The journal gets a line with partition, offset, timestamp and value for each
 record that was acknowledged and committed, or consumed."""
 
-from copying import records
+from support import records
+from support.processes import Processes
+from support.records import Record
+from support.servers import Server
+
 from copying.install import HERE
-from copying.processes import Processes
-from copying.records import Record
-from copying.servers import Server
 
 # The producers write to so many.
 PARTITIONS = 3

@@ -3,11 +3,14 @@
 import json
 import time
 
-from copying import load, mirrors, records
+from support import records
+from support.processes import Processes
+from support.records import Record
+from support.servers import Kafka, Ottla, Server
+from support.waiting import DEADLINE_SECONDS
+
+from copying import load, mirrors
 from copying.load import PARTITIONS, Client
-from copying.processes import DEADLINE_SECONDS, Processes
-from copying.records import Record
-from copying.servers import Kafka, Ottla, Server
 
 TOPICS = ("orders", "compacted", "trimmed")
 GROUPS = {"java-group": "Consume", "python-group": "consume.py"}

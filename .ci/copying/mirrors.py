@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from copying import records
-from copying.processes import Process, Processes
-from copying.records import Record
-from copying.servers import Server
+from support import records
+from support.processes import Process, Processes
+from support.records import Record
+from support.servers import Server
 
 MIRROR_MAKER = "org.apache.kafka.connect.mirror.MirrorMaker"
 # Ottla's mirror chooses replication factors by itself. MirrorMaker needs these for clusters of one node.

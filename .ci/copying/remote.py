@@ -2,7 +2,7 @@
 
 import dataclasses
 
-from copying.servers import Server
+from support.servers import Server
 
 
 @dataclasses.dataclass(frozen=True)

@@ -1,10 +1,11 @@
 """Ottla's mirror takes over from a running MirrorMaker 2, with the same file."""
 
+from support.processes import Processes
+from support.records import Record
+from support.servers import Kafka, Ottla
+
 from copying import load, mirrors, remote
 from copying.load import PARTITIONS, Client
-from copying.processes import Processes
-from copying.records import Record
-from copying.servers import Kafka, Ottla
 
 SETTINGS = {
     **mirrors.ONE_NODE,

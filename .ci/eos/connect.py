@@ -8,8 +8,8 @@ TEXT = "org.apache.kafka.connect.storage.StringConverter"
 
 
 class Workers:
-    def __init__(self, port, file, commit_ms):
-        self.addresses = {1: f"127.0.0.1:{port}", 2: f"127.0.0.1:{port + 1}"}
+    def __init__(self, addresses, file, commit_ms):
+        self.addresses = dict(enumerate(addresses, 1))
         # The worker that had the task when it was last seen.
         self.busy = None
         self.connector = {

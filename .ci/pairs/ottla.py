@@ -4,13 +4,13 @@ import contextlib
 import json
 from http.client import HTTPConnection
 
-import nodes
-from registry_node import Node
+from support import ports
+from support.servers import OttlaWithRegistry
 
 from pairs.generate import Pair
 
 
-def load_old_schemas(pairs: list[Pair], node: Node) -> None:
+def load_old_schemas(pairs: list[Pair], node: OttlaWithRegistry) -> None:
     """Writes to the registry's topic, which is much faster than a transaction for each schema."""
     ids: dict[str, int] = {}
     lines = []
@@ -36,13 +36,15 @@ def ask(connection: HTTPConnection, method: str, path: str, field: str, **body: 
     return value if isinstance(value, str) else json.dumps(value)
 
 
-def answers(pairs: list[Pair], sample: int, node: Node) -> dict[str, list[str]]:
+def answers(pairs: list[Pair], sample: int, node: OttlaWithRegistry) -> dict[str, list[str]]:
     """Returns the verdicts on all pairs, and the texts of the first `sample` new schemas."""
     load_old_schemas(pairs, node)
     found: dict[str, list[str]] = {}
-    with contextlib.closing(HTTPConnection("127.0.0.1", node.port, timeout=60)) as connection:
+    with contextlib.closing(HTTPConnection("127.0.0.1", ports.number(node.registry), timeout=60)) as connection:
         last = f"/subjects/pair-{len(pairs) - 1}/versions/1"
-        nodes.wait("the registry does not load the old schemas", lambda: ask(connection, "GET", last, "version") == "1")
+        node.processes.wait(
+            "the registry does not load the old schemas", lambda: ask(connection, "GET", last, "version") == "1"
+        )
         for level in ("BACKWARD", "FORWARD"):
             answer = ask(connection, "PUT", "/config", "compatibility", compatibility=level)
             assert answer == level, answer

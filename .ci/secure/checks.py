@@ -1,11 +1,11 @@
 """What the clients and tools must be allowed and refused."""
 
-import contextlib
 import re
 import shlex
-import time
 from collections.abc import Callable
 from dataclasses import replace
+
+from support import waiting
 
 from secure import tokens
 from secure.clients import Client, Login
@@ -25,13 +25,7 @@ BAD_TOPIC = "topic.?authorization"
 
 def eventually(attempt: Callable[[], object]) -> None:
     """The controller confirms a change before the broker has applied it."""
-    until = time.time() + 20
-    while time.time() < until:
-        with contextlib.suppress(AssertionError):
-            attempt()
-            return
-        time.sleep(0.2)
-    attempt()
+    waiting.eventually(attempt, 60)
 
 
 def produce(client: Client, login: Login, topic: str) -> None:

@@ -12,14 +12,13 @@ The answer has `error`, or else the consumed `values` or the producer's statisti
 
 import dataclasses
 import json
-import select
-import shutil
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
-import nodes
+from support import install
+from support.java import JAVA
+from support.json_lines import JsonProcess, NoResponse
+from support.processes import Processes
 
 HERE = Path(__file__).resolve().parent
 NAMES = ("java", "confluent-kafka", "franz-go", "kafkajs")
@@ -34,53 +33,37 @@ class Login:
     certificate: str = ""  # A PEM file that also has the key.
 
 
-def install(name: str, work: Path, jars: str) -> list[Any]:
-    """Returns the client's command. Downloads that are in `work` already are used again."""
+def command(name: str) -> list[object]:
+    """Installs a client, and returns its command."""
     if name == "java":
-        subprocess.run(["javac", "-proc:none", "-cp", jars, "-d", work / "classes", HERE / "Client.java"], check=True)
-        return [*nodes.JAVA, "-cp", f"{work}/classes:{jars}", "Client"]
+        return [*JAVA, "-cp", install.java_classes([HERE / "Client.java"], install.kafka_tools()), "Client"]
     if name == "confluent-kafka":
-        python = work / "venv/bin/python"
-        if not python.exists():
-            subprocess.run([sys.executable, "-m", "venv", work / "venv"], check=True)
-        subprocess.run([python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", name], check=True)
-        return [python, HERE / "confluent.py"]
+        return [install.python(install.CONFLUENT_KAFKA), HERE / "confluent.py"]
     if name == "franz-go":
-        # The module of the exactly-once check pins the version.
-        subprocess.run(["go", "build", "-o", work / name, HERE / "franz.go"], cwd=HERE.parent / "eos", check=True)
-        return [work / name]
-    if not (work / "node_modules/kafkajs").exists():
-        subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", work, "kafkajs@2.2.4"], check=True)
-    return ["node", shutil.copy(HERE / "kafkajs.mjs", work)]
+        return [install.go_program(HERE / "franz.go")]
+    return ["node", install.node_script(HERE / "kafkajs.mjs", install.KAFKAJS)]
 
 
 class Client:
-    def __init__(self, name: str, command: list[Any], cluster: nodes.Cluster) -> None:
+    def __init__(self, name: str, processes: Processes) -> None:
         self.name = name
-        self.command = command
-        self.cluster = cluster
-        self.log: Path = cluster.work / f"{name}.log"
-        self.start()
+        self.log = processes.folder / f"{name}.log"
+        self.process = JsonProcess(command(name), self.log, cwd=processes.folder)
+        processes.cleanup.callback(self.process.close)
 
-    def start(self) -> None:
+    def record(self, line: str) -> None:
         with self.log.open("a") as log:
-            self.process = subprocess.Popen(
-                self.command, cwd=self.cluster.work, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
-            )
-        self.cluster.started.append(self.process)
+            print(line, file=log)
 
     def attempt(self, action: str, login: Login, **fields: object) -> dict[str, Any]:
-        assert self.process.stdin and self.process.stdout
-        job = json.dumps({"action": action, "pause": 0, **fields, **dataclasses.asdict(login)})
-        print(job, file=self.process.stdin, flush=True)
-        answer = self.process.stdout.readline() if select.select([self.process.stdout], [], [], 60)[0] else ""
-        with self.log.open("a") as log:
-            print(f"> {job[:1500]}\n< {answer}", file=log)
-        if not answer:
-            self.process.kill()
-            self.start()
-            raise AssertionError(f"{self.name} hangs or has ended\n{self.log.read_text()[-3000:]}")
-        return json.loads(answer)
+        job = {"action": action, "pause": 0, **fields, **dataclasses.asdict(login)}
+        self.record(f"> {json.dumps(job)[:1500]}")
+        try:
+            answer = self.process.ask(job)
+        except NoResponse as failure:
+            raise AssertionError(f"{self.name}: {failure}") from None
+        self.record(f"< {json.dumps(answer)}")
+        return answer
 
     def do(self, action: str, login: Login, **fields: object) -> dict[str, Any]:
         answer = self.attempt(action, login, **fields)

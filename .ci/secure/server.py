@@ -1,13 +1,13 @@
-"""Starts one secured node of Apache Kafka or of Ottla."""
+"""Configures and starts one secured node of Apache Kafka or of Ottla."""
 
-import socket
 import string
 import subprocess
 from pathlib import Path
 
-import nodes
+from support import certificates, servers
+from support.processes import Processes
 
-from secure import certificates, tokens
+from secure import tokens
 
 FIRST_USERS = [
     *("--add-scram", "SCRAM-SHA-512=[name=admin,password=admin-secret]"),
@@ -17,11 +17,10 @@ FIRST_USERS = [
 
 
 class Server:
-    def __init__(self, cluster: nodes.Cluster, port: int) -> None:
-        self.cluster = cluster
-        self.folder: Path = cluster.work
-        self.ports = {name: port + n for n, name in enumerate(("sasl", "mutual", "reauth", "controller"))}
-        self.addresses = {name: f"127.0.0.1:{number}" for name, number in self.ports.items()}
+    def __init__(self, processes: Processes) -> None:
+        self.processes = processes
+        self.folder = processes.folder
+        self.addresses = {name: processes.free_address() for name in ("sasl", "mutual", "reauth", "controller")}
         self.properties = self.folder / "server.properties"
         self.jwks = self.folder / "jwks.json"
         self.issuer_key = self.folder / "issuer.key"
@@ -41,27 +40,14 @@ class Server:
         )
         self.properties.write_text(text)
 
-    def start_kafka(self, jars: str) -> None:
-        java = [*nodes.JAVA, "-Xmx512m", "-cp", jars]
-        storage = ["kafka.tools.StorageTool", "format", "-t", "c2VjdXJpdHktY2hlY2tzIQ", "-c", self.properties, *FIRST_USERS]
-        assert self.cluster.launch("server", [*java, *storage]).wait() == 0, self.log()
+    def start_kafka(self) -> None:
         allowed = f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={self.jwks.as_uri()}"
-        self.start(*java, allowed, "-Dlog4j2.level=INFO", "kafka.Kafka", self.properties)
+        servers.start_kafka(self.processes, "server", self.properties, FIRST_USERS, [allowed])
+        self.processes.wait_for_listeners(*self.addresses.values())
 
-    def start_ottla(self, program: Path) -> None:
-        self.start(program, "serve", self.properties, *FIRST_USERS, "--set", "ottla.http.listener=")
-
-    def start(self, *command: object) -> None:
-        self.process = self.cluster.launch("server", command)
-        nodes.wait("the server does not listen", lambda: all(map(self.listens, self.ports.values())), 120)
-
-    def listens(self, port: int) -> bool:
-        self.assert_alive()
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", port)) == 0
-
-    def assert_alive(self) -> None:
-        assert self.process.poll() is None, f"the server has ended\n{self.log()}"
+    def start_ottla(self) -> None:
+        servers.start_ottla(self.processes, "server", self.properties, [*FIRST_USERS, "--set", "ottla.http.listener="])
+        self.processes.wait_for_listeners(*self.addresses.values())
 
     def log(self) -> str:
-        return "\n".join((self.folder / "server.log").read_text().splitlines()[-30:])
+        return "\n".join(self.processes.log("server").splitlines()[-30:])

@@ -7,11 +7,12 @@ import json
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from registry_node import Node
+from support import flights
+from support.flights import Row
+from support.servers import OttlaWithRegistry
 
-from serdes import flights, schemas
+from serdes import schemas
 from serdes.clients import CommandLine, Library
-from serdes.flights import Row
 from serdes.schemas import Schema
 
 REASONS = {"AVRO": "TYPE_MISMATCH", "PROTOBUF": "FIELD_SCALAR_KIND_CHANGED", "JSON": "TYPE_CHANGED"}
@@ -33,8 +34,20 @@ def failure_of(action: Callable[[], object]) -> str:
     return ""
 
 
+def select(row: Row, fields: dict[str, str]) -> Row:
+    """Returns these fields. Those that are not columns are derived."""
+    derived = {
+        "cancelled": row["dep_time"] is None,
+        "kilometres": row["distance"] * 1.609344,
+        "airports": [row["origin"], row["dest"]],
+        "labels": {"carrier": row["carrier"]},
+        "route": {"origin": row["origin"], "dest": row["dest"]},
+    }
+    return {name: row[name] if name in row else derived[name] for name in fields}
+
+
 class Checks:
-    def __init__(self, node: Node, libraries: dict[str, Library], rows: list[Row]) -> None:
+    def __init__(self, node: OttlaWithRegistry, libraries: dict[str, Library], rows: list[Row]) -> None:
         self.node = node
         self.libraries = libraries
         self.clients: dict[str, Library | CommandLine] = {**libraries, "ottla": CommandLine(node)}
@@ -45,7 +58,7 @@ class Checks:
 
     def share(self, writer: str, fields: schemas.Fields) -> list[Row]:
         """The flights are divided among the writers."""
-        return [flights.select(row, fields) for row in self.rows[list(self.clients).index(writer) :: len(self.clients)]]
+        return [select(row, fields) for row in self.rows[list(self.clients).index(writer) :: len(self.clients)]]
 
     def reads(self, reader: str, topic: str, schema: Schema, written: list[Row], added: Row) -> None:
         rows = self.clients[reader].consume(topic, schema, len(written))

@@ -13,36 +13,24 @@ from __future__ import annotations
 
 import dataclasses
 import json
-import select
-import subprocess
 from typing import Any
 
-from registry_node import Node
+from support import flights
+from support.flights import Row
+from support.json_lines import JsonProcess
+from support.servers import OttlaWithRegistry
 
-from serdes import flights
-from serdes.flights import Row
 from serdes.schemas import Schema
 
 
 class Library:
-    def __init__(self, name: str, command: list[str], node: Node) -> None:
+    def __init__(self, name: str, command: list[object], node: OttlaWithRegistry) -> None:
         self.name = name
-        self.log = node.cluster.work / f"{name}.log"
-        with self.log.open("a") as log:
-            self.process = subprocess.Popen(
-                command, env=node.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
-            )
-        node.cluster.started.append(self.process)
+        self.process = JsonProcess(command, node.processes.folder / f"{name}.log", env=node.environment())
+        node.processes.cleanup.callback(self.process.close)
 
     def do(self, action: str, schema: Schema, **fields: object) -> dict[str, Any]:
-        assert self.process.stdin and self.process.stdout
-        print(
-            json.dumps({"action": action, "schema": dataclasses.asdict(schema), **fields}), file=self.process.stdin, flush=True
-        )
-        line = self.process.stdout.readline() if select.select([self.process.stdout], [], [], 120)[0] else ""
-        if not line:
-            raise RuntimeError(f"{self.name} hangs or has ended\n{self.log.read_text()[-3000:]}")
-        answer = json.loads(line)
+        answer = self.process.ask({"action": action, "schema": dataclasses.asdict(schema), **fields})
         status = f"HTTP {answer['status']}: " if answer.get("status") else ""
         assert "error" not in answer, f"{self.name}, {action}: {status}{answer['error']}"
         return answer
@@ -57,7 +45,7 @@ class Library:
 class CommandLine:
     """Does the same jobs with `ottla`, and so with the Rust serializers."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: OttlaWithRegistry) -> None:
         self.node = node
 
     def produce(self, topic: str, schema: Schema, rows: list[Row]) -> None:

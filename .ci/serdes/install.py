@@ -1,32 +1,29 @@
-"""Installs the clients. Each function returns its client's command, and reuses what is in `work`."""
+"""Installs the clients. Each function returns its client's command."""
 
-import shutil
-import subprocess
-import sys
 from pathlib import Path
 
+from support import install, versions
+
 HERE = Path(__file__).resolve().parent
+PYTHON_PACKAGES = (
+    f"confluent-kafka[avro,json,protobuf]=={versions.CONFLUENT_KAFKA}",
+    "fastavro==1.14.0",
+    "jsonschema==4.26.0",
+    "protobuf==7.37.1",
+)
+NPM_PACKAGES = ("@bufbuild/protobuf@2.17.0", "@confluentinc/schemaregistry@1.10.1", "ajv@8.21.0", "avsc@5.7.9", install.KAFKAJS)
 
 
-def python(work: Path) -> list[str]:
-    program = work / "venv/bin/python"
-    if not program.exists():
-        subprocess.run([sys.executable, "-m", "venv", work / "venv"], check=True)
-    options = ["--quiet", "--disable-pip-version-check", "--no-compile"]
-    subprocess.run([program, "-m", "pip", "install", *options, "-r", HERE / "requirements.txt"], check=True)
-    return [str(program), str(HERE / "confluent.py")]
+def python() -> list[object]:
+    return [install.python(*PYTHON_PACKAGES), HERE / "confluent.py"]
 
 
-def npm(work: Path) -> list[str]:
-    shutil.copy(HERE / "package.json", work)
-    options = ["--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts"]
-    subprocess.run(["npm", "install", *options], cwd=work, stdout=subprocess.DEVNULL, check=True)
-    return ["node", str(shutil.copy(HERE / "schemaregistry.cjs", work))]
+def npm() -> list[object]:
+    return ["node", install.node_script(HERE / "schemaregistry.cjs", *NPM_PACKAGES)]
 
 
-def go(work: Path) -> list[str]:
-    subprocess.run(["go", "build", "-buildvcs=false", "-o", work / "franz-go", "."], cwd=HERE, check=True)
-    return [str(work / "franz-go")]
+def go() -> list[object]:
+    return [install.go_program(*HERE.glob("*.go"))]
 
 
 INSTALLERS = {"python": python, "npm": npm, "go": go}

@@ -4,7 +4,7 @@ import dataclasses
 import json
 from typing import Any, NamedTuple
 
-from serdes.flights import COLUMNS
+from support.flights import COLUMNS
 
 Fields = dict[str, str]
 SECOND = {**COLUMNS, "cancelled": "boolean"}

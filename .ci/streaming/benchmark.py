@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from confluent_kafka import Consumer, KafkaError, TopicPartition
-from copying import usage
-from copying.processes import DEADLINE_SECONDS, Process, Processes
+from support import usage
+from support.processes import Process, Processes
+from support.waiting import DEADLINE_SECONDS
 
 from streaming import servers
 

@@ -7,11 +7,12 @@ from __future__ import annotations
 import collections
 import csv
 import datetime
-import lzma
 import random
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
+
+from support.flights import open_table
 
 MINUTE, HOUR, DAY = 60_000, 3_600_000, 86_400_000
 INPUTS = ("flights", "weather")
@@ -61,7 +62,7 @@ def read(folder: Path, count: int) -> list[Row]:
 
     def table(topic: str) -> list[Row]:
         plain = folder / f"{topic}.csv"
-        with plain.open() if plain.exists() else lzma.open(f"{plain}.xz", "rt") as file:
+        with open_table(plain if plain.exists() else Path(f"{plain}.xz")) as file:
             return sorted(row(topic, fields) for fields in csv.DictReader(file))
 
     flights = table("flights")[:count]

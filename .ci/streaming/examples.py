@@ -9,9 +9,10 @@ import time
 from collections.abc import Sequence
 
 from confluent_kafka import KafkaError, Producer
-from copying.processes import DEADLINE_SECONDS, Process, Processes
-from copying.records import assert_same
-from copying.servers import Server
+from support.processes import Process, Processes
+from support.records import assert_same
+from support.servers import Server
+from support.waiting import DEADLINE_SECONDS
 
 from streaming import departures, servers
 from streaming.departures import HOUR, INPUTS, OUTPUTS, Result, Row

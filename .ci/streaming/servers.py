@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from confluent_kafka import Consumer, TopicPartition
-from copying import servers
-from copying.admin import REQUEST_SECONDS, asserted
-from copying.processes import Process
+from support import servers
+from support.admin import REQUEST_SECONDS, asserted
+from support.processes import Process
 
 PARTITIONS = 4
 SESSION_SECONDS = 3

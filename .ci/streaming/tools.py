@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from copying.processes import Processes
+from support.processes import Processes
 
 from streaming import departures, examples, servers
 from streaming.examples import JAVA_GROUP as GROUP

@@ -6,15 +6,14 @@ import collections
 import contextlib
 import dataclasses
 import json
-import select
-import subprocess
 import tempfile
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-import nodes
-from copying.processes import Processes
+from support.java import JAVA
+from support.json_lines import JsonProcess, NoResponse
+from support.processes import Processes
 
 from streaming.cases import Case, Record
 from streaming.generate import generate
@@ -23,38 +22,18 @@ from streaming.inputs import Inputs
 Response = dict[str, Any]
 # A case, and its outputs in Java.
 Expectation = tuple[Case, list[Record]]
-RESPONSE_SECONDS = 60
 # Shrinking a case takes Java some seconds.
 MOST_SHRUNK = 3
 MOST_REJECTED_SHARE = 0.05
 
 
-class Interpreter:
-    """A process that responds to each line of JSON with one. After a crash or a hang, the next case starts it again."""
-
-    def __init__(self, command: Sequence[object]) -> None:
-        self.command = [str(word) for word in command]
-        self.process: subprocess.Popen[str] | None = None
-
+class Interpreter(JsonProcess):
     def run(self, case: Case) -> Response:
-        process = self.process or subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.process = process
-        assert process.stdin and process.stdout
-        print(json.dumps(dataclasses.asdict(case)), file=process.stdin, flush=True)
-        responds = select.select([process.stdout], [], [], RESPONSE_SECONDS)[0]
-        if responds and (line := process.stdout.readline()):
-            return json.loads(line)
-        self.close()
-        return {"error": "the interpreter has ended" if responds else "the interpreter hangs"}
-
-    def close(self) -> None:
-        if self.process:
-            # The end of its input lets the JVM delete the native library that RocksDB has unpacked.
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                self.process.communicate(timeout=5)
-            self.process.kill()
-            self.process.wait()
-            self.process = None
+        """A crash or a hang is a response too, so that its case is shrunk like any other."""
+        try:
+            return self.ask(dataclasses.asdict(case))
+        except NoResponse as failure:
+            return {"error": str(failure)}
 
 
 @contextlib.contextmanager
@@ -62,7 +41,7 @@ def java_interpreter(class_path: str) -> Iterator[Interpreter]:
     # On a disk, RocksDB's syncs take two thirds of the time.
     with tempfile.TemporaryDirectory(dir="/dev/shm" if Path("/dev/shm").is_dir() else None) as state:
         # Log lines would go between the responses.
-        command = [*nodes.JAVA, "-Dlog4j2.level=OFF", "-cp", class_path, "Interpreter", state]
+        command = [*JAVA, "-Dlog4j2.level=OFF", "-cp", class_path, "Interpreter", state]
         with contextlib.closing(Interpreter(command)) as java:
             yield java
 

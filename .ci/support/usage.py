@@ -4,7 +4,7 @@ import os
 import time
 from pathlib import Path
 
-from copying.processes import Process
+from support.processes import Process
 
 SETTLE_SECONDS = 5
 IDLE_SECONDS = 15

@@ -1,4 +1,5 @@
-module serdes
+// The dependencies of all Go programs of the suites. support/install.py builds each program with this file.
+module ci
 
 go 1.26.0
 

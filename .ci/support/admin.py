@@ -27,8 +27,9 @@ from confluent_kafka.admin import (
     OffsetSpec,
 )
 
-from copying.processes import DEADLINE_SECONDS, Processes
-from copying.records import Record
+from support.processes import Processes
+from support.records import Record
+from support.waiting import DEADLINE_SECONDS
 
 REQUEST_SECONDS = 10
 

@@ -1,0 +1,6 @@
+"""The versions of the third-party software that several suites use. Those of Go modules are in go/go.mod."""
+
+KAFKA = "4.3.1"
+LOG4J = "2.25.1"
+CONFLUENT_KAFKA = "2.16.2"
+KAFKAJS = "2.2.4"
