@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use ottla_client::Env;
 use ottla_http::{Method, Parts, Peer, Request, Response, StatusCode, header, server::Service, text};
-use ottla_security::sasl::Mechanism;
+use ottla_security::{sasl::Mechanism, tls::Reloader};
 use tokio::sync::Semaphore;
 
 use crate::{
@@ -65,7 +65,10 @@ impl<E: Env> Console<E> {
     pub fn new(env: &E, config: ConsoleConfig) -> Result<Console<E>, String> {
         let users = match &config.access {
             Access::Shared => {
-                Users::Shared(Session::new(env, &config, sign_in::shared_identity(env, &config)?)?.into())
+                let identity = sign_in::shared_identity(env, &config)?;
+                // The session of a user who signs in reads the files when it begins.
+                Reloader::default().watch("the console's client", identity.security.tls()).spawn(env);
+                Users::Shared(Session::new(env, &config, identity)?.into())
             }
             Access::SignIn(mechanisms) => Users::SignIn(mechanisms.clone(), Sessions::new(env)),
         };

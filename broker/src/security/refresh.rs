@@ -7,14 +7,15 @@ use ottla_http::{
     Method,
     client::{Endpoint, file_path},
 };
-use ottla_security::sasl::jwt::{KEYS_URL, Validator};
+use ottla_security::{
+    sasl::jwt::{KEYS_URL, Validator},
+    tls::Reloader,
+};
 use tokio_util::sync::CancellationToken;
 
 use super::setup::NodeSecurity;
 use crate::common::StartError;
 
-/// How often the files are read again.
-const FILES_INTERVAL: Duration = Duration::from_secs(5);
 /// The least time between two requests for keys, however many tokens name an unknown one.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(5);
 /// How long a start keeps trying to get the keys.
@@ -72,16 +73,12 @@ impl NodeSecurity {
     }
 
     async fn watch_files(self: Arc<Self>, env: impl Env) {
+        let mut certificates =
+            self.tls().fold(Reloader::default(), |all, (name, tls)| all.watch(name, [tls]));
         let mut reported = BTreeSet::new();
         loop {
             let mut warnings = BTreeSet::new();
-            for (name, tls) in self.tls() {
-                match tls.reload(&|path| env.read_config_file(path)) {
-                    Ok(true) => tracing::info!("reloaded the certificates of {name}"),
-                    Ok(false) => {}
-                    Err(why) => warnings.extend([format!("the previous certificates stay in use: {why}")]),
-                }
-            }
+            certificates.reload(&|path| env.read_config_file(path));
             for (path, validator) in self.key_files() {
                 let read = env
                     .read_config_file(&path)
@@ -94,7 +91,7 @@ impl NodeSecurity {
             warnings.extend(self.expiring(env.wall()));
             warnings.difference(&reported).for_each(|warning| tracing::warn!("{warning}"));
             reported = warnings;
-            env.next_tick(FILES_INTERVAL).await;
+            env.next_tick(Reloader::INTERVAL).await;
         }
     }
 }

@@ -7,6 +7,7 @@ use ottla_base::{
     types::TopicName,
 };
 use ottla_client::{Client, ClientConfig, Security};
+use ottla_security::tls::Reloader;
 
 use super::listeners::Listeners;
 use crate::{Config, Error, Result, Setting, Type, secrets::Resolver};
@@ -204,9 +205,13 @@ impl WorkerConfig {
             .iter()
             .any(|(name, _)| ["security.", "sasl.", "ssl."].iter().any(|prefix| name.starts_with(prefix)))
         {
-            true => Security::load(&self.all.iter().chain(settings.iter()).collect(), &|path| {
-                env.read_config_file(path)
-            })?,
+            true => {
+                let properties = self.all.iter().chain(settings.iter()).collect();
+                let own = Security::load(&properties, &|path| env.read_config_file(path))?;
+                // A thread for each task would be too many.
+                env.spawn("certificates", Reloader::default().watch(&id, own.tls()).run(env.clone()));
+                own
+            }
             false => self.security.clone(),
         };
         Ok(Client::secured(env.clone(), ClientConfig { client_id: id, ..self.client.clone() }, security))

@@ -14,12 +14,13 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{join, join4};
+use futures_util::future::{join, join3};
 use ottla_base::env::{Env, until};
 use ottla_client::{
     Client,
     table::{Table, TableConfig},
 };
+use ottla_security::tls::Reloader;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -41,7 +42,6 @@ use crate::{
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How long a worker that stops waits for the cluster.
 const LEAVE_WITHIN: Duration = Duration::from_secs(3);
-const CERTIFICATES_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A worker. Those with the same `group.id` and topics share their connectors.
 pub struct Worker<E: Env> {
@@ -116,6 +116,10 @@ impl<E: Env> Worker<E> {
     /// Only those of [`check`](Self::check).
     pub async fn run(self: &Arc<Self>, stopping: &CancellationToken) -> Result<()> {
         self.check()?;
+        Reloader::default()
+            .watch("the REST API", &self.config.listeners.tls)
+            .watch("the worker", self.client.security().tls())
+            .spawn(&self.env);
         let (mut scheduler, mut member) = (Scheduler::new(self.clone()), membership::member(self));
         let work = async {
             while !self.note("preparing the internal topics", self.prepare().await) {
@@ -123,13 +127,7 @@ impl<E: Env> Worker<E> {
             }
             scheduler.ignore_earlier_requests();
             self.started.cancel();
-            join4(
-                scheduler.run(),
-                membership::follow(self, &mut member),
-                publisher::run(self),
-                self.reload_certificates(),
-            )
-            .await;
+            join3(scheduler.run(), membership::follow(self, &mut member), publisher::run(self)).await;
         };
         stopping.run_until_cancelled(Box::pin(work)).await;
         scheduler.stop().await;
@@ -148,18 +146,6 @@ impl<E: Env> Worker<E> {
             topics::ensure_compacted(&self.client, self.config.topic(kind), &settings).await?;
         }
         Ok(self.configs.refresh().await?)
-    }
-
-    async fn reload_certificates(&self) {
-        let watched: Vec<_> = self.config.listeners.tls.iter().chain(self.client.security().tls()).collect();
-        while !watched.is_empty() {
-            self.env.sleep(CERTIFICATES_INTERVAL).await;
-            for why in
-                watched.iter().filter_map(|tls| tls.reload(&|path| self.env.read_config_file(path)).err())
-            {
-                tracing::warn!("the worker keeps its previous certificates: {why}");
-            }
-        }
     }
 
     /// Records the outcome of a loop's turn, logs a new failure, and returns whether it has succeeded.

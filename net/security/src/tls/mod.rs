@@ -4,6 +4,7 @@ mod context;
 mod encrypted_key;
 mod explain;
 mod principal;
+mod reloader;
 mod session;
 mod stores;
 mod transport;
@@ -12,6 +13,7 @@ mod verify;
 pub use context::{Expiry, Role, Tls};
 pub use explain::explain;
 pub use principal::{MappingRules, subject};
+pub use reloader::Reloader;
 pub use transport::Transport;
 
 /// The first byte of every TLS connection. A Kafka request that began with it would have more than 350 MB.
