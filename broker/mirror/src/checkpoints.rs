@@ -4,16 +4,19 @@ use std::{collections::BTreeMap, mem::take, time::Duration};
 
 use ottla_base::env::Env;
 use ottla_client::{
-    Client, ClientError, ErrorCode, Str, batches::Place, group_admin::OffsetsWithMetadata, producer::Producer,
+    Client, ClientError, ErrorCode, Str,
+    batches::Place,
+    consumer::ConsumerRecord,
+    group_admin::OffsetsWithMetadata,
+    producer::Producer,
+    table::{ReaderConfig, TopicReader, View},
 };
 
 use crate::{
     config::Cluster,
     flow::{Flow, deliver, explain, producer},
     formats::{Checkpoint, OffsetSync},
-    internal_topics::ensure,
     settings_sync::while_leading,
-    topic_reader::TopicReader,
     translation::Syncs,
 };
 
@@ -44,7 +47,7 @@ pub(crate) async fn write_syncs<E: Env>(flow: &Flow<E>) {
         }
         let written = async {
             if !exists {
-                ensure(client, &topic, 1, flow.config().factors.offset_syncs).await?;
+                flow.ensure_state_topic(client, &topic, flow.config().factors.offset_syncs).await?;
             }
             deliver(&producer, &topic, records).await
         };
@@ -67,12 +70,15 @@ pub(crate) async fn write_syncs<E: Env>(flow: &Flow<E>) {
 pub(crate) async fn run<E: Env>(flow: &Flow<E>) {
     let config = flow.config();
     let topic = config.policy.checkpoints(&config.source.alias);
+    let mut reading = ReaderConfig::default();
+    // A group whose records are gone is translated again as soon as there are new ones.
+    reading.accepts_recreation = true;
     let translator = tokio::sync::Mutex::new(Translator {
         flow,
-        syncs: BTreeMap::new(),
-        syncs_reader: TopicReader::new(home_of_syncs(flow).0, &config.syncs_topic()),
-        checkpoints: BTreeMap::new(),
-        checkpoints_reader: TopicReader::new(&flow.target, &topic),
+        syncs: SyncsByPartition::default(),
+        syncs_reader: TopicReader::new(home_of_syncs(flow).0.clone(), &config.syncs_topic(), reading),
+        checkpoints: Checkpoints::default(),
+        checkpoints_reader: TopicReader::new(flow.target.clone(), &topic, reading),
         producer: producer(&flow.target),
         topic,
     });
@@ -84,13 +90,38 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>) {
     .await;
 }
 
+/// The offset syncs, by the partitions of the source.
+#[derive(Default)]
+struct SyncsByPartition(BTreeMap<Place, Syncs>);
+
+impl View for SyncsByPartition {
+    fn apply(&mut self, record: &ConsumerRecord) {
+        let pair = record.key.as_deref().zip(record.value.as_deref());
+        if let Some((place, sync)) = pair.and_then(|(key, value)| OffsetSync::decode(key, value)) {
+            self.0.entry(place).or_default().add(sync);
+        }
+    }
+}
+
+/// The latest checkpoints, by group and partition of the target.
+#[derive(Default)]
+struct Checkpoints(BTreeMap<Str, BTreeMap<Place, Checkpoint>>);
+
+impl View for Checkpoints {
+    fn apply(&mut self, record: &ConsumerRecord) {
+        let pair = record.key.as_deref().zip(record.value.as_deref());
+        if let Some((group, place, checkpoint)) = pair.and_then(|(key, value)| Checkpoint::decode(key, value))
+        {
+            self.0.entry(group).or_default().insert(place, checkpoint);
+        }
+    }
+}
+
 struct Translator<'a, E: Env> {
     flow: &'a Flow<E>,
-    /// By the partitions of the source.
-    syncs: BTreeMap<Place, Syncs>,
+    syncs: SyncsByPartition,
     syncs_reader: TopicReader<E>,
-    /// The latest checkpoints, by group and partition of the target.
-    checkpoints: BTreeMap<Str, BTreeMap<Place, Checkpoint>>,
+    checkpoints: Checkpoints,
     checkpoints_reader: TopicReader<E>,
     producer: Producer<E>,
     topic: String,
@@ -122,28 +153,19 @@ impl<E: Env> Translator<'_, E> {
 
     async fn read_syncs(&mut self) -> Result<(), ClientError> {
         let config = self.flow.config();
-        ensure(home_of_syncs(self.flow).0, &config.syncs_topic(), 1, config.factors.offset_syncs).await?;
-        let ends = self.syncs_reader.ends().await?;
-        let apply = |key: &[u8], value: Option<&[u8]>| {
-            if let Some((place, sync)) = value.and_then(|value| OffsetSync::decode(key, value)) {
-                self.syncs.entry(place).or_default().add(sync);
-            }
-        };
-        self.syncs_reader.read_to(ends, apply).await
+        let client = home_of_syncs(self.flow).0;
+        self.flow.ensure_state_topic(client, &config.syncs_topic(), config.factors.offset_syncs).await?;
+        self.syncs_reader.refresh(&mut self.syncs).await
     }
 
     async fn read_checkpoints(&mut self) -> Result<(), ClientError> {
         if self.flow.config().checkpoints.is_none() {
             return Ok(());
         }
-        ensure(&self.flow.target, &self.topic, 1, self.flow.config().factors.checkpoints).await?;
-        let ends = self.checkpoints_reader.ends().await?;
-        let apply = |key: &[u8], value: Option<&[u8]>| {
-            if let Some((group, place, checkpoint)) = value.and_then(|value| Checkpoint::decode(key, value)) {
-                self.checkpoints.entry(group).or_default().insert(place, checkpoint);
-            }
-        };
-        self.checkpoints_reader.read_to(ends, apply).await
+        self.flow
+            .ensure_state_topic(&self.flow.target, &self.topic, self.flow.config().factors.checkpoints)
+            .await?;
+        self.checkpoints_reader.refresh(&mut self.checkpoints).await
     }
 
     async fn translate(&mut self, group: &Str) -> Result<(), String> {
@@ -152,7 +174,7 @@ impl<E: Env> Translator<'_, E> {
             Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => return Ok(()),
             fetched => fetched.map_err(|e| flow.at_source(&e))?,
         };
-        let before = self.checkpoints.get(group).cloned().unwrap_or_default();
+        let before = self.checkpoints.0.get(group).cloned().unwrap_or_default();
         let (mut latest, mut shared) = (BTreeMap::new(), None);
         for ((name, index), (source, metadata)) in committed {
             let Some(topic) = topics.get(&*name) else { continue };
@@ -162,7 +184,7 @@ impl<E: Env> Translator<'_, E> {
                 continue;
             }
             let place = (topic.target.clone(), index);
-            let syncs = self.syncs.get(&(name.into(), index));
+            let syncs = self.syncs.0.get(&(name.into(), index));
             let known =
                 before.get(&place).filter(|known| syncs.is_none_or(|syncs| syncs.reaches(known.target)));
             // A translation can fall as syncs are thinned out. It counts only if the group has gone back.
@@ -185,7 +207,7 @@ impl<E: Env> Translator<'_, E> {
             let records = changed.map(|(place, checkpoint)| (0, checkpoint.encode(group, place))).collect();
             deliver(&self.producer, &self.topic, records).await.map_err(|e| flow.at_target(&e))?;
         }
-        self.checkpoints.entry(group.clone()).or_default().extend(latest);
+        self.checkpoints.0.entry(group.clone()).or_default().extend(latest);
         match shared.filter(|_| flow.config().sync_groups.is_some()) {
             Some(topic) => Err(format!(
                 "several flows write into {topic}, so its offsets cannot be translated: use DefaultReplicationPolicy, or groups.exclude"

@@ -1,7 +1,7 @@
 //! What the tasks of one flow share in an instance.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
@@ -11,6 +11,7 @@ use ottla_client::{
     Client, ClientError, ErrorCode, Str,
     batches::Place,
     producer::{Producer, ProducerConfig, ProducerRecord},
+    table::NewTopic,
 };
 use parking_lot::Mutex;
 
@@ -67,6 +68,8 @@ pub(crate) struct Flow<E: Env> {
     pub(crate) copied: Mutex<(u64, u64)>,
     pub(crate) syncs: Mutex<BTreeMap<Place, Syncs>>,
     problems: Mutex<BTreeMap<&'static str, TaskProblems>>,
+    /// The topics with state whose retention could not be checked. Each is warned of once.
+    unchecked_topics: Mutex<BTreeSet<String>>,
 }
 
 pub(crate) fn client_of<E: Env>(env: &E, cluster: &Cluster) -> Client<E> {
@@ -77,8 +80,8 @@ impl<E: Env> Flow<E> {
     pub(crate) fn new(env: &E, all: Arc<Config>, index: usize, catalogs: Arc<[Catalog]>) -> Flow<E> {
         let (source, target) =
             (client_of(env, &all.flows[index].source), client_of(env, &all.flows[index].target));
-        let (leads, lanes, copied, syncs, problems) = Default::default();
-        Flow { all, index, source, target, catalogs, leads, lanes, copied, syncs, problems }
+        let (leads, lanes, copied, syncs, problems, unchecked_topics) = Default::default();
+        Flow { all, index, source, target, catalogs, leads, lanes, copied, syncs, problems, unchecked_topics }
     }
 
     pub(crate) fn config(&self) -> &FlowConfig {
@@ -103,6 +106,33 @@ impl<E: Env> Flow<E> {
                 && other.copy_of(topic) == copy
                 && self.catalogs[*at].lock().as_ref().is_none_or(|topics| topics.contains_key(topic))
         })
+    }
+
+    /// Creates a topic for the flow's state if it is missing, and refuses one whose records would expire. The mirror needs no
+    /// ACL to read the topic's configuration, so a denial is only a warning.
+    pub(crate) async fn ensure_state_topic(
+        &self,
+        client: &Client<E>,
+        topic: &str,
+        replication_factor: Option<i16>,
+    ) -> Result<(), ClientError> {
+        client.ensure_topic(topic, &NewTopic::new(1, replication_factor).compacted()).await?;
+        if self.unchecked_topics.lock().contains(topic) {
+            return Ok(());
+        }
+        match client.check_no_expiry(topic).await {
+            Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => {
+                if self.unchecked_topics.lock().insert(topic.into()) {
+                    tracing::warn!(
+                        "{}: it is unknown whether the records of {topic} expire: allow DescribeConfigs on that topic, and \
+                         restart the mirror",
+                        self.config().name()
+                    );
+                }
+                Ok(())
+            }
+            checked => checked,
+        }
     }
 
     pub(crate) fn queue_sync(&self, place: &Place, sync: OffsetSync) {

@@ -3,12 +3,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ottla_base::env::Env;
+use ottla_client::table::NewTopic;
 
 use crate::{
     config::policy::HEARTBEATS,
     flow::{Flow, deliver, explain, producer},
     formats::heartbeat,
-    internal_topics::ensure,
     settings_sync::while_leading,
 };
 
@@ -24,7 +24,7 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>, is_reverse: bool) {
     let (producer, exists) = (producer(client), AtomicBool::new(false));
     let write = || async {
         if !exists.swap(false, Ordering::Relaxed) {
-            ensure(client, HEARTBEATS, 1, config.factors.heartbeats).await?;
+            client.ensure_topic(HEARTBEATS, &NewTopic::new(1, config.factors.heartbeats).compacted()).await?;
         }
         deliver(&producer, HEARTBEATS, vec![(0, heartbeat(&from.alias, &to.alias, flow.env().wall().0))])
             .await?;

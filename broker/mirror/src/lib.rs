@@ -16,13 +16,11 @@ mod flow;
 mod formats;
 mod heartbeats;
 mod http;
-mod internal_topics;
 mod lane;
 mod membership;
 mod mirror;
 mod report;
 mod settings_sync;
-mod topic_reader;
 mod topics;
 mod translation;
 

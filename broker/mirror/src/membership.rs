@@ -14,12 +14,12 @@ use ottla_client::{
     assignor::Assignor,
     consumer::Position,
     group::{GroupConfig, GroupConsumer},
+    table::NewTopic,
 };
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     flow::{Flow, LANES, Progress},
-    internal_topics::ensure,
     lane::{self, positions::Stored},
     report,
 };
@@ -83,7 +83,9 @@ pub(crate) async fn run<E: Env>(flow: &Arc<Flow<E>>, stopping: &CancellationToke
         loop {
             let polled = async {
                 if owned.lanes.is_empty() || member.last_retriable_error().is_some() {
-                    ensure(&flow.target, &topic, LANES, config.factors.positions).await?;
+                    flow.target
+                        .ensure_topic(&topic, &NewTopic::new(LANES, config.factors.positions).compacted())
+                        .await?;
                 }
                 member.poll().await
             };

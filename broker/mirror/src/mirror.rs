@@ -2,17 +2,18 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::future::{join, join_all, join3, join4};
+use futures_util::future::{join, join_all, join4};
 use ottla_base::env::{Env, until};
 use ottla_client::{ClientError, ErrorCode};
+use ottla_security::tls::Reloader;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     checkpoints,
-    config::Config,
+    config::{Cluster, Config},
     flow::{Catalog, Flow},
     heartbeats,
-    lane::mirror_maker,
+    lane::{mirror_maker, positions},
     membership,
     report::{self, FlowStatus, own_status},
     settings_sync::{copy_acls, copy_configs, while_leading},
@@ -21,6 +22,8 @@ use crate::{
 
 /// How often an instance checks that MirrorMaker has not been started beside it.
 const MIRROR_MAKER_EVERY: Duration = Duration::from_secs(10);
+/// How often it checks that the records of the positions topic do not expire. A lane checks that only when it starts.
+const POSITIONS_TOPIC_EVERY: Duration = Duration::from_secs(10);
 
 /// An instance of the mirror.
 pub struct Mirror<E: Env> {
@@ -53,6 +56,13 @@ impl<E: Env> Mirror<E> {
     /// Two clusters of a flow turn out to be the same. All flows have been stopped then.
     pub async fn run(&self, stopping: &CancellationToken) -> Result<(), String> {
         let stopping = &stopping.child_token();
+        if let Some(first) = self.flows.first() {
+            let clusters = self.flows.iter().flat_map(|flow| [&flow.config().source, &flow.config().target]);
+            let watch = |all: Reloader, cluster: &Cluster| {
+                all.watch(&format!("cluster {}", cluster.alias), cluster.security.tls())
+            };
+            clusters.fold(Reloader::default(), watch).spawn(first.env());
+        }
         let run = |flow: Arc<Flow<E>>| async move {
             let tasks = async {
                 let refusal = stopping
@@ -94,11 +104,18 @@ impl<E: Env> Mirror<E> {
 /// Everything that a flow does beside its lanes and its catalog. It never ends.
 async fn side_tasks<E: Env>(flow: &Flow<E>) {
     let config = flow.config();
-    let settings = join3(
+    let settings = join4(
         while_leading(flow, "configuration", config.sync_configs, || copy_configs(flow)),
         while_leading(flow, "ACLs", config.sync_acls, || copy_acls(flow)),
         while_leading(flow, "MirrorMaker", Some(MIRROR_MAKER_EVERY), || async {
             Vec::from_iter(mirror_maker(flow).await.ok().flatten())
+        }),
+        while_leading(flow, "positions", Some(POSITIONS_TOPIC_EVERY), || async {
+            match positions::ensure_topic(flow).await {
+                Err(e @ ClientError::Misuse(_)) => vec![flow.at_target(&e)],
+                // The lanes report a target that is unavailable.
+                Ok(()) | Err(_) => Vec::new(),
+            }
         }),
     );
     let offsets = join(checkpoints::write_syncs(flow), checkpoints::run(flow));

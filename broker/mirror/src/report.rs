@@ -1,15 +1,21 @@
 //! The status of a flow. The owner of each lane writes it to the target, where anyone can read it, also once the mirror is gone.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::{env::Env, types::Timestamp};
-use ottla_client::{Client, ClientError, ErrorCode};
+use ottla_base::{
+    env::{Env, until},
+    types::Timestamp,
+};
+use ottla_client::{
+    Bytes, Client, ClientError, ErrorCode,
+    consumer::{Consumer, ConsumerConfig, Position},
+    offsets::LATEST,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     flow::{Flow, LANES, deliver, producer},
     formats::Pair,
-    topic_reader::TopicReader,
 };
 
 const TOPIC_PREFIX: &str = "mm2-ottla-status.";
@@ -19,6 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const WRITE_EVERY: Duration = Duration::from_secs(5);
 /// A status that is older than this counts as stalled.
 const FRESH_FOR: Duration = Duration::from_secs(15);
+const READ_WITHIN: Duration = Duration::from_secs(10);
 
 /// The state of a flow, or of some of its lanes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -155,14 +162,33 @@ pub async fn flows_into<E: Env>(target: &Client<E>) -> Result<Vec<FlowStatus>, C
     Ok(flows)
 }
 
+/// The value of the last record in each partition.
+async fn last_values<E: Env>(client: &Client<E>, topic: &str) -> Result<BTreeMap<i32, Bytes>, ClientError> {
+    let partitions: Vec<_> =
+        (0..client.partitions(topic).await?).map(|index| (topic.into(), index)).collect();
+    let (mut consumer, mut values) =
+        (Consumer::new(client.clone(), ConsumerConfig::default()), BTreeMap::new());
+    for ((_, index), end) in client.list_offsets(&partitions, LATEST).await? {
+        if 0 < end {
+            consumer.assign(topic, index, Position::Offset(end - 1)).await?;
+        }
+    }
+    while !consumer.is_at_end() {
+        values.extend(
+            consumer.poll().await?.into_iter().filter_map(|record| Some((record.partition, record.value?))),
+        );
+    }
+    Ok(values)
+}
+
 pub(crate) async fn read<E: Env>(target: &Client<E>, source: &str) -> Result<FlowStatus, ClientError> {
     let name = topic(source);
-    let (mut reader, mut lanes) = (TopicReader::new(target, &name), Vec::<FlowStatus>::new());
-    let ends = reader.ends().await?;
-    reader.next = ends.iter().map(|(place, end)| (place.clone(), 0.max(end - 1))).collect();
-    reader
-        .read_to(ends, |_, value| lanes.extend(value.and_then(|value| serde_json::from_slice(value).ok())))
-        .await?;
+    let no_leader =
+        ClientError::Broker(ErrorCode::RequestTimedOut, format!("a partition of {name} has no leader"));
+    let last =
+        until(target.env().sleep(READ_WITHIN), last_values(target, &name)).await.unwrap_or(Err(no_leader))?;
+    let lanes: Vec<FlowStatus> =
+        last.values().filter_map(|value| serde_json::from_slice(value).ok()).collect();
     let now_ms = target.env().wall().0;
     let oldest_ms = lanes.iter().map(|lane| lane.at_ms).min().filter(|_| LANES as usize <= lanes.len());
     let flow = lanes.first().map_or_else(|| format!("{source}->"), |lane| lane.flow.clone());

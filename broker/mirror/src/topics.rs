@@ -3,14 +3,17 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_base::env::Env;
-use ottla_client::{Client, ClientError, Str, check, messages::generated::metadata::MetadataResponse};
+use ottla_client::{
+    Client, ClientError, Str, check, messages::generated::metadata::MetadataResponse, table::NewTopic,
+};
 
 use crate::{
     flow::{Flow, Topic},
-    internal_topics::{COPY_REPLICAS, create},
     settings_sync::{CONFIGS_AT_ONCE, copied_configs},
 };
 
+/// MirrorMaker's default replication factor for copies.
+const COPY_REPLICAS: i16 = 2;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How often the copies' size limits are looked up again.
 const LIMITS_EVERY: Duration = Duration::from_secs(30);
@@ -148,8 +151,10 @@ async fn prepare<E: Env>(
     }
     let prepared = if present == 0 {
         let configs = flow.source.topic_configs(name).await.map_err(|e| flow.at_source(&e))?;
-        let configs = Vec::from_iter(copied_configs(flow.config(), &configs));
-        create(&flow.target, copy, partitions, (flow.config().factors.topics, COPY_REPLICAS), &configs).await
+        let mut topic = NewTopic::new(partitions, flow.config().factors.topics);
+        topic.default_replicas_max = COPY_REPLICAS;
+        topic.configs.extend(copied_configs(flow.config(), &configs));
+        flow.target.create_topic_if_absent(copy, &topic).await
     } else {
         flow.target.create_partitions(copy, partitions).await
     };

@@ -11,12 +11,14 @@
 //! assert_eq!(config.assignor.name(), "cooperative-sticky");
 //! ```
 
+mod sticky;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
 use ottla_net::wire::{DecodeError, Reader, Writer};
 
-use crate::{ClientError, sticky};
+use crate::ClientError;
 
 /// Partition numbers, by topic name.
 ///

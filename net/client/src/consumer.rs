@@ -195,6 +195,8 @@ pub struct Consumer<E: Env = TokioEnv> {
     is_committed: bool,
     /// Topics that others have followed under their names: a broker that lags may still tell of them.
     gone: BTreeSet<Uuid>,
+    /// A position was beyond the end of its partition, and has been reset.
+    was_truncated: bool,
 }
 
 impl<E: Env> fmt::Debug for Consumer<E> {
@@ -235,6 +237,7 @@ impl<E: Env> Consumer<E> {
             ends: BTreeMap::new(),
             is_committed: false,
             gone: BTreeSet::new(),
+            was_truncated: false,
         }
     }
 
@@ -460,6 +463,11 @@ impl<E: Env> Consumer<E> {
     /// ```
     pub fn set_patience(&mut self, patience: Duration) {
         self.patience = patience;
+    }
+
+    /// Whether the consumer has ever moved back by itself, because a partition had lost records or its topic was recreated.
+    pub(crate) fn has_gone_back(&self) -> bool {
+        self.was_truncated || !self.gone.is_empty()
     }
 
     /// Adds a partition, or moves in it, to where somebody has been.

@@ -15,8 +15,11 @@ use ottla_net::{
 use tokio::sync::oneshot;
 
 use crate::{
-    Client, ClientError, check,
-    connection::{Connection, OpeningSoon, decode},
+    Client, ClientError,
+    api::{Request, Response, UpTo},
+    backoff::{Backoff, end_of_try},
+    check,
+    connection::{Connection, OpeningSoon},
     soon::{answer, soon},
 };
 
@@ -25,17 +28,6 @@ use crate::{
 pub(crate) enum Kind {
     Group = 0,
     Transaction = 1,
-}
-
-/// An API, and the last version of it that this client uses.
-#[derive(Clone, Copy)]
-pub(crate) struct UpTo(pub(crate) ApiKey, pub(crate) i16);
-
-impl UpTo {
-    /// Any version that both sides know.
-    pub(crate) fn latest(key: ApiKey) -> UpTo {
-        UpTo(key, i16::MAX)
-    }
 }
 
 /// The last version of FindCoordinator that asks for one key.
@@ -70,16 +62,23 @@ impl<E: Env> Client<E> {
     ///
     /// # Errors
     /// There is none now, or the call fails.
-    pub(crate) async fn ask_coordinator<Q: Message, A: Message>(
+    pub(crate) async fn ask_coordinator<A: Message>(
         &self,
         group: &str,
         api: UpTo,
-        request: &Q,
+        request: Request<'_>,
     ) -> Result<A, ClientError> {
+        self.exchange_with_coordinator(group, api, request).await?.decode()
+    }
+
+    async fn exchange_with_coordinator(
+        &self,
+        group: &str,
+        api: UpTo,
+        request: Request<'_>,
+    ) -> Result<Response, ClientError> {
         let connection = self.connect(&self.find_coordinator(group).await?).await?;
-        let UpTo(key, last) = api;
-        let version = connection.version(key)?.min(last);
-        connection.call_version(key, version, request).await
+        connection.exchange(api, request, self.config().request_timeout).await
     }
 }
 
@@ -119,10 +118,10 @@ impl<E: Env> Coordinator<E> {
 
     /// Asks, and waits for at most `within`; `code` reads the answer's error, which the caller judges. The next call looks
     /// for a coordinator again if this one has moved or cannot be reached.
-    pub(crate) async fn ask<Q: Message, A: Message>(
+    pub(crate) async fn ask<A: Message>(
         &mut self,
         api: UpTo,
-        request: &Q,
+        request: Request<'_>,
         within: Duration,
         code: impl Fn(&A) -> i16,
     ) -> Result<A, ClientError> {
@@ -130,25 +129,50 @@ impl<E: Env> Coordinator<E> {
         self.judge(result, code)
     }
 
-    /// The same, but the search for the coordinator and the answer together end by `end`.
-    pub(crate) async fn ask_before<Q: Message, A: Message>(
+    /// Asks for up to `within`, until the response has no error or one that a retry does not end.
+    pub(crate) async fn ask_with_retries<A: Message + Send>(
         &mut self,
         api: UpTo,
-        request: &Q,
-        end: Mono,
-        code: impl Fn(&A) -> i16,
+        request: Request<'_>,
+        within: Duration,
+        code: impl Fn(&A) -> i16 + Sync,
     ) -> Result<A, ClientError> {
-        let (client, within) = (self.client.clone(), self.within());
-        let result = client.before(end, self.try_ask(api, request, within)).await;
-        self.judge(result, code)
+        let mut last = None;
+        self.retry(api, request, within, &mut |response| Ok(code(last.insert(response.decode()?)))).await?;
+        Ok(last.expect("a response has had no error"))
+    }
+
+    async fn retry(
+        &mut self,
+        api: UpTo,
+        request: Request<'_>,
+        within: Duration,
+        read_code: &mut (dyn FnMut(Response) -> Result<i16, ClientError> + Send),
+    ) -> Result<(), ClientError> {
+        let client = self.client.clone();
+        let (deadline, mut backoff) = (client.env().now() + within, Backoff::new(client.config()));
+        loop {
+            let code = self
+                .try_ask_before(api, request, end_of_try(client.env(), deadline))
+                .await
+                .and_then(&mut *read_code);
+            self.close_if_lost(code.as_ref().ok().copied());
+            match code.and_then(|code| check(code, None)) {
+                Err(e) if e.is_retriable() && client.env().now() < deadline => {
+                    client.note_retry(&e);
+                    backoff.wait(client.env(), deadline).await;
+                }
+                result => return result,
+            }
+        }
     }
 
     /// See [`ask`](Self::ask). If a call of this API was dropped before its answer came, this one waits for that answer instead of asking
     /// again: the coordinator would take a second join for another change of the group.
-    pub(crate) async fn ask_once<Q: Message, A: Message>(
+    pub(crate) async fn ask_once<A: Message>(
         &mut self,
         api: UpTo,
-        request: &Q,
+        request: Request<'_>,
         within: Duration,
         code: impl Fn(&A) -> i16,
     ) -> Result<A, ClientError> {
@@ -192,33 +216,35 @@ impl<E: Env> Coordinator<E> {
         }
     }
 
-    fn judge<A>(
+    fn judge<A: Message>(
         &mut self,
-        result: Result<A, ClientError>,
+        response: Result<Response, ClientError>,
         code: impl Fn(&A) -> i16,
     ) -> Result<A, ClientError> {
-        let is_lost = match &result {
-            Err(_) => true,
-            Ok(answer) => matches!(
-                ErrorCode::from_code(code(answer)),
-                ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable
-            ),
-        };
-        if let Some(connection) = self.connection.take_if(|_| is_lost) {
-            connection.close();
-        }
+        let result = response.and_then(Response::decode);
+        self.close_if_lost(result.as_ref().ok().map(code));
         result
     }
 
-    async fn try_ask_once<Q: Message, A: Message>(
+    /// Gives up the connection if there was no response, or one whose error code says that the coordinator has moved.
+    fn close_if_lost(&mut self, code: Option<i16>) {
+        let is_lost = code.map(ErrorCode::from_code).is_none_or(|code| {
+            matches!(code, ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable)
+        });
+        if let Some(connection) = self.connection.take_if(|_| is_lost) {
+            connection.close();
+        }
+    }
+
+    async fn try_ask_once(
         &mut self,
         api: UpTo,
-        request: &Q,
+        request: Request<'_>,
         within: Duration,
-    ) -> Result<A, ClientError> {
+    ) -> Result<Response, ClientError> {
         if self.waiting.as_ref().is_none_or(|waiting| waiting.key != api.0) {
             let (connection, version) = self.connect(api).await?;
-            let answer = connection.post(api.0, version, request, true)?.expect("an answer is expected");
+            let answer = connection.send(api.0, version, request)?;
             let asked_at = self.client.env().now();
             self.waiting =
                 Some(Waiting { key: api.0, version, asked_at, deadline: asked_at + within, answer });
@@ -227,17 +253,27 @@ impl<E: Env> Coordinator<E> {
         let connection = self.connection.as_ref().ok_or(ClientError::Disconnected)?;
         let answered = connection.wait(waiting.deadline, &mut waiting.answer).await;
         let frame = answered.ok_or(ClientError::Timeout)?.map_err(|_| ClientError::Disconnected)?;
-        decode(waiting.key, waiting.version, frame)
+        Ok(Response { key: waiting.key, version: waiting.version, frame })
     }
 
-    async fn try_ask<Q: Message, A: Message>(
+    async fn try_ask(
         &mut self,
         api: UpTo,
-        request: &Q,
+        request: Request<'_>,
         within: Duration,
-    ) -> Result<A, ClientError> {
-        let (connection, version) = self.connect(api).await?;
-        connection.call_within(api.0, version, request, within).await
+    ) -> Result<Response, ClientError> {
+        self.connect(api).await?.0.exchange(api, request, within).await
+    }
+
+    /// The search for the coordinator and the response together end by `end`.
+    async fn try_ask_before(
+        &mut self,
+        api: UpTo,
+        request: Request<'_>,
+        end: Mono,
+    ) -> Result<Response, ClientError> {
+        let (client, within) = (self.client.clone(), self.within());
+        client.before(end, self.try_ask(api, request, within)).await
     }
 
     /// The connection, made if there is none that lives, and the version that both sides know.

@@ -45,9 +45,9 @@ use ottla_net::{
 
 use crate::{
     Client, ClientError,
+    api::UpTo,
     assignor::{self, Partitions},
     check,
-    coordinator::UpTo,
 };
 
 /// Offsets by topic and partition.

@@ -23,6 +23,7 @@
 pub mod access_admin;
 mod address;
 pub mod admin;
+mod api;
 pub mod assignor;
 pub mod backoff;
 pub mod batches;
@@ -43,10 +44,11 @@ pub mod producer;
 mod reach;
 pub mod security;
 mod soon;
-mod sticky;
 pub mod table;
+mod topic_partition;
 pub mod transaction;
 pub mod transaction_admin;
+mod transactional_id;
 mod watch;
 
 use std::{
@@ -612,7 +614,11 @@ impl<E: Env> Client<E> {
     /// No broker can be reached, or the request fails.
     pub async fn call<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
         let connection = self.any().await?;
-        self.explained(&connection, connection.call(key, request).await).await
+        let failure = match connection.call(key, request).await {
+            Ok(response) => return Ok(response),
+            Err(e) => e,
+        };
+        Err(self.explain(&connection, failure).await)
     }
 
     /// Aborts the open transaction of a transactional id and fences its producer. An unknown id is created.

@@ -22,11 +22,8 @@ use ottla_net::{
 };
 
 use crate::{
-    Client, ClientError, TokioEnv,
-    batches::Place,
-    check,
-    coordinator::{Coordinator, UpTo},
-    group::Membership,
+    Client, ClientError, TokioEnv, api::UpTo, check, coordinator::Coordinator, group::Membership,
+    topic_partition::Place,
 };
 
 /// An offset and the text that is stored with it.

@@ -18,7 +18,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::{Client, ClientError, check, coordinator::UpTo};
+use crate::{Client, ClientError, api::UpTo, check};
 
 /// The cached metadata of a topic.
 ///

@@ -17,7 +17,7 @@ use ottla_net::messages::{
     },
 };
 
-use crate::{Client, ClientError, batches::Place, check, connection::Connection};
+use crate::{Client, ClientError, check, connection::Connection, topic_partition::Place};
 
 /// The timestamp that stands for the high watermark.
 pub const LATEST: i64 = -1;

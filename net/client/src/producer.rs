@@ -25,6 +25,7 @@ mod queues;
 mod record;
 mod reports;
 mod sending;
+mod unplaced;
 
 use std::{
     collections::BTreeMap,
@@ -38,7 +39,7 @@ use tokio::sync::{Notify, Semaphore};
 
 pub use self::record::{Delivery, DeliveryReport, ProducerRecord, Receipt};
 use self::{placing::Handed, queues::State, reports::Reports};
-use crate::{Client, ClientError, TokioEnv, transaction::Identified};
+use crate::{Client, ClientError, TokioEnv, transactional_id::Identified};
 
 /// Configuration of a [`Producer`]. By default, records are written once, in order, to all in-sync replicas.
 ///

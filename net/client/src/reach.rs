@@ -19,9 +19,9 @@ use tokio::sync::oneshot;
 
 use crate::{
     Client, ClientError, Inner, NO_PANIC, TopicInfo, address,
+    api::{Request, Response, UpTo},
     backoff::end_of_try,
     connection::{Connection, OpeningSoon, Untaken},
-    coordinator::UpTo,
     login,
     metadata::about,
     soon::{answer, soon},
@@ -185,11 +185,15 @@ impl<E: Env> Client<E> {
     }
 
     /// Asks any broker what may be asked twice. If the answer is slow, another connection is asked beside it.
-    pub(crate) async fn ask_any<Q: Message, A: Message>(
+    pub(crate) async fn ask_any<A: Message>(
         &self,
         api: UpTo,
-        request: &Q,
+        request: Request<'_>,
     ) -> Result<A, ClientError> {
+        self.exchange_with_any(api, request).await?.decode()
+    }
+
+    async fn exchange_with_any(&self, api: UpTo, request: Request<'_>) -> Result<Response, ClientError> {
         let first = self.any().await?;
         let beside = async {
             self.env().sleep(NEXT_AFTER).await;
@@ -206,12 +210,12 @@ impl<E: Env> Client<E> {
     }
 
     /// Returns nothing but a success: the failure of the first connection is the one to be told.
-    async fn ask_beside<Q: Message, A: Message>(
+    async fn ask_beside(
         &self,
         connection: Option<&Connection<E>>,
         api: UpTo,
-        request: &Q,
-    ) -> Result<A, ClientError> {
+        request: Request<'_>,
+    ) -> Result<Response, ClientError> {
         if let Some(connection) = connection
             && let Ok(answer) = self.ask_at(connection, api, request).await
         {
@@ -220,15 +224,16 @@ impl<E: Env> Client<E> {
         pending().await
     }
 
-    async fn ask_at<Q: Message, A: Message>(
+    async fn ask_at(
         &self,
         connection: &Connection<E>,
         api: UpTo,
-        request: &Q,
-    ) -> Result<A, ClientError> {
-        let UpTo(key, last) = api;
-        let answer = connection.call_version(key, connection.version(key)?.min(last), request).await;
-        self.explained(connection, answer).await
+        request: Request<'_>,
+    ) -> Result<Response, ClientError> {
+        match connection.exchange(api, request, self.config().request_timeout).await {
+            Err(e) => Err(self.explain(connection, e).await),
+            response => response,
+        }
     }
 
     /// Waits for a call until `end`.
@@ -258,17 +263,11 @@ impl<E: Env> Client<E> {
     }
 
     /// Names a refused login where that has ended a call.
-    pub(crate) async fn explained<A>(
-        &self,
-        connection: &Connection<E>,
-        called: Result<A, ClientError>,
-    ) -> Result<A, ClientError> {
-        match called {
-            Err(e) if !self.cluster().has_given_up(connection.address()) => {
-                Err(Box::pin(login::explain(self, connection, e)).await)
-            }
-            answer => answer,
+    pub(crate) async fn explain(&self, connection: &Connection<E>, error: ClientError) -> ClientError {
+        if self.cluster().has_given_up(connection.address()) {
+            return error;
         }
+        Box::pin(login::explain(self, connection, error)).await
     }
 
     /// The level of a feature of the cluster.
@@ -324,17 +323,21 @@ impl<E: Env> Client<E> {
     }
 
     /// Asks every broker of the cluster, one after the other.
-    pub(crate) async fn call_all<Q: Message, A: Message>(
+    pub(crate) async fn call_all<A: Message>(
         &self,
         key: ApiKey,
-        request: &Q,
+        request: Request<'_>,
     ) -> Result<Vec<A>, ClientError> {
+        self.exchange_with_all(UpTo::latest(key), request).await?.into_iter().map(Response::decode).collect()
+    }
+
+    async fn exchange_with_all(&self, api: UpTo, request: Request<'_>) -> Result<Vec<Response>, ClientError> {
         let metadata = self.ask_metadata(about([].into_iter(), false)).await?;
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for broker in &metadata.brokers {
-            let address = format!("{}:{}", broker.host, broker.port);
-            answers.push(self.connect(&address).await?.call(key, request).await?);
+            let connection = self.connect(&format!("{}:{}", broker.host, broker.port)).await?;
+            responses.push(connection.exchange(api, request, self.config().request_timeout).await?);
         }
-        Ok(answers)
+        Ok(responses)
     }
 }

@@ -42,16 +42,7 @@
 //! out](TransactionalProducer::create_with_timeout). While no broker responds, each call retries for
 //! [`ProducerConfig::delivery_timeout`].
 
-pub(crate) mod classic;
-
-use std::{
-    fmt,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{fmt, sync::Arc, time::Duration};
 
 use ottla_base::{env::Env, errors::ErrorCode, types::ProducerId};
 use ottla_net::{
@@ -71,11 +62,11 @@ use ottla_net::{
 
 use crate::{
     Client, ClientError, TokioEnv,
-    backoff::{Backoff, end_of_try},
-    check,
-    coordinator::{Coordinator, Kind, UpTo},
+    api::UpTo,
+    coordinator::{Coordinator, Kind},
     group::{Commits, Membership},
     producer::{Producer, ProducerConfig, ProducerRecord, Receipt},
+    transactional_id::{Identified, classic},
 };
 
 const INIT: UpTo = UpTo(ApiKey::InitProducerId, 5);
@@ -157,46 +148,6 @@ impl From<ClientError> for TransactionError {
     /// Wraps an error that occurred outside a transaction, or an invalid use of the API.
     fn from(why: ClientError) -> TransactionError {
         TransactionError::End(why)
-    }
-}
-
-/// What all batches of a transactional producer carry, and whether one of them has failed.
-pub(crate) struct Identified<E: Env> {
-    pub(crate) id: String,
-    state: Mutex<Identity>,
-    /// Something was written in this transaction.
-    is_used: AtomicBool,
-    /// Present if the cluster has only the older protocol.
-    pub(crate) classic: Option<tokio::sync::Mutex<classic::Enlisted<E>>>,
-}
-
-struct Identity {
-    producer: (ProducerId, i16),
-    failed: Option<ClientError>,
-}
-
-impl<E: Env> Identified<E> {
-    pub(crate) fn producer(&self) -> (ProducerId, i16) {
-        self.state.lock().expect(crate::NO_PANIC).producer
-    }
-
-    /// A record is about to be written.
-    pub(crate) fn is_used(&self) {
-        self.is_used.store(true, Ordering::Relaxed);
-    }
-
-    /// A record was given up: its transaction cannot be committed.
-    pub(crate) fn fails(&self, why: &ClientError) {
-        self.state.lock().expect(crate::NO_PANIC).failed.get_or_insert_with(|| why.clone());
-    }
-
-    pub(crate) fn failure(&self) -> Option<ClientError> {
-        self.state.lock().expect(crate::NO_PANIC).failed.clone()
-    }
-
-    fn goes_on_as(&self, producer: (ProducerId, i16)) {
-        *self.state.lock().expect(crate::NO_PANIC) = Identity { producer, failed: None };
-        self.is_used.store(false, Ordering::Relaxed);
     }
 }
 
@@ -295,12 +246,10 @@ impl<E: Env> TransactionalProducer<E> {
         }
         let deadline = client.env().now() + config.delivery_timeout;
         let level = client.feature("transaction.version", deadline).await?;
-        let classic = (level < 2).then(|| classic::Enlisted::new(&client, id).into());
+        let classic = (level < 2).then(|| classic::Enlisted::new(&client, id));
         let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
-        let producer =
-            begin(&client, &mut coordinator, id, timeout, None, deadline.since(client.env().now())).await?;
-        let (state, is_used) = (Mutex::new(Identity { producer, failed: None }), AtomicBool::new(false));
-        let identified = Arc::new(Identified { id: id.to_owned(), state, is_used, classic });
+        let producer = begin(&mut coordinator, id, timeout, None, deadline.since(client.env().now())).await?;
+        let identified = Arc::new(Identified::new(id, producer, classic));
         let producer = Producer::within(client.clone(), config, identified.clone());
         let within = config.delivery_timeout;
         Ok(TransactionalProducer {
@@ -485,7 +434,7 @@ impl<E: Env> TransactionalProducer<E> {
                 enlisted.lock().await.add_group(&self.identified, &member.group, self.within).await?;
                 api = classic::OFFSETS;
             }
-            retry(&self.client, &mut coordinator, api, &request, self.within, first).await
+            coordinator.ask_with_retries(api, &request, self.within, first).await
         }
         .await;
         self.lacks_offsets = lacked;
@@ -558,16 +507,16 @@ impl<E: Env> TransactionalProducer<E> {
         };
         let code = |answer: &EndTxnResponse| answer.error_code;
         let Some(enlisted) = &self.identified.classic else {
-            let ended = retry(&self.client, &mut self.coordinator, END, &request, self.within, code).await?;
+            let ended = self.coordinator.ask_with_retries(END, &request, self.within, code).await?;
             return Ok((ProducerId(ended.producer_id), ended.producer_epoch));
         };
         enlisted.lock().await.partitions.clear();
         let has_failed = self.lacks_offsets || self.identified.failure().is_some();
-        match retry(&self.client, &mut self.coordinator, classic::END, &request, self.within, code).await {
+        match self.coordinator.ask_with_retries(classic::END, &request, self.within, code).await {
             // After a failure the sequence numbers are in doubt, which takes a new epoch (KIP-360). The coordinator may not
             // have heard of the transaction at all.
             Ok(_) | Err(ClientError::Broker(ErrorCode::InvalidTxnState, _)) if has_failed => {
-                begin(&self.client, &mut self.coordinator, id, self.timeout, Some(current), self.within).await
+                begin(&mut self.coordinator, id, self.timeout, Some(current), self.within).await
             }
             ended => ended.map(|_| current),
         }
@@ -575,7 +524,7 @@ impl<E: Env> TransactionalProducer<E> {
 
     async fn end(&mut self, commits: bool) -> Result<(), TransactionError> {
         let (producer, epoch) = self.identified.producer();
-        if self.identified.is_used.load(Ordering::Relaxed) {
+        if self.identified.was_used() {
             self.ending = Some(commits);
             let ended = self.request_end(commits).await;
             self.ending = None;
@@ -614,7 +563,6 @@ fn judged(why: ClientError) -> TransactionError {
 
 /// Takes the identity of a producer whose transactions have that long; waits until what another has left open is aborted.
 pub(crate) async fn begin<E: Env>(
-    client: &Client<E>,
     coordinator: &mut Coordinator<E>,
     id: &str,
     timeout: Duration,
@@ -630,38 +578,12 @@ pub(crate) async fn begin<E: Env>(
         ..Default::default()
     };
     let code = |answer: &InitProducerIdResponse| answer.error_code;
-    let begun = retry(client, coordinator, INIT, &request, within, code).await?;
+    let begun = coordinator.ask_with_retries(INIT, &request, within, code).await?;
     Ok((ProducerId(begun.producer_id), begun.producer_epoch))
 }
 
 /// Aborts what is open under a transactional id, and ends its producer.
 pub(crate) async fn terminate<E: Env>(client: &Client<E>, id: &str) -> Result<(), ClientError> {
     let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
-    begin(client, &mut coordinator, id, TIMEOUT, None, client.config().request_timeout).await.map(drop)
-}
-
-/// Asks a coordinator until it answers with what another try does not mend.
-pub(crate) async fn retry<E: Env, Q, A>(
-    client: &Client<E>,
-    coordinator: &mut Coordinator<E>,
-    api: UpTo,
-    request: &Q,
-    within: Duration,
-    code: impl Fn(&A) -> i16,
-) -> Result<A, ClientError>
-where
-    Q: ottla_net::wire::Message,
-    A: ottla_net::wire::Message,
-{
-    let (deadline, mut backoff) = (client.env().now() + within, Backoff::new(client.config()));
-    loop {
-        let asked = coordinator.ask_before(api, request, end_of_try(client.env(), deadline), &code).await;
-        match asked.and_then(|answer| check(code(&answer), None).map(|()| answer)) {
-            Err(e) if e.is_retriable() && client.env().now() < deadline => {
-                client.note_retry(&e);
-                backoff.wait(client.env(), deadline).await;
-            }
-            answered => return answered,
-        }
-    }
+    begin(&mut coordinator, id, TIMEOUT, None, client.config().request_timeout).await.map(drop)
 }

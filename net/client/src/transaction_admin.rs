@@ -38,8 +38,10 @@ use ottla_net::{
 };
 
 use crate::{
-    Client, ClientError, check,
-    coordinator::{Coordinator, Kind, UpTo},
+    Client, ClientError,
+    api::UpTo,
+    check,
+    coordinator::{Coordinator, Kind},
     metadata::about,
 };
 

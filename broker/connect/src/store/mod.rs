@@ -2,6 +2,5 @@
 
 pub(crate) mod configs;
 pub(crate) mod offsets;
-mod reader;
 pub(crate) mod status;
 pub(crate) mod topics;

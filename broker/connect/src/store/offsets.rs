@@ -1,17 +1,22 @@
 //! The offsets of sources. A key is `["connector", partition]`, and its value the offset.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use ottla_base::{env::Env, planted};
 use ottla_client::{
-    Client, consumer::ConsumerRecord, producer::ProducerRecord, table::View,
+    Client,
+    consumer::ConsumerRecord,
+    producer::ProducerRecord,
+    table::{ReaderConfig, TopicReader, View},
     transaction::TransactionalProducer,
 };
 use serde_json::{Value as Json, json};
 use tokio::sync::Mutex;
 
-use super::reader::Reader;
 use crate::Result;
+
+/// Another task's open transaction holds a reader up until that task has moved to another worker.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Offsets by the JSON text of their partition, whose keys are sorted.
 pub(crate) type Offsets = BTreeMap<String, Json>;
@@ -41,12 +46,15 @@ impl View for ByConnector {
 pub(crate) struct OffsetStore<E: Env> {
     client: Client<E>,
     topic: String,
-    reader: Mutex<Reader<ByConnector, E>>,
+    state: Mutex<(TopicReader<E>, ByConnector)>,
 }
 
 impl<E: Env> OffsetStore<E> {
     pub(crate) fn new(client: &Client<E>, topic: &str) -> OffsetStore<E> {
-        OffsetStore { client: client.clone(), topic: topic.into(), reader: Reader::new(client, topic).into() }
+        let mut config = ReaderConfig::default();
+        config.stall_timeout = STALL_TIMEOUT;
+        let state = (TopicReader::new(client.clone(), topic, config), ByConnector::default());
+        OffsetStore { client: client.clone(), topic: topic.into(), state: state.into() }
     }
 
     /// The record that stores an offset, or removes it for null.
@@ -60,9 +68,9 @@ impl<E: Env> OffsetStore<E> {
 
     /// The offsets of a connector, for display.
     pub(crate) async fn read(&self, connector: &str) -> Result<Offsets> {
-        let mut reader = self.reader.lock().await;
-        reader.refresh().await?;
-        Ok(reader.view.0.get(connector).cloned().unwrap_or_default())
+        let (reader, offsets) = &mut *self.state.lock().await;
+        reader.refresh(offsets).await?;
+        Ok(offsets.0.get(connector).cloned().unwrap_or_default())
     }
 
     /// The offsets of a connector, with all that the producers that `producer` has fenced have committed.
@@ -88,9 +96,9 @@ impl<E: Env> OffsetStore<E> {
             ends.insert(delivery.partition, delivery.offset);
         }
         producer.commit().await?;
-        let mut reader = self.reader.lock().await;
-        planted!("connect/reads-stale-offsets", ends.retain(|_, _| reader.view.0.is_empty()));
-        reader.read_to(ends).await?;
-        Ok(reader.view.0.get(connector).cloned().unwrap_or_default())
+        let (reader, offsets) = &mut *self.state.lock().await;
+        planted!("connect/reads-stale-offsets", ends.retain(|_, _| offsets.0.is_empty()));
+        reader.read_to(&ends, offsets).await?;
+        Ok(offsets.0.get(connector).cloned().unwrap_or_default())
     }
 }

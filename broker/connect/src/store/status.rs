@@ -10,13 +10,12 @@ use ottla_client::{
     Client,
     consumer::ConsumerRecord,
     producer::{Producer, ProducerConfig, ProducerRecord},
-    table::View,
+    table::{ReaderConfig, TopicReader, View},
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::reader::Reader;
 use crate::Result;
 
 /// A connector, or with an index one of its tasks.
@@ -84,7 +83,7 @@ pub(crate) fn topic_change((connector, topic): &(String, String), found: Option<
 pub(crate) struct StatusStore<E: Env> {
     topic: String,
     producer: Producer<E>,
-    reader: tokio::sync::Mutex<Reader<Statuses, E>>,
+    state: tokio::sync::Mutex<(TopicReader<E>, Statuses)>,
     /// As of the last refresh. It is available while another one waits for the cluster.
     pub(crate) last: Mutex<Statuses>,
 }
@@ -97,18 +96,21 @@ impl<E: Env> StatusStore<E> {
             linger: Duration::ZERO,
             ..Default::default()
         };
+        let mut reading = ReaderConfig::default();
+        // Workers publish their statuses again when the topic lacks them.
+        reading.accepts_recreation = true;
         StatusStore {
             topic: topic.into(),
             producer: Producer::create(client.clone(), config).expect("the configuration is valid"),
-            reader: Reader::new(client, topic).into(),
+            state: (TopicReader::new(client.clone(), topic, reading), Statuses::default()).into(),
             last: Mutex::default(),
         }
     }
 
     pub(crate) async fn refresh(&self) -> Result<()> {
-        let mut reader = self.reader.lock().await;
-        reader.refresh().await?;
-        self.last.lock().clone_from(&reader.view);
+        let (reader, statuses) = &mut *self.state.lock().await;
+        reader.refresh(statuses).await?;
+        self.last.lock().clone_from(statuses);
         Ok(())
     }
 

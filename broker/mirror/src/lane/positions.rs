@@ -10,14 +10,14 @@ use ottla_base::{
 use ottla_client::{
     ClientError,
     batches::{BatchWriter, Place},
+    consumer::ConsumerRecord,
     partitioner::partition_of,
+    table::{ReaderConfig, Replay, TopicReader},
 };
 
 use crate::{
     flow::Flow,
     formats::{BARRIER_KEY, Position},
-    internal_topics::ensure,
-    topic_reader::TopicReader,
 };
 
 const BATCH_MAX_BYTES: usize = 256 << 10;
@@ -25,17 +25,47 @@ const BATCH_MAX_BYTES: usize = 256 << 10;
 /// The stored positions, as far as this instance has read them. Its lanes share them, so that the topic is read once.
 pub(crate) struct Stored<E: Env> {
     reader: TopicReader<E>,
+    view: SourcePositions,
+}
+
+/// The positions in one source. The topic can have those of others too.
+struct SourcePositions {
+    alias: String,
     /// `None` stands for a value that cannot be read.
     positions: BTreeMap<Place, Option<Position>>,
 }
 
 impl<E: Env> Stored<E> {
     pub(crate) fn new(flow: &Flow<E>) -> Stored<E> {
+        let config = flow.config();
         Stored {
-            reader: TopicReader::new(&flow.target, &flow.config().positions_topic),
-            positions: BTreeMap::new(),
+            reader: TopicReader::new(flow.target.clone(), &config.positions_topic, ReaderConfig::default()),
+            view: SourcePositions { alias: config.source.alias.clone(), positions: BTreeMap::new() },
         }
     }
+}
+
+impl Replay for SourcePositions {
+    fn restart(&mut self) {
+        self.positions.clear();
+    }
+
+    fn replay(&mut self, records: &[ConsumerRecord]) {
+        for record in records {
+            let place = Position::place_of(&self.alias, record.key.as_deref().unwrap_or_default());
+            match (place, &record.value) {
+                (Some(place), Some(value)) => _ = self.positions.insert(place, Position::decode(value)),
+                (Some(place), None) => _ = self.positions.remove(&place),
+                (None, _) => {}
+            }
+        }
+    }
+}
+
+/// Creates the topic if it is missing, and refuses one whose records would expire.
+pub(crate) async fn ensure_topic<E: Env>(flow: &Flow<E>) -> Result<(), ClientError> {
+    let config = flow.config();
+    flow.ensure_state_topic(&flow.target, &config.positions_topic, config.factors.positions).await
 }
 
 /// The partitions of the topic.
@@ -43,9 +73,9 @@ pub(super) struct Positions(Vec<Place>);
 
 impl Positions {
     pub(super) async fn open<E: Env>(flow: &Flow<E>) -> Result<Positions, ClientError> {
-        let config = flow.config();
-        ensure(&flow.target, &config.positions_topic, 1, config.factors.positions).await?;
-        TopicReader::new(&flow.target, &config.positions_topic).places().await.map(Positions)
+        ensure_topic(flow).await?;
+        let topic = flow.config().positions_topic.as_str();
+        Ok(Positions((0..flow.target.partitions(topic).await?).map(|index| (topic.into(), index)).collect()))
     }
 
     /// Reads all that earlier writers have committed, and returns the positions that are `wanted`.
@@ -64,21 +94,12 @@ impl Positions {
         let barriers = self.0.iter().map(|place| (place.clone(), vec![barrier.build().into()])).collect();
         let offsets = writer.write(barriers).await.map_err(|failure| failure.error)?;
         writer.commit().await?;
-        let Stored { reader, positions } = &mut *stored.lock().await;
-        let mut ends: BTreeMap<Place, i64> = self.0.iter().cloned().zip(offsets.concat()).collect();
-        ottla_base::planted!("mirror/reads-stale-positions", ends.retain(|place, _| !reader.next.contains_key(place)););
-        // Another lane may have read further meanwhile.
-        ends.retain(|place, end| reader.next.get(place).is_none_or(|next| next < end));
-        let apply = |key: &[u8], value: Option<&[u8]>| match (
-            Position::place_of(&flow.config().source.alias, key),
-            value,
-        ) {
-            (Some(place), Some(value)) => _ = positions.insert(place, Position::decode(value)),
-            (Some(place), None) => _ = positions.remove(&place),
-            (None, _) => {}
-        };
-        reader.read_to(ends, apply).await?;
-        Ok(positions
+        let Stored { reader, view } = &mut *stored.lock().await;
+        let ends: BTreeMap<i32, i64> = self.0.iter().map(|(_, index)| *index).zip(offsets.concat()).collect();
+        ottla_base::planted!("mirror/reads-stale-positions": ends = ends.into_iter().filter(|(index, _)| reader.position(*index).is_none()).collect());
+        reader.read_to(&ends, view).await?;
+        Ok(view
+            .positions
             .iter()
             .filter(|(place, _)| wanted(place))
             .map(|(place, position)| (place.clone(), *position))

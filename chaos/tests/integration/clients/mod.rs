@@ -11,6 +11,7 @@ mod recreated;
 mod rotten;
 mod settings;
 mod slow;
+mod topic_reader;
 mod transactions;
 
 use std::time::Duration;

@@ -15,16 +15,14 @@ use ottla_base::{
     record::{BatchView, batch::batches},
     types::Uuid,
 };
-use ottla_net::{messages::generated::fetch::response::AbortedTransaction, wire::Str};
+use ottla_net::messages::generated::fetch::response::AbortedTransaction;
 
 pub use self::{
     reader::BatchReader,
     writer::{BatchWriter, WriteError},
 };
+pub use crate::topic_partition::Place;
 use crate::{ClientError, consumer::record::Aborted};
-
-/// A topic's name and a partition's number.
-pub type Place = (Str, i32);
 
 /// Configuration of a [`BatchReader`].
 #[derive(Clone, Copy, Debug)]

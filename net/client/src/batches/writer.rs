@@ -42,12 +42,16 @@ use ottla_net::messages::{
 
 use super::Place;
 use crate::{
-    Client, ClientError, Str, TokioEnv, check,
-    connection::{Connection, decode},
-    coordinator::{Coordinator, Kind, UpTo},
+    Client, ClientError, Str, TokioEnv,
+    api::UpTo,
+    api::decode,
+    check,
+    connection::Connection,
+    coordinator::{Coordinator, Kind},
     group::Membership,
     member::{GroupChannel, Position, by_topic},
-    transaction::{begin, classic, retry},
+    transaction::begin,
+    transactional_id::classic,
 };
 
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -110,8 +114,7 @@ impl<E: Env> BatchWriter<E> {
     ) -> Result<BatchWriter<E>, ClientError> {
         let Some(id) = transactional_id else { return Ok(BatchWriter { client, transactions: None }) };
         let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
-        let producer =
-            begin(&client, &mut coordinator, id, timeout, None, client.config().request_timeout).await?;
+        let producer = begin(&mut coordinator, id, timeout, None, client.config().request_timeout).await?;
         let (sequences, enlisted, has_offsets) = Default::default();
         Ok(BatchWriter {
             client,
@@ -252,7 +255,7 @@ impl<E: Env> BatchWriter<E> {
         let (producer_id, producer_epoch, within) = (producer.0.0, producer.1, coordinator.within());
         let request = AddOffsetsToTxnRequest { transactional_id, producer_id, producer_epoch, group_id };
         let code = |response: &AddOffsetsToTxnResponse| response.error_code;
-        retry(&self.client, coordinator, UpTo(ApiKey::AddOffsetsToTxn, 3), &request, within, code).await?;
+        coordinator.ask_with_retries(UpTo(ApiKey::AddOffsetsToTxn, 3), &request, within, code).await?;
         let partition = |partition_index, committed_offset, metadata| TxnOffsetCommitRequestPartition {
             partition_index,
             committed_offset,
@@ -339,7 +342,7 @@ impl<E: Env> Transactions<E> {
             codes.first().copied().unwrap_or(0)
         };
         let (api, within) = (UpTo(ApiKey::AddPartitionsToTxn, 3), client.config().request_timeout);
-        match retry(client, &mut self.coordinator, api, &request, within, code).await {
+        match self.coordinator.ask_with_retries(api, &request, within, code).await {
             Err(
                 error @ ClientError::Broker(
                     ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicOrPartition,

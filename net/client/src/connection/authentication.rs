@@ -23,10 +23,14 @@ use ottla_security::sasl::{self, Mechanism};
 use tokio::sync::oneshot;
 
 use super::{
-    decode, encode,
+    encode,
     line::{Line, StreamOf},
 };
-use crate::{ClientError, security::Login};
+use crate::{
+    ClientError,
+    api::{Request, decode},
+    security::Login,
+};
 
 impl<E: Env> Line<E> {
     /// Authenticates, and notes when to do so again.
@@ -105,7 +109,7 @@ impl<E: Env> Line<E> {
         &self,
         stream: &StreamOf<E>,
         key: ApiKey,
-        request: &impl Message,
+        request: Request<'_>,
     ) -> Result<A, ClientError> {
         let (version, (sender, response), mut frame) =
             (self.version(key)?, oneshot::channel(), BytesMut::new());

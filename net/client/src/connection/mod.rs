@@ -33,12 +33,16 @@ use ottla_net::{
         ApiKey,
         generated::api_versions::{ApiVersionsRequest, ApiVersionsResponse},
     },
-    wire::{Message, Reader, Str, Writer},
+    wire::{Message, Str, Writer},
 };
 use tokio::sync::oneshot;
 
 use self::line::Line;
-use crate::{ClientConfig, ClientError, Security, TokioEnv, soon::Soon};
+use crate::{
+    ClientConfig, ClientError, Security, TokioEnv,
+    api::{Encode, Request, Response, UpTo, decode},
+    soon::Soon,
+};
 
 /// A connection to a broker.
 ///
@@ -291,7 +295,7 @@ impl<E: Env> Connection<E> {
     /// # Errors
     /// There is no common version, or no response arrives.
     pub async fn call<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
-        self.call_version(key, self.version(key)?, request).await
+        self.call_within(key, self.version(key)?, request, self.0.config.request_timeout).await
     }
 
     /// Sends a request at the given version and waits for the response.
@@ -346,7 +350,28 @@ impl<E: Env> Connection<E> {
         request: &Q,
         within: Duration,
     ) -> Result<A, ClientError> {
-        let mut waiting = self.post(key, version, request, true)?.expect("an answer is expected");
+        let waiting = self.send(key, version, request)?;
+        decode(key, version, self.response_within(waiting, within).await?)
+    }
+
+    /// The same at the highest version that `api` allows and both sides know.
+    pub(crate) async fn exchange(
+        &self,
+        api: UpTo,
+        request: Request<'_>,
+        within: Duration,
+    ) -> Result<Response, ClientError> {
+        let (key, version) = (api.0, self.version(api.0)?.min(api.1));
+        let frame = self.response_within(self.send(key, version, request)?, within).await?;
+        Ok(Response { key, version, frame })
+    }
+
+    /// Waits for the response to the request that was posted last.
+    async fn response_within(
+        &self,
+        mut waiting: oneshot::Receiver<Bytes>,
+        within: Duration,
+    ) -> Result<Bytes, ClientError> {
         let (given, mut since, mut is_sent) = (self.0.state().given, self.0.env.now(), false);
         loop {
             if !is_sent {
@@ -360,7 +385,7 @@ impl<E: Env> Connection<E> {
                 return Err(ClientError::Timeout);
             }
             if let Some(answer) = self.wait(due, &mut waiting).await {
-                return decode(key, version, answer.map_err(|_| ClientError::Disconnected)?);
+                return answer.map_err(|_| ClientError::Disconnected);
             }
         }
     }
@@ -394,7 +419,16 @@ impl<E: Env> Connection<E> {
         silence: Duration,
         within: Duration,
     ) -> Result<A, ClientError> {
-        let mut waiting = self.post(key, version, request, true)?.expect("an answer is expected");
+        let waiting = self.send(key, version, request)?;
+        decode(key, version, self.response_while_heard(waiting, silence, within).await?)
+    }
+
+    async fn response_while_heard(
+        &self,
+        mut waiting: oneshot::Receiver<Bytes>,
+        silence: Duration,
+        within: Duration,
+    ) -> Result<Bytes, ClientError> {
         let asked_at = self.0.env.now();
         loop {
             let due = (self.heard_at().max(asked_at) + silence).min(asked_at + within);
@@ -403,7 +437,7 @@ impl<E: Env> Connection<E> {
                 return Err(ClientError::Timeout);
             }
             if let Some(answer) = self.wait(due, &mut waiting).await {
-                return decode(key, version, answer.map_err(|_| ClientError::Disconnected)?);
+                return answer.map_err(|_| ClientError::Disconnected);
             }
         }
     }
@@ -431,6 +465,26 @@ impl<E: Env> Connection<E> {
         key: ApiKey,
         version: i16,
         request: &Q,
+        answered: bool,
+    ) -> Result<Option<oneshot::Receiver<Bytes>>, ClientError> {
+        self.enqueue(key, version, request, answered)
+    }
+
+    /// Posts a request that gets a response.
+    pub(crate) fn send(
+        &self,
+        key: ApiKey,
+        version: i16,
+        request: &dyn Encode,
+    ) -> Result<oneshot::Receiver<Bytes>, ClientError> {
+        Ok(self.enqueue(key, version, request, true)?.expect("a response is expected"))
+    }
+
+    fn enqueue(
+        &self,
+        key: ApiKey,
+        version: i16,
+        request: &dyn Encode,
         answered: bool,
     ) -> Result<Option<oneshot::Receiver<Bytes>>, ClientError> {
         let mut state = self.0.state();
@@ -504,7 +558,7 @@ fn encode(
     version: i16,
     correlation_id: i32,
     client_id: &str,
-    request: &impl Message,
+    request: &dyn Encode,
 ) -> Result<i32, ClientError> {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
@@ -518,7 +572,7 @@ fn encode(
     let mut w = Writer::new(out, false);
     let encoded = w.checked(|w| {
         header.encode(w, flexible);
-        request.encode(w, version);
+        request.write_to(w, version);
     });
     if let Err(length) = encoded {
         out.truncate(start);
@@ -530,25 +584,4 @@ fn encode(
     let length = (out.len() - start - 4) as i32;
     out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     Ok(length)
-}
-
-/// Reads an answer's frame.
-pub(crate) fn decode<A: Message>(key: ApiKey, version: i16, frame: Bytes) -> Result<A, ClientError> {
-    let flexible = is_flexible(key, version);
-    let mut r = Reader::new(frame, false);
-    let header = r.i32().and_then(|_| {
-        r.set_flexible(flexible && key != ApiKey::ApiVersions);
-        r.skip_tags()
-    });
-    header.map_err(|_| ClientError::Decode)?;
-    r.set_flexible(flexible);
-    if key == ApiKey::ApiVersions && version != 0 {
-        // A broker that does not know the version answers in the oldest (KIP-511).
-        let error = r.clone().i16().unwrap_or_default();
-        if error == ottla_base::errors::ErrorCode::UnsupportedVersion.code() {
-            r.set_flexible(false);
-            return A::decode(&mut r, 0).map_err(|_| ClientError::Decode);
-        }
-    }
-    A::decode(&mut r, version).map_err(|_| ClientError::Decode)
 }

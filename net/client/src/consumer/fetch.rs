@@ -27,7 +27,8 @@ use super::{
 };
 use crate::{
     ClientError, FetchOrder,
-    connection::{Connection, OpeningSoon, Untaken, decode},
+    api::decode,
+    connection::{Connection, OpeningSoon, Untaken},
 };
 
 /// A leader that this consumer fetches from: its session there, and the fetch that is under way.
@@ -491,6 +492,7 @@ impl<E: Env> Consumer<E> {
                  {offset}",
                 at.offset
             );
+            self.was_truncated |= offset < at.offset;
             *at = At::new(offset, -1);
         }
         Ok(())

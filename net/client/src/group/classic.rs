@@ -21,13 +21,14 @@ use ottla_net::{
 
 use super::{
     Change, GroupConfig, GroupConsumer, Protocol,
-    keeper::{Beaten, Standing},
+    standing::{Beaten, Standing},
 };
 use crate::{
     Client, ClientError,
+    api::UpTo,
     assignor::{self, Assignor, Partitions, less},
     check,
-    coordinator::{Coordinator, UpTo},
+    coordinator::Coordinator,
     metadata::about,
 };
 

@@ -19,9 +19,7 @@ use ottla_net::{
 };
 
 use super::{Commits, GroupConsumer, is_rebalance, is_told_to_rejoin};
-use crate::{
-    Client, ClientError, assignor::Partitions, backoff::Backoff, check, consumer::At, coordinator::UpTo,
-};
+use crate::{Client, ClientError, api::UpTo, assignor::Partitions, backoff::Backoff, check, consumer::At};
 
 /// The last version that names topics by their names.
 const COMMIT: UpTo = UpTo(ApiKey::OffsetCommit, 9);

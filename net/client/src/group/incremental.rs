@@ -18,13 +18,14 @@ use ottla_net::{
 
 use super::{
     Change, GroupConfig, GroupConsumer, Protocol,
-    keeper::{Beaten, Standing},
+    standing::{Beaten, Standing},
 };
 use crate::{
     Client, ClientError,
+    api::UpTo,
     assignor::{Partitions, less, pairs},
     check,
-    coordinator::{Coordinator, UpTo},
+    coordinator::Coordinator,
 };
 
 pub(super) use ottla_net::messages::generated::consumer_group_heartbeat::response::Assignment;

@@ -18,30 +18,8 @@ use ottla_base::{
 };
 use tokio::sync::Notify;
 
-use super::{GroupConfig, Protocol, classic, committing::Tries, incremental, leaving};
+use super::{GroupConfig, Protocol, classic, committing::Tries, incremental, leaving, standing::Standing};
 use crate::{Client, ClientError, coordinator::Coordinator};
-
-/// The answer to a heartbeat.
-pub(super) struct Beaten {
-    /// The coordinator asks for something.
-    pub(super) is_asked: bool,
-    /// The member's generation from now on.
-    pub(super) generation: i32,
-}
-
-/// A member as its task knows it.
-#[derive(Clone, Default)]
-pub(super) struct Standing {
-    pub(super) member: String,
-    pub(super) generation: i32,
-    /// The member is in the generation.
-    pub(super) is_in: bool,
-    beaten_at: Mono,
-    /// After so long without a heartbeat the next one is due.
-    interval: Duration,
-    polled_at: Mono,
-    is_dropped: bool,
-}
 
 /// The state that a member and its task share.
 #[derive(Default)]

@@ -32,6 +32,7 @@ mod incremental;
 mod keeper;
 mod leaving;
 mod positions;
+mod standing;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 

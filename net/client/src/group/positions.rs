@@ -15,9 +15,10 @@ use ottla_net::{
 
 use super::{GroupConsumer, LOOK_AGAIN};
 use crate::{
-    ClientError, check,
+    ClientError,
+    api::UpTo,
+    check,
     consumer::{At, Position},
-    coordinator::UpTo,
 };
 
 /// The last version that names topics by their names.

@@ -13,7 +13,8 @@ use tokio::sync::oneshot;
 use super::{
     DeliveryReport, Inner, ProducerConfig, ProducerRecord,
     queues::State,
-    reports::{Reports, Told},
+    reports::Reports,
+    unplaced::{Taken, Unplaced, Waiting},
 };
 use crate::{ClientError, backoff::end_of_try, partitioner::partition_of};
 
@@ -25,32 +26,6 @@ const TOPIC_WITHIN: Duration = Duration::from_secs(10);
 
 /// The memory that a record needs beside its bytes while it is in no batch.
 const UNPLACED_BYTES: usize = 512;
-
-/// The records that wait for the partitions of one topic, in their order.
-pub(super) struct Unplaced {
-    records: Vec<Waiting>,
-    /// The lowest partition that one of them may go to.
-    lowest: usize,
-    /// Why the last look for the topic has failed.
-    pub(super) hindrance: Option<ClientError>,
-}
-
-struct Waiting {
-    /// A flush waits for this number.
-    number: u64,
-    record: Taken,
-    sender: oneshot::Sender<Told>,
-}
-
-/// A record that has its room in the buffer.
-struct Taken {
-    record: ProducerRecord,
-    at: Mono,
-    timestamp: i64,
-    /// The bytes that it needs in a batch, and those that it holds of the buffer.
-    size: usize,
-    held: usize,
-}
 
 /// The way by which a sender gets a record's result.
 pub(super) enum Handed<R> {

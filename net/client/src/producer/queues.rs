@@ -11,7 +11,7 @@ use ottla_base::{
 };
 use tokio::sync::Notify;
 
-use super::{ProducerConfig, placing::Unplaced, reports::Reports};
+use super::{ProducerConfig, reports::Reports, unplaced::Unplaced};
 use crate::ClientError;
 
 pub(super) struct Batch {

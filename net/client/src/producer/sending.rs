@@ -33,8 +33,8 @@ use super::{
 };
 use crate::{
     ClientError,
+    api::UpTo,
     backoff::{Backoff, end_of_try},
-    coordinator::UpTo,
 };
 
 /// Whether a try has certainly stored nothing: it never left this process, or was refused before it was appended. A broker that
@@ -275,7 +275,7 @@ impl<E: Env> Inner<E> {
         };
         let mut version = connection.version(ApiKey::Produce)?;
         if self.within.as_ref().is_some_and(|within| within.classic.is_some()) {
-            version = version.min(crate::transaction::classic::PRODUCE_VERSION);
+            version = version.min(crate::transactional_id::classic::PRODUCE_VERSION);
         }
         if self.config.acks == 0 {
             connection.post(ApiKey::Produce, version, &request, false)?;

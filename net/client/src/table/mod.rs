@@ -21,7 +21,11 @@
 //! transaction. So every committed update was decided on the result of all earlier ones.
 //!
 //! A table reads only when it is asked to, and costs nothing while it is idle.
+//!
+//! A program that writes its state by other means, or to several partitions, uses the table's parts:
+//! [`Client::ensure_compacted`] and [`TopicReader`].
 
+mod follower;
 mod reader;
 mod topic;
 mod writer;
@@ -34,8 +38,12 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot};
 
 use self::{
-    reader::{CatchUp, Reader},
+    follower::{CatchUp, Follower},
     writer::Writer,
+};
+pub use self::{
+    reader::{ReaderConfig, Replay, TopicReader},
+    topic::NewTopic,
 };
 use crate::{Client, ClientError, TokioEnv, consumer::ConsumerRecord};
 
@@ -46,6 +54,16 @@ pub type Change = (Bytes, Option<Bytes>);
 pub trait View: Default + Send + Sync + 'static {
     /// Applies the next committed record.
     fn apply(&mut self, record: &ConsumerRecord);
+}
+
+impl<V: View> Replay for V {
+    fn restart(&mut self) {
+        *self = V::default();
+    }
+
+    fn replay(&mut self, records: &[ConsumerRecord]) {
+        records.iter().for_each(|record| self.apply(record));
+    }
 }
 
 impl View for BTreeMap<Bytes, Bytes> {
@@ -109,7 +127,7 @@ impl<V: View, E: Env> Table<V, E> {
         let (shared, (reader, requests)) = (Arc::<Shared<V>>::default(), mpsc::unbounded_channel());
         client
             .env()
-            .spawn("table", Reader::new(client.clone(), config.clone(), shared.clone()).run(requests));
+            .spawn("table", Follower::new(client.clone(), config.clone(), shared.clone()).run(requests));
         Table { client, config, shared, reader, writer: Writer::new().into() }
     }
 

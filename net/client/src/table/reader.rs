@@ -1,156 +1,250 @@
-//! The task that reads a table's topic into its view.
+//! Reads the committed records of a compacted topic into a state in memory.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use ottla_base::{
     env::Env,
     errors::ErrorCode,
     types::{Mono, Uuid},
 };
-use tokio::sync::{mpsc, oneshot};
 
-use super::{Shared, TableConfig, View, topic};
+use super::topic;
 use crate::{
-    Client, ClientError,
+    Client, ClientError, TokioEnv,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
+    offsets::LATEST,
 };
 
-/// Reading fails after this long without progress.
-const STALL_MAX: Duration = Duration::from_secs(2);
+const FETCH_MAX_BYTES: i32 = 4 << 20;
+/// How long the topic's `delete.retention.ms` is cached.
+const TOMBSTONE_LIFETIME_MAX_AGE: Duration = Duration::from_secs(60);
+/// Stands in for a `delete.retention.ms` that the user may not read.
+const TOMBSTONE_LIFETIME_ASSUMED: Duration = Duration::from_secs(60);
 
-/// A request to read up to an offset, or to the last stable one.
-pub(super) struct CatchUp {
-    pub(super) end: Option<i64>,
-    pub(super) done: oneshot::Sender<Result<(), ClientError>>,
+/// A state that a [`TopicReader`] fills. Every [`View`](super::View) is one.
+pub trait Replay: Send {
+    /// Forgets all records, because the topic is read from its beginning.
+    fn restart(&mut self);
+
+    /// Applies the next committed records. Those of one partition are in order.
+    fn replay(&mut self, records: &[ConsumerRecord]);
+}
+
+/// Configuration of a [`TopicReader`].
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct ReaderConfig {
+    /// Reading fails after this long without progress, as when a transaction stays open. Default: 10 s.
+    pub stall_timeout: Duration,
+    /// How long a fetch is retried while a leader is unavailable. Default: 10 s.
+    pub leader_timeout: Duration,
+    /// Whether a new topic of the same name is read from its beginning. By default that is an error, since the state that the
+    /// old topic held is lost.
+    pub accepts_recreation: bool,
+}
+
+impl Default for ReaderConfig {
+    fn default() -> ReaderConfig {
+        let timeout = Duration::from_secs(10);
+        ReaderConfig { stall_timeout: timeout, leader_timeout: timeout, accepts_recreation: false }
+    }
+}
+
+/// Keeps a state equal to the replay of a compacted topic with any number of partitions. It reads only when it is asked to.
+///
+/// The reader starts over if the topic has lost records, or if it has paused for so long that compaction may have removed a
+/// tombstone. Pass the same state to every call. After an error the state may be incomplete, until a later call succeeds.
+pub struct TopicReader<E: Env = TokioEnv> {
+    client: Client<E>,
+    topic: String,
+    config: ReaderConfig,
+    /// The id of the topic that has been read. Old brokers report zero.
+    topic_id: Option<Uuid>,
+    /// When `delete.retention.ms` was looked up, and its value.
+    tombstone_lifetime: Option<(Mono, Duration)>,
+    pass: Option<Pass<E>>,
 }
 
 /// One pass over the topic, from its beginning.
-struct Pass<V, E: Env> {
+struct Pass<E: Env> {
     consumer: Consumer<E>,
-    topic_id: Uuid,
-    /// The new view, until it is complete and replaces the shared one.
-    loading: Option<V>,
     /// When the pass began or was last at the end.
     current_at: Mono,
-    tombstone_lifetime: Duration,
 }
 
-pub(super) struct Reader<V, E: Env> {
-    client: Client<E>,
-    config: TableConfig,
-    shared: Arc<Shared<V>>,
-    pass: Option<Pass<V, E>>,
+/// The topic, as a broker has just described it.
+pub(super) struct Described {
+    id: Uuid,
+    pub(super) partitions: i32,
+    asked_at: Mono,
 }
 
-impl<V: View, E: Env> Reader<V, E> {
-    pub(super) fn new(client: Client<E>, config: TableConfig, shared: Arc<Shared<V>>) -> Self {
-        Reader { client, config, shared, pass: None }
+impl<E: Env> TopicReader<E> {
+    /// Creates a reader, which connects on first use.
+    pub fn new(client: Client<E>, topic: &str, config: ReaderConfig) -> TopicReader<E> {
+        TopicReader {
+            client,
+            topic: topic.into(),
+            config,
+            topic_id: None,
+            tombstone_lifetime: None,
+            pass: None,
+        }
     }
 
-    /// Serves requests until the table is dropped.
-    pub(super) async fn run(mut self, mut requests: mpsc::UnboundedReceiver<CatchUp>) {
-        let mut waiting = Vec::new();
-        while 0 < requests.recv_many(&mut waiting, usize::MAX).await {
-            // Refreshes share one result, and do not wait for an offset that is not committed yet.
-            waiting.sort_by_key(|request| request.end);
-            while let Some(end) = waiting.first().map(|request| request.end) {
-                let result = match end {
-                    Some(end) if self.pass.is_some() => self.read_to(end).await,
-                    _ => self.refresh(end).await,
-                };
-                for request in waiting.extract_if(.., |request| request.end == end) {
-                    // The caller may have given up.
-                    let _ = request.done.send(result.clone());
+    /// The offset of the next record to read from a partition, or `None` if reading has not begun there.
+    pub fn position(&self, partition: i32) -> Option<i64> {
+        self.pass.as_ref()?.consumer.position(&self.topic, partition)
+    }
+
+    /// Reads every partition up to its high watermark, and waits for open transactions below it.
+    ///
+    /// # Errors
+    /// Those of [`read_to`](Self::read_to).
+    pub async fn refresh(&mut self, state: &mut dyn Replay) -> Result<(), ClientError> {
+        let described = self.describe().await?.ok_or_else(|| self.missing())?;
+        let partitions: Vec<_> =
+            (0..described.partitions).map(|index| (self.topic.as_str().into(), index)).collect();
+        let ends = self.client.list_offsets(&partitions, LATEST).await?;
+        self.catch_up(&described, &ends.into_iter().map(|((_, index), end)| (index, end)).collect(), state)
+            .await
+    }
+
+    /// Reads each partition at least up to an offset, which should be its current end.
+    ///
+    /// A deposed leader can report an end that is out of date, but cannot acknowledge a write. So a caller that needs all
+    /// committed records first writes one to each partition, and passes their offsets.
+    ///
+    /// # Errors
+    /// The topic is missing, was recreated, or cannot be read now.
+    pub async fn read_to(
+        &mut self,
+        ends: &BTreeMap<i32, i64>,
+        state: &mut dyn Replay,
+    ) -> Result<(), ClientError> {
+        let described = self.describe().await?.ok_or_else(|| self.missing())?;
+        self.catch_up(&described, ends, state).await
+    }
+
+    pub(super) fn missing(&self) -> ClientError {
+        ClientError::Broker(ErrorCode::UnknownTopicOrPartition, self.topic.clone())
+    }
+
+    /// Returns `None` if the topic does not exist, and nothing is lost by that.
+    pub(super) async fn describe(&mut self) -> Result<Option<Described>, ClientError> {
+        let asked_at = self.client.env().now();
+        let described = match self.client.ask_for(&[&self.topic], false).await {
+            Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => None,
+            response => {
+                let topic = response?.topics.pop().ok_or(ClientError::Decode)?;
+                Some(Described { id: topic.topic_id, partitions: topic.partitions.len() as i32, asked_at })
+            }
+        };
+        let Some(read) = self.topic_id else { return Ok(described) };
+        if described.as_ref().is_some_and(|topic| topic.id == read || [topic.id, read].contains(&Uuid::ZERO))
+        {
+            return Ok(described);
+        }
+        if self.config.accepts_recreation {
+            (self.topic_id, self.tombstone_lifetime, self.pass) = (None, None, None);
+            return Ok(described);
+        }
+        let why = format!(
+            "the topic {} was deleted or replaced: save what this process has, and then restart it",
+            self.topic
+        );
+        Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, why))
+    }
+
+    /// Reads up to `ends`, from the beginning if that is necessary.
+    pub(super) async fn catch_up(
+        &mut self,
+        described: &Described,
+        ends: &BTreeMap<i32, i64>,
+        state: &mut dyn Replay,
+    ) -> Result<(), ClientError> {
+        let is_behind = 0 < self.lag(ends);
+        let current_at = self.pass.as_ref().map(|pass| pass.current_at);
+        let can_continue = match current_at {
+            None => false,
+            Some(at) => !is_behind || described.asked_at.since(at) < self.tombstone_lifetime().await? / 2,
+        };
+        if !can_continue {
+            let fetch = ConsumerConfig { max_bytes: FETCH_MAX_BYTES, ..ConsumerConfig::default() };
+            let mut consumer = Consumer::new(self.client.clone(), fetch);
+            consumer.read_committed();
+            consumer.set_patience(self.config.leader_timeout);
+            self.pass = Some(Pass { consumer, current_at: self.client.env().now() });
+            self.topic_id = Some(described.id);
+            state.restart();
+        }
+        self.advance(ends, state).await?;
+        self.pass.iter_mut().for_each(|pass| pass.current_at = described.asked_at);
+        Ok(())
+    }
+
+    async fn tombstone_lifetime(&mut self) -> Result<Duration, ClientError> {
+        let now = self.client.env().now();
+        if let Some((at, lifetime)) = self.tombstone_lifetime
+            && now.since(at) < TOMBSTONE_LIFETIME_MAX_AGE
+        {
+            return Ok(lifetime);
+        }
+        let lifetime = match topic::tombstone_lifetime(&self.client, &self.topic).await {
+            Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => TOMBSTONE_LIFETIME_ASSUMED,
+            lifetime => lifetime?,
+        };
+        self.tombstone_lifetime = Some((now, lifetime));
+        Ok(lifetime)
+    }
+
+    /// The number of offsets below `ends` that are still to be read.
+    fn lag(&self, ends: &BTreeMap<i32, i64>) -> i64 {
+        ends.iter().map(|(index, end)| (end - self.position(*index).unwrap_or(0)).max(0)).sum()
+    }
+
+    /// Continues the pass, which the caller knows to be recent.
+    pub(super) async fn advance(
+        &mut self,
+        ends: &BTreeMap<i32, i64>,
+        state: &mut dyn Replay,
+    ) -> Result<(), ClientError> {
+        for index in ends.keys() {
+            if self.position(*index).is_none() {
+                let pass = self.pass.as_mut().expect("the caller has begun a pass");
+                pass.consumer.assign(&self.topic, *index, Position::Earliest).await?;
+            }
+        }
+        let (mut least, mut deadline) = (i64::MAX, Mono::NEVER);
+        loop {
+            let now = self.client.env().now();
+            match self.lag(ends) {
+                0 => return Ok(()),
+                lag if lag < least => (least, deadline) = (lag, now + self.config.stall_timeout),
+                _ if now < deadline => {}
+                _ => {
+                    let why = format!(
+                        "{} cannot be read to its end: look for a partition without a leader, or for an open transaction \
+                         with `ottla txn list`",
+                        self.topic
+                    );
+                    return Err(ClientError::Broker(ErrorCode::RequestTimedOut, why));
                 }
             }
+            state.replay(&self.poll().await?);
         }
     }
 
-    async fn refresh(&mut self, at_least: Option<i64>) -> Result<(), ClientError> {
-        let (client, name, began) = (&self.client, &*self.config.topic, self.client.env().now());
-        let is_same = |id: &Uuid| {
-            self.pass
-                .as_ref()
-                .is_none_or(|pass| pass.topic_id == *id || [pass.topic_id, *id].contains(&Uuid::ZERO))
-        };
-        let Some(topic_id) = topic::find(client, name).await?.filter(is_same) else {
-            if self.pass.is_none() && at_least.is_none() {
-                return Ok(());
-            }
-            let why = format!(
-                "the topic {name} was deleted or replaced: save what this process has, and then restart it"
-            );
-            return Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, why));
-        };
-        let end = client.ask_for_offset(name, 0, -1, true).await?;
-        // A reader that has been idle for long may have missed a deletion whose tombstone is gone.
-        let can_continue = |pass: &Pass<V, E>| {
-            let position = pass.consumer.position(name, 0).unwrap_or(0);
-            end <= position || began.since(pass.current_at) < pass.tombstone_lifetime / 2
-        };
-        if !self.pass.as_ref().is_some_and(can_continue) {
-            self.begin_pass(topic_id).await?;
+    /// Returns the next records. Ends the pass if the consumer has gone back, which it does when the topic has lost records.
+    async fn poll(&mut self) -> Result<Vec<ConsumerRecord>, ClientError> {
+        let consumer = &mut self.pass.as_mut().expect("the caller has begun a pass").consumer;
+        let polled = consumer.poll().await;
+        if !consumer.has_gone_back() {
+            return polled;
         }
-        self.read_to(end.max(at_least.unwrap_or(0))).await?;
-        self.pass.iter_mut().for_each(|pass| pass.current_at = began);
-        Ok(())
-    }
-
-    async fn begin_pass(&mut self, topic_id: Uuid) -> Result<(), ClientError> {
-        let tombstone_lifetime = topic::tombstone_lifetime(&self.client, &self.config.topic).await?;
-        let mut consumer = Consumer::new(self.client.clone(), ConsumerConfig::default());
-        consumer.read_committed();
-        consumer.set_patience(Duration::ZERO);
-        consumer.assign(&self.config.topic, 0, Position::Earliest).await?;
-        let current_at = self.client.env().now();
-        self.pass =
-            Some(Pass { consumer, topic_id, loading: Some(V::default()), current_at, tombstone_lifetime });
-        Ok(())
-    }
-
-    async fn read_to(&mut self, end: i64) -> Result<(), ClientError> {
-        let (env, name) = (self.client.env(), &*self.config.topic);
-        let pass = self.pass.as_mut().expect("the caller has begun a pass");
-        let mut deadline = env.now() + STALL_MAX;
-        while let Some(position) = pass.consumer.position(name, 0).filter(|position| *position < end) {
-            if deadline <= env.now() {
-                let why =
-                    format!("{name} cannot be read beyond offset {position}: look for an open transaction");
-                return Err(ClientError::Broker(ErrorCode::RequestTimedOut, why));
-            }
-            let mut records = pass.consumer.poll().await?;
-            let reached = pass.consumer.position(name, 0).unwrap_or(0);
-            if records.first().map_or(reached, |first| first.offset) < position {
-                let why = format!("{name} has lost records below offset {position}, and is read again");
-                tracing::error!("{why}");
-                self.pass = None;
-                return Err(ClientError::Broker(ErrorCode::OffsetNotAvailable, why));
-            }
-            if position < reached {
-                deadline = env.now() + STALL_MAX;
-            }
-            self.shared
-                .awaited
-                .lock()
-                .take_if(|awaited| records.iter().any(|record| record.offset == *awaited));
-            records.retain(|record| record.key.as_ref() != Some(&self.config.barrier_key));
-            pass.apply(&records, &self.shared);
-        }
-        if let Some(loaded) = pass.loading.take() {
-            let mut view = self.shared.view.write();
-            *view = (loaded, view.1 + 1);
-        }
-        Ok(())
-    }
-}
-
-impl<V: View, E: Env> Pass<V, E> {
-    fn apply(&mut self, records: &[ConsumerRecord], shared: &Shared<V>) {
-        if let Some(view) = &mut self.loading {
-            return records.iter().for_each(|record| view.apply(record));
-        }
-        let (view, revision) = &mut *shared.view.write();
-        records.iter().for_each(|record| view.apply(record));
-        *revision += records.len() as u64;
+        let why = format!("{} has lost records, and is read again", self.topic);
+        tracing::error!("{why}");
+        self.pass = None;
+        Err(ClientError::Broker(ErrorCode::OffsetNotAvailable, why))
     }
 }

@@ -1,30 +1,127 @@
-//! Creates the topic of a table, and checks that it can hold one.
+//! Creates the topics in which a program keeps its state, and checks that they can hold it.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::{env::Env, errors::ErrorCode, types::Uuid};
+use ottla_base::{env::Env, errors::ErrorCode};
 
-use crate::{Client, ClientError};
+use crate::{Client, ClientError, check};
 
-/// The topic's id, or `None` if it does not exist.
-pub(super) async fn find<E: Env>(client: &Client<E>, topic: &str) -> Result<Option<Uuid>, ClientError> {
-    match client.ask_for(&[topic], false).await {
-        Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => Ok(None),
-        response => match response?.topics.first().ok_or(ClientError::Decode)? {
-            found if 1 < found.partitions.len() => Err(ClientError::Misuse(format!(
-                "the topic {topic} has {} partitions, so its records have no order: use a topic with one",
-                found.partitions.len()
-            ))),
-            found => Ok(Some(found.topic_id)),
-        },
+/// How long a broker may take to learn of a new topic.
+const PROPAGATION_MAX: Duration = Duration::from_secs(3);
+
+/// How a topic is created if it is missing.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct NewTopic {
+    /// The number of partitions, or -1 for the broker's default.
+    pub partitions: i32,
+    /// The number of replicas, or -1 for the broker's default. Without one, each broker gets a replica, up to
+    /// [`default_replicas_max`](Self::default_replicas_max).
+    pub replication_factor: Option<i16>,
+    /// Default: 3.
+    pub default_replicas_max: i16,
+    /// The topic's configuration.
+    pub configs: BTreeMap<String, String>,
+}
+
+impl NewTopic {
+    /// A topic with the broker's default configuration.
+    pub fn new(partitions: i32, replication_factor: Option<i16>) -> NewTopic {
+        NewTopic { partitions, replication_factor, default_replicas_max: 3, configs: BTreeMap::new() }
+    }
+
+    /// Adds the configuration of a topic that holds state, except for the settings that are given already. Its segments are
+    /// small, because only full ones are compacted and a new reader reads them all.
+    #[must_use]
+    pub fn compacted(mut self) -> NewTopic {
+        for (name, value) in [
+            ("cleanup.policy", "compact"),
+            ("segment.bytes", "16777216"),
+            ("unclean.leader.election.enable", "false"),
+        ] {
+            self.configs.entry(name.into()).or_insert_with(|| value.into());
+        }
+        self
     }
 }
 
-async fn setting<E: Env>(client: &Client<E>, topic: &str, name: &str) -> Result<String, ClientError> {
+impl<E: Env> Client<E> {
+    /// Creates a topic, and succeeds too if another client has just created it.
+    ///
+    /// # Errors
+    /// The cluster refuses or is unavailable. The user needs the right to create the topic even if it exists.
+    pub async fn create_topic_if_absent(&self, name: &str, topic: &NewTopic) -> Result<(), ClientError> {
+        let factor = match topic.replication_factor {
+            Some(factor) => factor,
+            None => {
+                // Brokers that are down count too, where the cluster lists them.
+                let brokers = match self.describe_cluster().await {
+                    Err(ClientError::Unsupported(_)) => self.describe_topics(Some(&[])).await?.brokers.len(),
+                    cluster => cluster?.brokers.len(),
+                };
+                i16::try_from(brokers).unwrap_or(i16::MAX).min(topic.default_replicas_max).max(1)
+            }
+        };
+        match self.create_topic(name, topic.partitions, factor, &Vec::from_iter(topic.configs.clone())).await
+        {
+            Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) => Ok(()),
+            created => created,
+        }
+    }
+
+    /// Looks a topic up, and creates it if it is missing. An existing topic is not changed.
+    ///
+    /// # Errors
+    /// The cluster refuses or is unavailable.
+    pub async fn ensure_topic(&self, name: &str, topic: &NewTopic) -> Result<(), ClientError> {
+        let described = self.describe_topics(Some(&[name])).await?;
+        match check(described.topics.first().ok_or(ClientError::Decode)?.error_code, Some(&name.into())) {
+            Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {
+                self.create_topic_if_absent(name, topic).await
+            }
+            found => found,
+        }
+    }
+
+    /// Creates a [compacted](NewTopic::compacted) topic if it is missing, and refuses one whose records would expire.
+    ///
+    /// # Errors
+    /// Those of [`ensure_topic`](Self::ensure_topic) and [`check_no_expiry`](Self::check_no_expiry).
+    pub async fn ensure_compacted(&self, name: &str, topic: &NewTopic) -> Result<(), ClientError> {
+        self.ensure_topic(name, &topic.clone().compacted()).await?;
+        self.check_no_expiry(name).await
+    }
+
+    /// Checks that retention removes no records from a topic.
+    ///
+    /// # Errors
+    /// [`ClientError::Misuse`] if it does, or the reason why the topic's configuration cannot be read.
+    pub async fn check_no_expiry(&self, name: &str) -> Result<(), ClientError> {
+        let settings = self.retry_for(PROPAGATION_MAX, || settings(self, name)).await?;
+        match expiring_policy(&settings) {
+            None => Ok(()),
+            Some(policy) => Err(ClientError::Misuse(format!(
+                "the topic {name} has cleanup.policy={policy}, so its records would expire: set it to compact"
+            ))),
+        }
+    }
+}
+
+async fn settings<E: Env>(client: &Client<E>, topic: &str) -> Result<BTreeMap<String, String>, ClientError> {
     let configs = client.topic_configs(topic).await?;
-    let value =
-        configs.iter().find(|config| *config.name == *name).and_then(|config| config.value.as_deref());
-    Ok(value.unwrap_or_default().to_owned())
+    Ok(configs
+        .iter()
+        .filter_map(|config| Some((config.name.to_string(), config.value.as_deref()?.into())))
+        .collect())
+}
+
+/// The cleanup policy, unless the settings prove that no record expires.
+fn expiring_policy(settings: &BTreeMap<String, String>) -> Option<&str> {
+    let Some(policy) = settings.get("cleanup.policy") else { return Some("unknown") };
+    let is_unlimited = |name| settings.get(name).is_some_and(|limit| limit.starts_with('-'));
+    let expires =
+        policy.contains("delete") && !(is_unlimited("retention.ms") && is_unlimited("retention.bytes"));
+    expires.then_some(policy)
 }
 
 /// How long compaction leaves a tombstone for readers to see.
@@ -32,35 +129,25 @@ pub(super) async fn tombstone_lifetime<E: Env>(
     client: &Client<E>,
     topic: &str,
 ) -> Result<Duration, ClientError> {
-    Ok(Duration::from_millis(setting(client, topic, "delete.retention.ms").await?.parse().unwrap_or(0)))
+    let ms = settings(client, topic).await?.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
+    Ok(Duration::from_millis(ms.unwrap_or(0)))
 }
 
-/// Creates the topic if it is missing, and refuses one whose records would expire.
-pub(super) async fn prepare<E: Env>(client: &Client<E>, topic: &str) -> Result<(), ClientError> {
-    if find(client, topic).await?.is_none() {
-        // Brokers that are down count too, where the cluster lists them.
-        let brokers = match client.describe_cluster().await {
-            Err(ClientError::Unsupported(_)) => client.describe_topics(Some(&[])).await?.brokers.len(),
-            cluster => cluster?.brokers.len(),
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_expire_unless_the_policy_or_both_limits_rule_it_out() {
+        let expires = |policy: &str, ms: &str, bytes: &str| {
+            let all = [("cleanup.policy", policy), ("retention.ms", ms), ("retention.bytes", bytes)];
+            expiring_policy(&all.map(|(name, value)| (name.into(), value.into())).into()).is_some()
         };
-        let configs = [("cleanup.policy", "compact"), ("unclean.leader.election.enable", "false")];
-        match client
-            .create_topic(
-                topic,
-                1,
-                brokers.clamp(1, 3) as i16,
-                &configs.map(|(name, value)| (name.into(), value.into())),
-            )
-            .await
-        {
-            Ok(()) | Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) => {}
-            Err(e) => return Err(e),
-        }
-    }
-    match &*setting(client, topic, "cleanup.policy").await? {
-        "compact" => Ok(()),
-        other => Err(ClientError::Misuse(format!(
-            "the topic {topic} has cleanup.policy={other}, so its records would expire: set it to compact"
-        ))),
+        assert!(!expires("compact", "1000", "1000"));
+        assert!(!expires("delete", "-1", "-1"));
+        assert!(!expires("compact,delete", "-1", "-1"));
+        assert!(expires("delete", "1000", "-1"));
+        assert!(expires("compact,delete", "-1", "1000"));
+        assert!(expiring_policy(&BTreeMap::new()).is_some());
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ottla_base::{env::Env, errors::ErrorCode, planted};
 
-use super::{Change, Table, View, topic};
+use super::{Change, Table, View, topic::NewTopic};
 use crate::{
     ClientError,
     producer::{ProducerConfig, ProducerRecord},
@@ -162,7 +162,7 @@ impl<V: View, E: Env> Table<V, E> {
     }
 
     async fn fence_others(&self) -> Result<TransactionalProducer<E>, ClientError> {
-        topic::prepare(&self.client, &self.config.topic).await?;
+        self.client.ensure_compacted(&self.config.topic, &NewTopic::new(1, None)).await?;
         let config = ProducerConfig {
             linger: Duration::ZERO,
             delivery_timeout: STEP_TIMEOUT,

@@ -108,6 +108,25 @@ fn each_mishap_is_named_and_other_topics_go_on() {
 }
 
 #[test]
+fn positions_that_would_expire_are_refused() {
+    let pair = Mirrored::new("emit.heartbeats.enabled = false");
+    let Mirrored { a, b, file } = &pair;
+    let status = format!("mirror {} --status", file.path().display());
+    let refusal = "mm2-offsets.A.internal has cleanup.policy=delete, so its records would expire";
+    b.run("topic create mm2-offsets.A.internal");
+    a.produce("orders", "a");
+    let _mirror = pair.start(&["--http", ""]);
+    b.says(&status, refusal);
+    assert_eq!(b.run("consume A.orders"), "");
+
+    b.run("topic alter mm2-offsets.A.internal --config cleanup.policy=compact");
+    b.has("A.orders", "a");
+    b.says("health", "all is well");
+    b.run("topic alter mm2-offsets.A.internal --config cleanup.policy=delete --yes");
+    b.says(&status, refusal);
+}
+
+#[test]
 fn one_cluster_under_two_names_is_refused() {
     let pair = Mirrored::new("");
     let (_, why) = refused(&mut pair.command(&[

@@ -61,14 +61,8 @@ fn a_link_needs_permission_and_keeps_its_credentials_to_itself() {
     assert!(!everything.contains("very-secret") && !everything.contains("very-wrong"), "{everything}");
 }
 
-#[test]
-fn a_mirror_copies_acls_without_the_right_to_write() {
-    let (source, target) = (
-        source(),
-        Secured::start(&["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]),
-    );
-    source.run("acl allow alice --operation all --topic t");
-    source.run("acl allow bob --operation write --topic t");
+/// Starts a mirror from the source to the target as their admins. `more` has further settings.
+fn mirror(source: &Secured, target: &Secured, more: &str) -> Node {
     let prefixed = |alias: &str, secured: &Secured| -> String {
         secured
             .read("admin.properties")
@@ -79,16 +73,42 @@ fn a_mirror_copies_acls_without_the_right_to_write() {
     };
     fs::write(
         target.path("mm2.properties"),
-        format!("clusters=A,B\nA->B.enabled=true\n{}{}", prefixed("A", &source), prefixed("B", &target)),
+        format!("clusters=A,B\nA->B.enabled=true\n{}{}", prefixed("A", source), prefixed("B", target)),
     )
     .unwrap();
-    let _mirror = Node::of(
-        command(target.dir.path(), "mirror mm2.properties --http=")
+    Node::of(
+        command(target.dir.path(), &format!("mirror mm2.properties --http= {more}"))
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
             .unwrap(),
+    )
+}
+
+#[test]
+fn a_running_mirror_reloads_its_certificates() {
+    let (source, target) = (
+        source(),
+        Secured::start(&["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]),
     );
+    // At first the mirror trusts the wrong authority.
+    let trusted = target.path("trusted.pem");
+    fs::copy(target.path("ca.pem"), &trusted).unwrap();
+    let _mirror = mirror(&source, &target, &format!("--set A.ssl.truststore.location={}", trusted.display()));
+    says(&target, "health", "is not signed by an authority");
+    fs::copy(source.path("ca.pem"), &trusted).unwrap();
+    says(&target, "consume A.t", "a\n");
+}
+
+#[test]
+fn a_mirror_copies_acls_without_the_right_to_write() {
+    let (source, target) = (
+        source(),
+        Secured::start(&["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]),
+    );
+    source.run("acl allow alice --operation all --topic t");
+    source.run("acl allow bob --operation write --topic t");
+    let _mirror = mirror(&source, &target, "");
     says(&target, "consume A.t", "a\n");
     let acls = says(&target, "acl list", "alice");
     let of_alice = acls.lines().find(|line| line.contains("alice")).unwrap();

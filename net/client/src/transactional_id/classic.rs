@@ -14,10 +14,11 @@ use ottla_net::messages::{
     },
 };
 
-use super::{Identified, retry};
+use super::Identified;
 use crate::{
     Client, ClientError,
-    coordinator::{Coordinator, Kind, UpTo},
+    api::UpTo,
+    coordinator::{Coordinator, Kind},
 };
 
 /// The last versions of requests that a broker takes for this protocol.
@@ -27,15 +28,13 @@ pub(crate) const OFFSETS: UpTo = UpTo(ApiKey::TxnOffsetCommit, 4);
 
 /// What the coordinator knows of the open transaction.
 pub(crate) struct Enlisted<E: Env> {
-    client: Client<E>,
     coordinator: Coordinator<E>,
-    pub(super) partitions: BTreeSet<(String, i32)>,
+    pub(crate) partitions: BTreeSet<(String, i32)>,
 }
 
 impl<E: Env> Enlisted<E> {
-    pub(super) fn new(client: &Client<E>, id: &str) -> Enlisted<E> {
+    pub(crate) fn new(client: &Client<E>, id: &str) -> Enlisted<E> {
         Enlisted {
-            client: client.clone(),
             coordinator: Coordinator::of(client.clone(), Kind::Transaction, id),
             partitions: BTreeSet::new(),
         }
@@ -68,20 +67,14 @@ impl<E: Env> Enlisted<E> {
                 response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
             results.next().map_or(response.error_code, |result| result.partition_error_code)
         };
-        retry(
-            &self.client,
-            &mut self.coordinator,
-            UpTo(ApiKey::AddPartitionsToTxn, 3),
-            &request,
-            within,
-            code,
-        )
-        .await?;
+        self.coordinator
+            .ask_with_retries(UpTo(ApiKey::AddPartitionsToTxn, 3), &request, within, code)
+            .await?;
         self.partitions.insert(key);
         Ok(())
     }
 
-    pub(super) async fn add_group(
+    pub(crate) async fn add_group(
         &mut self,
         of: &Identified<E>,
         group: &str,
@@ -95,7 +88,8 @@ impl<E: Env> Enlisted<E> {
             group_id: group.into(),
         };
         let code = |response: &AddOffsetsToTxnResponse| response.error_code;
-        retry(&self.client, &mut self.coordinator, UpTo(ApiKey::AddOffsetsToTxn, 3), &request, within, code)
+        self.coordinator
+            .ask_with_retries(UpTo(ApiKey::AddOffsetsToTxn, 3), &request, within, code)
             .await
             .map(drop)
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::assignor::{Partitions, Subscription};
+use super::{Partitions, Subscription};
 
 /// A topic and a partition's number.
 type Place<'a> = (&'a str, i32);
