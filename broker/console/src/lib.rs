@@ -16,6 +16,7 @@ mod failure;
 mod format;
 mod guard;
 mod health;
+mod identity;
 mod lag;
 mod monitor;
 mod pages;

@@ -22,7 +22,7 @@ use ottla_security::Properties;
 use ottla_serde::{Deserializer, RegistryClient};
 use serde_json::Value;
 
-use crate::{ConsoleConfig, ServiceUrl, failure::Failure, patience::within, session::Identity};
+use crate::{ConsoleConfig, ServiceUrl, failure::Failure, identity::Identity, patience::within};
 
 const PROBE_WITHIN: Duration = Duration::from_secs(2);
 const RESPONSE_MAX_BYTES: usize = 32 << 20;

@@ -1,17 +1,14 @@
 //! What the console holds for one principal. Nothing is shared between sessions, so the cluster's ACLs decide what each sees.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use ottla_admin::nodes::Nodes;
-use ottla_client::{Client, ClientConfig, Env, Security};
-use ottla_http::Credentials;
+use ottla_client::{Client, ClientConfig, Env};
 use parking_lot::Mutex;
 
-use crate::{ConsoleConfig, monitor::Monitor, records::Scans, services::Services, view::Notice};
+use crate::{
+    ConsoleConfig, identity::Identity, monitor::Monitor, records::Scans, services::Services, view::Notice,
+};
 
 /// A page should rather report a broker that hangs than wait for it.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
@@ -30,16 +27,6 @@ pub(crate) struct Session<E: Env> {
     pub(crate) scans: Arc<Scans<E>>,
     /// The results of recent changes, for the pages that follow them.
     notices: Mutex<VecDeque<(u64, Notice)>>,
-}
-
-/// As whom a session acts.
-pub(crate) struct Identity {
-    pub(crate) user: Option<String>,
-    pub(crate) principal: String,
-    pub(crate) security: Security,
-    /// What the registry and Connect get, and the properties with their TLS settings.
-    pub(crate) credentials: Option<Credentials>,
-    pub(crate) properties: BTreeMap<String, String>,
 }
 
 impl<E: Env> Session<E> {

@@ -14,12 +14,8 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::{
-    ConsoleConfig,
-    failure::Failure,
-    guard,
-    params::Params,
-    patience::within,
-    session::{Identity, Session},
+    ConsoleConfig, failure::Failure, guard, identity::Identity, params::Params, patience::within,
+    session::Session,
 };
 
 const IDLE_MAX: Duration = Duration::from_secs(60 * 60);

@@ -3,14 +3,18 @@
 
 use std::{future::Future, path::Path, pin::Pin};
 
-use ottla_core::{config::BrokerConfig, env::Env};
+use ottla_core::{config::BrokerConfig, env::Env, types::ClusterId};
 use ottla_net::env::{TokioEnv, read_config_file};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     broker::Broker,
     common::{StartError, error::Mistakes, files::META_FILE, topology::Topology},
-    node::{Running, checks, directory::find_directory},
+    node::{
+        Running, checks,
+        directory::find_directory,
+        restore::{Restored, restore_all},
+    },
     security::setup::NodeSecurity,
 };
 
@@ -69,6 +73,17 @@ pub fn check_directory(env: &TokioEnv, config: &BrokerConfig) -> Result<(), Star
     let (topology, dir) = checks::check(config, &|_| false)?;
     let disk = env.open_disk(&dir).map_err(|e| StartError::disk(&format!("opening log.dirs {dir}"), e))?;
     find_directory(&disk, &topology, config, &dir).map(drop)
+}
+
+/// Restores backups, as [`restore_all`] does.
+pub fn restore<'a>(
+    env: &'a TokioEnv,
+    config: &'a BrokerConfig,
+    dirs: &'a [String],
+    cluster: Option<ClusterId>,
+    accepts_loss: bool,
+) -> Pin<Box<dyn Future<Output = Result<Restored, StartError>> + 'a>> {
+    Box::pin(restore_all(env, config, dirs, cluster, accepts_loss))
 }
 
 /// Stops it, as [`Running::stop`] does.

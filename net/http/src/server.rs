@@ -1,6 +1,6 @@
 //! The server.
 
-use std::{convert::Infallible, io, sync::Arc, time::Duration};
+use std::{convert::Infallible, io, pin::Pin, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use http_body_util::{BodyExt, Full};
@@ -71,6 +71,9 @@ pub struct Server {
     /// How long a connection stays open after a request has begun. `None` closes it after one response, or after 10 s.
     pub keep_alive: Option<Duration>,
 }
+
+type Responding<'a> =
+    Pin<Box<dyn Future<Output = Result<hyper::Response<Full<Bytes>>, Infallible>> + Send + 'a>>;
 
 struct Running<E, S> {
     env: E,
@@ -145,26 +148,19 @@ impl<E: Env, S: Service> Running<E, S> {
             })
             .await?;
         let peer = Peer { host, subject: transport.peer_subject() };
-        let respond = service_fn(|request| async {
-            let (Ok(mut response) | Err(mut response)) = self.request(request, &peer, place).await;
-            if response.status() == StatusCode::UNAUTHORIZED {
-                response
-                    .headers_mut()
-                    .entry(header::WWW_AUTHENTICATE)
-                    .or_insert(HeaderValue::from_static("Basic realm=\"ottla\", charset=\"UTF-8\""));
-            }
-            Ok::<_, Infallible>(response.map(Full::new))
-        });
-        hyper::server::conn::http1::Builder::new()
-            .keep_alive(self.config.keep_alive.is_some())
-            // hyper would read the system's clock.
-            .auto_date_header(false)
-            // Otherwise hyper copies the whole body for each connection.
-            .writev(true)
-            .max_buf_size(HEAD_MAX_BYTES)
-            .serve_connection(HttpStream::new(transport), respond)
-            .await
-            .map_err(io::Error::other)
+        let respond = |request| -> Responding<'_> {
+            Box::pin(async {
+                let (Ok(mut response) | Err(mut response)) = self.request(request, &peer, place).await;
+                if response.status() == StatusCode::UNAUTHORIZED {
+                    response
+                        .headers_mut()
+                        .entry(header::WWW_AUTHENTICATE)
+                        .or_insert(HeaderValue::from_static("Basic realm=\"ottla\", charset=\"UTF-8\""));
+                }
+                Ok::<_, Infallible>(response.map(Full::new))
+            })
+        };
+        serve(transport, self.config.keep_alive.is_some(), &respond).await
     }
 
     async fn request(
@@ -220,6 +216,24 @@ impl<E: Env, S: Service> Running<E, S> {
             bytes.extend_from_slice(&data);
         }
     }
+}
+
+/// Does not know the service's type, so that hyper is compiled once for all services.
+async fn serve<'a>(
+    transport: Transport<impl Stream>,
+    keeps_alive: bool,
+    respond: &(dyn Fn(hyper::Request<Incoming>) -> Responding<'a> + Sync),
+) -> io::Result<()> {
+    hyper::server::conn::http1::Builder::new()
+        .keep_alive(keeps_alive)
+        // hyper would read the system's clock.
+        .auto_date_header(false)
+        // Otherwise hyper copies the whole body for each connection.
+        .writev(true)
+        .max_buf_size(HEAD_MAX_BYTES)
+        .serve_connection(HttpStream::new(transport), service_fn(respond))
+        .await
+        .map_err(io::Error::other)
 }
 
 async fn discard(body: Incoming) {

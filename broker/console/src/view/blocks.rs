@@ -1,7 +1,7 @@
 //! Small components: notices, facts, code and differences.
 
 use askama::Template;
-use similar::{ChangeTag, TextDiff};
+use diffy::{DiffOptions, Line};
 
 use super::{Cell, Html, Tone};
 use crate::{failure::Failure, format::sentence};
@@ -100,23 +100,25 @@ impl Diff {
     const LINES_MAX: usize = 5_000;
 
     pub(crate) fn new(title: String, old: &str, new: &str) -> Diff {
-        let [old, new] = [old, new].map(|text| text.lines().collect::<Vec<_>>());
-        if Diff::LINES_MAX < old.len().max(new.len()) {
+        if Diff::LINES_MAX < old.lines().count().max(new.lines().count()) {
             return Diff {
                 title,
                 lines: vec![("…", "Too long to compare here: use ottla schema diff".into())],
             };
         }
-        let (diff, mut lines) = (TextDiff::from_slices(&old, &new), Vec::new());
-        for hunk in diff.grouped_ops(6) {
+        // Line endings make no difference.
+        let [old, new] =
+            [old, new].map(|text| text.lines().flat_map(|line| [line, "\n"]).collect::<String>());
+        let mut lines = Vec::new();
+        for hunk in DiffOptions::new().set_context_len(6).create_patch(&old, &new).hunks() {
             lines.extend(lines.first().map(|_| ("…", String::new())));
-            lines.extend(hunk.iter().flat_map(|op| diff.iter_changes(op)).map(|change| {
-                let sign = match change.tag() {
-                    ChangeTag::Insert => "+",
-                    ChangeTag::Delete => "-",
-                    ChangeTag::Equal => " ",
+            lines.extend(hunk.lines().iter().map(|line| {
+                let (sign, text) = match line {
+                    Line::Insert(text) => ("+", text),
+                    Line::Delete(text) => ("-", text),
+                    Line::Context(text) => (" ", text),
                 };
-                (sign, change.value().to_owned())
+                (sign, text.trim_end_matches('\n').to_owned())
             }));
         }
         Diff { title, lines }

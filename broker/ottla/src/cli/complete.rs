@@ -1,4 +1,4 @@
-//! Names of topics, groups and profiles for a shell's completion.
+//! Names of topics and groups for a shell's completion.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use ottla_client::{Client, ClientError, Env};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
 
-use super::{Connect, profile};
+use super::Connect;
 
 /// The variable by which a shell asks the program for completions.
 pub(super) const VARIABLE: &str = "_OTTLA_COMPLETE";
@@ -34,10 +34,6 @@ pub(super) fn groups() -> ArgValueCandidates {
             Ok(client.list_groups().await?.iter().map(|group| group.group_id.to_string()).collect())
         })
     })
-}
-
-pub(super) fn profiles() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| profile::names().into_iter().map(CompletionCandidate::new).collect())
 }
 
 /// Asks the cluster that the unfinished command line names. Any failure gives no names.

@@ -9,7 +9,6 @@ use std::{
 };
 
 use clap::Args;
-use futures_util::future::select;
 use ottla_client::TokioEnv;
 use ottla_core::{
     config::resolve_providers,
@@ -21,14 +20,7 @@ use ottla_net::env::read_config_file;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    Failure, Output,
-    log::{Log, To},
-    printable, private_file,
-    serve::raise_descriptor_limit,
-    table,
-    terminal::{interruption, note},
-};
+use super::{Failure, Output, printable, private_file, service::Foreground, table, terminal::note};
 
 const DEFAULT_HTTP: &str = "127.0.0.1:9645";
 
@@ -146,20 +138,8 @@ pub(super) async fn main(
     if arguments.status {
         return show(&mirror.status().await, output);
     }
-    let ((log, _levels), stopping) = (Log::start(log_format), CancellationToken::new());
-    raise_descriptor_limit();
-    let run = async {
-        serve_http(&env, arguments.http.as_deref(), &mirror, &stopping).await?;
-        let interrupted = interruption()?;
-        log.say(To::Output, format!("ottla mirrors {}\n", names.join(", ")));
-        let stop = async {
-            interrupted.await;
-            stopping.cancel();
-            std::future::pending().await
-        };
-        Ok(select(Box::pin(mirror.run(&stopping)), Box::pin(stop)).await.factor_first().0?)
-    };
-    let result = run.await;
-    log.finish();
-    result
+    let ((foreground, _levels), stopping) = (Foreground::start(log_format), CancellationToken::new());
+    serve_http(&env, arguments.http.as_deref(), &mirror, &stopping).await?;
+    let copy = async { Ok(mirror.run(&stopping).await?) };
+    foreground.run(format!("ottla mirrors {}", names.join(", ")), &stopping, Box::pin(copy)).await
 }

@@ -31,6 +31,7 @@ mod restore;
 mod schema;
 mod secure;
 mod serve;
+mod service;
 mod status;
 mod supervisor;
 mod table;
@@ -82,7 +83,7 @@ struct Arguments {
     #[arg(long, short = 'b')]
     bootstrap: Option<String>,
     /// The profile of the cluster to connect to; see `ottla profile`.
-    #[arg(long, global = true, value_name = "NAME", add = complete::profiles())]
+    #[arg(long, global = true, value_name = "NAME", add = profile::completions())]
     profile: Option<String>,
     /// A Kafka client properties file with TLS and SASL settings [env: OTTLA_COMMAND_CONFIG].
     #[arg(long, global = true, value_name = "FILE", alias = "client-config", conflicts_with = "profile")]
@@ -314,10 +315,10 @@ pub(crate) fn main() -> ExitCode {
             TokioEnv::run(1, async |env| schema::main(env, arguments, output).await)
         }
         Command::Registry(arguments) => {
-            TokioEnv::run(1, async |env| registry::standalone::main(env, arguments, log_format).await)
+            TokioEnv::run(1, async |env| registry::standalone::main(&env, &arguments, log_format).await)
         }
         Command::Console(arguments) => {
-            TokioEnv::run(1, async |env| console::standalone::main(env, arguments, log_format).await)
+            TokioEnv::run(1, async |env| console::standalone::main(&env, &arguments, log_format).await)
         }
         Command::Link(arguments) => TokioEnv::run(1, async |env| link::main(env, arguments, output).await),
         Command::Mirror(arguments) => {

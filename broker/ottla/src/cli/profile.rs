@@ -10,10 +10,11 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use clap_complete::{ArgValueCandidates, CompletionCandidate};
 use ottla_client::{ClientConfig, Security};
 use serde_json::{Value, json};
 
-use super::{Failure, Output, complete, private_file, topic::done};
+use super::{Failure, Output, private_file, terminal::done};
 
 pub(super) const SERVERS: &str = "bootstrap.servers";
 /// The file that has the name of the default profile.
@@ -43,7 +44,7 @@ enum ProfileCommand {
     /// Makes a profile the default of all commands.
     Use {
         /// The profile's name. Without it, commands use the local broker again.
-        #[arg(add = complete::profiles())]
+        #[arg(add = completions())]
         name: Option<String>,
     },
     /// Lists the profiles, and marks the default.
@@ -51,7 +52,7 @@ enum ProfileCommand {
     /// Deletes a profile.
     Delete {
         /// The profile's name.
-        #[arg(add = complete::profiles())]
+        #[arg(add = completions())]
         name: String,
     },
 }
@@ -71,7 +72,12 @@ fn path(name: &str) -> Result<PathBuf, Failure> {
     Ok(directory()?.join(format!("{name}.properties")))
 }
 
-pub(super) fn names() -> Vec<String> {
+/// The names of the profiles, for a shell's completion.
+pub(super) fn completions() -> ArgValueCandidates {
+    ArgValueCandidates::new(|| names().into_iter().map(CompletionCandidate::new).collect())
+}
+
+fn names() -> Vec<String> {
     let entries = directory().into_iter().flat_map(fs::read_dir).flatten().flatten();
     let mut names: Vec<String> = entries
         .filter_map(|entry| Some(entry.file_name().to_str()?.strip_suffix(".properties")?.to_owned()))

@@ -139,5 +139,5 @@ pub(super) async fn main(env: TokioEnv, arguments: QuotaArguments, output: Outpu
         return Err(format!("{entity} has no such quota: see `ottla quota list`").into());
     }
     client.alter_quotas(&entity, &changes).await?;
-    Ok(super::topic::done(output, "altered", &entity.to_string())?)
+    Ok(super::terminal::done(output, "altered", &entity.to_string())?)
 }

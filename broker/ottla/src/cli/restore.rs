@@ -7,14 +7,15 @@ use std::{
 };
 
 use clap::Args;
-use ottla_broker::restore::{Restored, restore_all};
+use ottla_broker::{real, restore::Restored};
 use ottla_core::{config::BrokerConfig, types::ClusterId};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
 use super::{
     Failure, Output,
-    serve::{SettingsArguments, linked_partition, raise_descriptor_limit},
+    serve::{SettingsArguments, linked_partition},
+    service::raise_descriptor_limit,
 };
 
 #[derive(Args)]
@@ -61,7 +62,7 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
     raise_descriptor_limit();
     let read = |file| SettingsArguments::of_file(file).read().map_err(|mistakes| mistakes.join("\n"));
     let config = config.map(read).transpose()?.map_or_else(BrokerConfig::default, |read| read.config);
-    let restored = restore_all(&env, &config, &dirs, cluster.map(ClusterId::from), accept_loss).await?;
+    let restored = real::restore(&env, &config, &dirs, cluster.map(ClusterId::from), accept_loss).await?;
     let Restored { cluster, nodes, topics, partitions, notes } = restored;
     match output {
         Output::Json => {

@@ -29,11 +29,12 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-use super::registry::embedded::Embedded;
 use super::{
     EXIT_USAGE, Output, VERSION,
     log::{Levels, Log, To},
     owner::foreign_file,
+    registry::embedded::Embedded,
+    service::raise_descriptor_limit,
     supervisor::Supervisor,
 };
 
@@ -313,14 +314,6 @@ fn nearest(advertised: &[String], served: &[String]) -> String {
 /// Whether a listener such as `NAME://host:port` has this name.
 fn is_named(listener: &str, name: &str) -> bool {
     listener.split("://").next().is_some_and(|own| own.eq_ignore_ascii_case(name))
-}
-
-/// Each partition and each connection takes a descriptor.
-pub(super) fn raise_descriptor_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let limit = getrlimit(Resource::Nofile);
-    // Where it cannot be raised, the limit in force is what there is.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
 }
 
 /// Whether this process was started to ignore SIGHUP, as `nohup` does: the first bit of `SigIgn` (proc(5)).

@@ -8,16 +8,19 @@ pub(super) fn print<const N: usize>(
     head: [&str; N],
     rows: impl IntoIterator<Item = [String; N]>,
 ) -> io::Result<()> {
-    let rows: Vec<[String; N]> = [head.map(str::to_owned)]
-        .into_iter()
-        .chain(rows)
-        .map(|row| row.map(|cell| printable(&cell)))
-        .collect();
-    let widths: [usize; N] =
-        std::array::from_fn(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0).min(80));
+    print_rows(&head, &mut rows.into_iter().map(Vec::from))
+}
+
+/// Has no type parameters, so that it is compiled once and not for each table.
+fn print_rows(head: &[&str], rows: &mut dyn Iterator<Item = Vec<String>>) -> io::Result<()> {
+    let mut table = vec![head.iter().map(|title| printable(title)).collect::<Vec<_>>()];
+    table.extend(rows.map(|row| row.iter().map(|cell| printable(cell)).collect()));
+    let width = |at: usize| table.iter().map(|row| row[at].chars().count()).max().unwrap_or(0).min(80);
+    let widths: Vec<usize> = (0..head.len()).map(width).collect();
     let mut out = BufWriter::new(stdout().lock());
-    for row in rows {
-        let line: String = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
+    for row in &table {
+        let line: String =
+            row.iter().zip(&widths).map(|(cell, &width)| format!("{cell:<width$}  ")).collect();
         writeln!(out, "{}", line.trim_end())?;
     }
     out.flush()

@@ -7,7 +7,10 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use ottla_core::env::until;
+use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
+
+use super::{Output, printable};
 
 /// Writes a line to standard error, whose reader may be gone.
 pub(super) fn note(text: impl Display) {
@@ -37,4 +40,13 @@ pub(super) fn unescaped(text: &str) -> String {
     let part =
         |part: &str| part.replace("\\n", "\n").replace("\\r", "\r").replace("\\t", "\t").replace("\\0", "\0");
     text.split("\\\\").map(part).collect::<Vec<_>>().join("\\")
+}
+
+/// Reports that something was done to a named thing, as in `created orders`.
+pub(super) fn done(output: Output, what: &str, name: &str) -> io::Result<()> {
+    match output {
+        Output::Text => writeln!(io::stdout(), "{what} {}", printable(name))?,
+        Output::Json => writeln!(io::stdout(), "{}", json!({ what: name }))?,
+    }
+    Ok(())
 }

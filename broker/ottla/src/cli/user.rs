@@ -103,7 +103,7 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
                     counted(count, "ACL")
                 ));
             }
-            Ok(super::topic::done(output, "deleted", name)?)
+            Ok(super::terminal::done(output, "deleted", name)?)
         }
         UserCommand::List if output == Output::Json => {
             let one = |(name, credentials): (&String, &BTreeMap<Scram, i32>)| {

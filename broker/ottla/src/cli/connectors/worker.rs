@@ -5,19 +5,12 @@ use std::{
     io::{Write, stdout},
 };
 
-use futures_util::future::select;
 use ottla_client::TokioEnv;
 use ottla_connect::{Plugins, Worker, WorkerConfig};
 use tokio_util::sync::CancellationToken;
 
 use super::ConnectArguments;
-use crate::cli::{
-    Failure, Output,
-    log::{Log, To},
-    private_file,
-    serve::raise_descriptor_limit,
-    terminal::interruption,
-};
+use crate::cli::{Failure, Output, private_file, service::Foreground};
 
 const SERVERS: &str = "bootstrap.servers";
 /// The most threads for tasks.
@@ -51,7 +44,7 @@ fn settings(arguments: &ConnectArguments) -> Result<BTreeMap<String, String>, Fa
 async fn run(
     env: &TokioEnv,
     arguments: &ConnectArguments,
-    log: &Log,
+    foreground: &Foreground,
     change_levels: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<(), Failure> {
     let settings = settings(arguments)?;
@@ -70,25 +63,14 @@ async fn run(
         return Ok(writeln!(stdout(), "the settings are valid")?);
     }
     worker.on_log_levels(change_levels);
-    let (urls, interrupted) = (worker.listen(&stopping).await?, interruption()?);
-    log.say(
-        To::Output,
-        format!("ottla runs connectors for {}, REST API on {}\n", settings[SERVERS], urls.join(", ")),
-    );
-    let stop = async {
-        interrupted.await;
-        stopping.cancel();
-        std::future::pending().await
-    };
-    Ok(select(Box::pin(worker.run(&stopping)), Box::pin(stop)).await.factor_first().0?)
+    let urls = worker.listen(&stopping).await?.join(", ");
+    let announcement = format!("ottla runs connectors for {}, REST API on {urls}", settings[SERVERS]);
+    foreground.run(announcement, &stopping, Box::pin(async { Ok(worker.run(&stopping).await?) })).await
 }
 
 pub(super) fn main(arguments: &ConnectArguments, log_format: Output) -> Result<(), Failure> {
-    let (log, levels) = Log::start(log_format);
-    raise_descriptor_limit();
+    let (foreground, levels) = Foreground::start(log_format);
     // One more thread serves the REST API and sends the heartbeats.
     let cores = 1 + std::thread::available_parallelism().map_or(1, usize::from).min(CORES_MAX);
-    let result = TokioEnv::run(cores, async |env| run(&env, arguments, &log, levels.change).await);
-    log.finish();
-    result
+    TokioEnv::run(cores, async |env| run(&env, arguments, &foreground, levels.change).await)
 }

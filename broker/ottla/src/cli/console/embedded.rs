@@ -68,7 +68,10 @@ impl Pages {
         let mut jobs = self.jobs.lock();
         if jobs.is_none() {
             let ((sender, receiver), config) = (mpsc::channel(QUEUED_MAX), self.config.clone());
-            runner::spawn(|env| work(env, config, receiver))?;
+            crate::cli::service::spawn_runtime(
+                runner::THREAD,
+                Box::new(|env| Box::pin(work(env, config, receiver))),
+            )?;
             *jobs = Some(sender);
         }
         jobs.as_ref()

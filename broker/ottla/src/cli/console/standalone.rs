@@ -10,13 +10,7 @@ use ottla_net::env::read_config_file;
 use ottla_security::tls::{Role, Tls};
 
 use super::{has_certificate, host_name, locate_services, mechanisms, runner::Runner};
-use crate::cli::{
-    Connect, Failure, Output,
-    log::{Log, To},
-    private_file,
-    serve::raise_descriptor_limit,
-    terminal::interruption,
-};
+use crate::cli::{Connect, Failure, Output, private_file, service::Foreground};
 
 #[derive(Args)]
 pub(in crate::cli) struct ConsoleArguments {
@@ -82,7 +76,12 @@ impl ConsoleArguments {
     }
 }
 
-async fn run(env: &TokioEnv, arguments: &ConsoleArguments, log: &Log) -> Result<(), Failure> {
+pub(in crate::cli) async fn main(
+    env: &TokioEnv,
+    arguments: &ConsoleArguments,
+    log_format: Output,
+) -> Result<(), Failure> {
+    let (foreground, _levels) = Foreground::start(log_format);
     let (connect, (host, port), tls) = (&arguments.connect, arguments.address()?, arguments.tls()?);
     let access = arguments.access(&host)?;
     // With a sign-in, the properties need no credentials of their own.
@@ -102,21 +101,6 @@ async fn run(env: &TokioEnv, arguments: &ConsoleArguments, log: &Log) -> Result<
     (config.access, config.is_read_only) = (access, arguments.read_only);
     config.hosts = arguments.hosts.iter().cloned().chain([host.clone(), host_name()]).collect();
     locate_services(&mut config, &host, [arguments.registry.as_deref(), arguments.connect_url.as_deref()]);
-    let stopped = interruption()?;
     let runner = Runner::start(config, (host, port), tls, None).await?;
-    log.say(To::Output, format!("ottla serves the console of {} at {}\n", connect.bootstrap, runner.url));
-    stopped.await;
-    Ok(())
-}
-
-pub(in crate::cli) async fn main(
-    env: TokioEnv,
-    arguments: ConsoleArguments,
-    log_format: Output,
-) -> Result<(), Failure> {
-    let (log, _levels) = Log::start(log_format);
-    raise_descriptor_limit();
-    let result = run(&env, &arguments, &log).await;
-    log.finish();
-    result
+    foreground.wait(format!("ottla serves the console of {} at {}", connect.bootstrap, runner.url)).await
 }

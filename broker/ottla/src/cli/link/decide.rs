@@ -12,7 +12,10 @@ use ottla_client::{
 use serde_json::json;
 
 use super::Topics;
-use crate::cli::{Failure, Output, confirm, counted, printable, terminal::note, topic::done};
+use crate::cli::{
+    Failure, Output, confirm, counted, printable,
+    terminal::{done, note},
+};
 
 /// Says what the chosen topics lack, as far as the link knows.
 fn note_losses(status: &LinkStatus, is_chosen: impl Fn(&str) -> bool) {

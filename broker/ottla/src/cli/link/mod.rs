@@ -20,7 +20,10 @@ use ottla_client::{
 use ottla_net::env::read_config_file;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, counted, private_file, terminal::note, topic::done};
+use super::{
+    Connect, Failure, Output, counted, private_file,
+    terminal::{done, note},
+};
 
 #[derive(Args)]
 pub(super) struct LinkArguments {

@@ -5,20 +5,14 @@ pub(super) mod local;
 mod runner;
 pub(super) mod standalone;
 
-use ottla_core::env::net::{is_loopback, join_address};
+use ottla_core::env::net::is_loopback;
 use ottla_http::Uri;
+
+use super::service::Address;
 
 pub(super) const LISTENERS: &str = "schema.registry.listeners";
 const ALLOW_ANONYMOUS: &str = "schema.registry.allow.anonymous";
 pub(super) const DEFAULT_URL: &str = "http://127.0.0.1:8081";
-
-/// Where the registry listens.
-#[derive(Clone)]
-struct Address {
-    has_tls: bool,
-    host: String,
-    port: u16,
-}
 
 impl Address {
     /// Parses comma-separated URLs, the value of the setting `key`.
@@ -52,12 +46,6 @@ impl Address {
         format!(
             "{key}: anyone who reaches {self} could change and delete schemas without authentication: {remedy}, or set {ALLOW_ANONYMOUS}=true"
         )
-    }
-}
-
-impl std::fmt::Display for Address {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}://{}", if self.has_tls { "https" } else { "http" }, join_address(&self.host, self.port))
     }
 }
 

@@ -14,13 +14,7 @@ use super::{
     ALLOW_ANONYMOUS, Address, DEFAULT_URL, LISTENERS, NODE_KEYS, read_config,
     runner::{Access, Plan, Runner},
 };
-use crate::cli::{
-    Connect, Failure, Output,
-    log::{Log, To},
-    private_file,
-    serve::raise_descriptor_limit,
-    terminal::interruption,
-};
+use crate::cli::{Connect, Failure, Output, private_file, service::Foreground};
 
 const TOPIC: &str = "kafkastore.topic";
 const LEVEL: &str = "schema.compatibility.level";
@@ -147,7 +141,12 @@ fn access(settings: &Properties, addresses: &[Address], security: &Security) -> 
     Ok(if logs_in { Access::Cluster } else { Access::Open })
 }
 
-async fn run(env: &TokioEnv, arguments: &RegistryArguments, log: &Log) -> Result<(), Failure> {
+pub(in crate::cli) async fn main(
+    env: &TokioEnv,
+    arguments: &RegistryArguments,
+    log_format: Output,
+) -> Result<(), Failure> {
+    let (foreground, _levels) = Foreground::start(log_format);
     let settings = arguments.settings()?;
     let (cluster, settings): (_, Properties) = (arguments.cluster(&settings), settings.iter().collect());
     let (addresses, config) = (
@@ -165,27 +164,16 @@ async fn run(env: &TokioEnv, arguments: &RegistryArguments, log: &Log) -> Result
         .map_err(|why| format!("{why}: choose another address with --listen"))?;
     let (client, security) =
         cluster.unchecked_client(env).map(|client| (client.config().clone(), client.security().clone()))?;
-    let stopped = interruption()?;
-    log.say(
-        To::Output,
-        format!(
-            "ottla serves the schema registry on {}, schemas in {} of {}\n",
-            runner.urls, config.topic, cluster.bootstrap
-        ),
-    );
-    runner.start(Plan { config, client, security, tls: tls.map(Into::into), access, preloads: true });
-    stopped.await;
-    Ok(())
-}
-
-pub(in crate::cli) async fn main(
-    env: TokioEnv,
-    arguments: RegistryArguments,
-    log_format: Output,
-) -> Result<(), Failure> {
-    let (log, _levels) = Log::start(log_format);
-    raise_descriptor_limit();
-    let result = run(&env, &arguments, &log).await;
-    log.finish();
-    result
+    runner.start(Plan {
+        config: config.clone(),
+        client,
+        security,
+        tls: tls.map(Into::into),
+        access,
+        preloads: true,
+    });
+    let (urls, topic, bootstrap) = (&runner.urls, &config.topic, &cluster.bootstrap);
+    foreground
+        .wait(format!("ottla serves the schema registry on {urls}, schemas in {topic} of {bootstrap}"))
+        .await
 }

@@ -145,7 +145,13 @@ pub(super) async fn diff(session: &Session, subject: &str, mut sides: Vec<String
         side(&session.registry, subject, &sides[0]).await?,
         side(&session.registry, subject, &sides[1]).await?,
     );
-    let diff = similar::TextDiff::from_lines(&old, &new).unified_diff().header(&from, &to).to_string();
+    let mut options = diffy::DiffOptions::new();
+    let patch = options
+        .set_original_filename(from.clone())
+        .set_modified_filename(to.clone())
+        .create_patch(&old, &new);
+    let format = diffy::PatchFormatter::new().suppress_blank_empty(false);
+    let diff = if patch.hunks().is_empty() { String::new() } else { format.fmt_patch(&patch).to_string() };
     session.print(
         if diff.is_empty() { "no difference" } else { &diff },
         json!({ "from": from, "to": to, "diff": diff }),

@@ -5,7 +5,7 @@ mod show;
 
 use std::{
     collections::BTreeMap,
-    io::{IsTerminal as _, Write as _, stderr, stdin, stdout},
+    io::{IsTerminal as _, Write as _, stderr, stdin},
 };
 
 use clap::{Args, Subcommand};
@@ -16,12 +16,12 @@ use ottla_core::{
     types::is_internal,
 };
 use ottla_net::env::TokioEnv;
-use serde_json::json;
 
 use self::propagation::await_brokers;
 use super::{
     Connect, Failure, Output, complete, configuration, confirm,
     reassign::{self, Pace},
+    terminal::done,
 };
 
 #[derive(Args)]
@@ -344,12 +344,4 @@ pub(super) fn missing(name: &str, e: ClientError) -> String {
         ),
         e => e.to_string(),
     }
-}
-
-pub(super) fn done(output: Output, what: &str, name: &str) -> std::io::Result<()> {
-    match output {
-        Output::Text => writeln!(stdout(), "{what} {}", super::printable(name))?,
-        Output::Json => writeln!(stdout(), "{}", json!({ what: name }))?,
-    }
-    Ok(())
 }

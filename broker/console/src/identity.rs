@@ -1,0 +1,15 @@
+//! As whom a session acts.
+
+use std::collections::BTreeMap;
+
+use ottla_client::Security;
+use ottla_http::Credentials;
+
+pub(crate) struct Identity {
+    pub(crate) user: Option<String>,
+    pub(crate) principal: String,
+    pub(crate) security: Security,
+    /// What the registry and Connect get, and the properties with their TLS settings.
+    pub(crate) credentials: Option<Credentials>,
+    pub(crate) properties: BTreeMap<String, String>,
+}

@@ -1,0 +1,72 @@
+//! What the long-running commands share: the registry, the console, the mirror and Connect.
+
+mod address;
+mod thread;
+
+use std::pin::Pin;
+
+use futures_util::future::select;
+use tokio_util::sync::CancellationToken;
+
+pub(super) use self::{
+    address::Address,
+    thread::{Listeners, ServiceThread, spawn_runtime},
+};
+use super::{
+    Failure, Output,
+    log::{Levels, Log, To},
+    terminal::interruption,
+};
+
+/// A process that runs a service until it is interrupted. Its log is flushed when this is dropped.
+pub(super) struct Foreground(Log);
+
+impl Foreground {
+    pub(super) fn start(log_format: Output) -> (Foreground, Levels) {
+        let (log, levels) = Log::start(log_format);
+        raise_descriptor_limit();
+        (Foreground(log), levels)
+    }
+
+    /// Prints `announcement`, and runs `service` to its end. SIGINT and SIGTERM cancel `stopping`.
+    pub(super) async fn run(
+        &self,
+        announcement: String,
+        stopping: &CancellationToken,
+        service: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>,
+    ) -> Result<(), Failure> {
+        // Whoever has read the announcement may send a signal at once.
+        let interrupted = interruption()?;
+        self.0.say(To::Output, announcement + "\n");
+        let stop = async {
+            interrupted.await;
+            stopping.cancel();
+            std::future::pending().await
+        };
+        select(service, Box::pin(stop)).await.factor_first().0
+    }
+
+    /// Prints `announcement`, and waits for SIGINT or SIGTERM while a [`ServiceThread`] does the work.
+    pub(super) async fn wait(&self, announcement: String) -> Result<(), Failure> {
+        let stopping = CancellationToken::new();
+        let stopped = async {
+            stopping.cancelled().await;
+            Ok(())
+        };
+        self.run(announcement, &stopping, Box::pin(stopped)).await
+    }
+}
+
+impl Drop for Foreground {
+    fn drop(&mut self) {
+        self.0.finish();
+    }
+}
+
+/// Each partition and each connection takes a descriptor.
+pub(super) fn raise_descriptor_limit() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let limit = getrlimit(Resource::Nofile);
+    // Where it cannot be raised, the limit in force is what there is.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
+}
