@@ -116,8 +116,8 @@ fn expand(path: &str) -> Vec<String> {
 }
 
 /// The modules of a crate, each by its path, with the paths that its `use` lines name.
-fn modules(src: &str) -> BTreeMap<Vec<String>, Vec<Vec<String>>> {
-    let module = |(name, text): (String, String)| {
+fn modules(sources: &[(String, String)], src: &str) -> BTreeMap<Vec<String>, Vec<Vec<String>>> {
+    let module = |(name, text): &(String, String)| {
         let file = name.strip_prefix(src)?.strip_suffix(".rs").filter(|file| !file.ends_with("tests"))?;
         let own: Vec<String> = file.split('/').filter(|part| *part != "mod").map(str::to_owned).collect();
         let resolve = |path: String| {
@@ -135,14 +135,22 @@ fn modules(src: &str) -> BTreeMap<Vec<String>, Vec<Vec<String>>> {
         let used = lines.flat_map(expand).map(resolve).collect();
         Some((own, used))
     };
-    sources().into_iter().filter_map(module).collect()
+    sources.iter().filter_map(module).collect()
 }
+
+/// The parts of a simulated world refer to each other, and so do those of a run. The `ottla` program links neither crate.
+const WITH_CYCLES: [&str; 2] = ["sim/src/", "chaos/run/src/"];
 
 /// A module and its own children may use each other. Neighbours in a folder may not, also by way of others.
 #[test]
 fn no_neighbours_import_each_other() {
-    for src in ["broker/src/", "core/src/", "chaos/twin/src/"] {
-        let modules = modules(src);
+    let sources = sources();
+    let crates: BTreeSet<&str> =
+        sources.iter().filter_map(|(name, _)| Some(&name[..name.find("/src/")? + "/src/".len()])).collect();
+    assert!(25 < crates.len(), "the crates were found");
+    let mut count = 0;
+    for src in crates.into_iter().filter(|src| !WITH_CYCLES.contains(src)) {
+        let modules = modules(&sources, src);
         let mut uses = BTreeSet::new();
         for (own, used) in modules.iter().flat_map(|(own, all)| all.iter().map(move |used| (own, used))) {
             let parts_at = own.iter().zip(used).position(|(a, b)| a != b);
@@ -150,7 +158,9 @@ fn no_neighbours_import_each_other() {
                 uses.insert((own[..=at].join("::"), used[..=at].join("::")));
             }
         }
-        assert!(20 < uses.len(), "imports were found in {src}");
+        // A small crate may have no imports between neighbours.
+        assert!(modules.len() < 25 || 10 < uses.len(), "imports were found in {src}");
+        count += uses.len();
         // An import of a module that uses no other, or from a module that no other uses, is in no loop.
         loop {
             let before = uses.clone();
@@ -163,6 +173,7 @@ fn no_neighbours_import_each_other() {
         }
         assert!(uses.is_empty(), "{src} has a loop of imports: {uses:?}");
     }
+    assert!(1_000 < count, "imports were found: {count}");
 }
 
 #[test]

@@ -2,10 +2,9 @@
 
 use std::fmt::Display;
 
+use ottla_access::Permission;
 use ottla_client::{ClientError, ErrorCode};
 use ottla_schema::{Invalid, abridged};
-
-use crate::access::Permission;
 
 /// The first three digits are the HTTP status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

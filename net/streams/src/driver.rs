@@ -6,10 +6,9 @@ use ottla_base::record::{BatchBuilder, BatchView, Codec, batch::records};
 
 use crate::{
     Data, DecodeError, Error, Format, OnBadRecord, Result, Schedule, Topic, Topology, Windowed,
-    engine::{Counters, Cx, Input, Outgoing, Output, Rules, Step, encoded, millis},
+    engine::{Counters, Cx, Input, Outgoing, Output, Rules, SinkId, Step, TopicName, encoded, millis},
     query,
     store::{Rows, Store},
-    topology::{SinkId, TopicName},
 };
 
 /// The most records that one input may lead to. More means that the topology feeds itself without end.
@@ -298,7 +297,7 @@ impl TestDriver {
         self.store(store).and_then(|(store, layout)| query::windows(store, layout, key, starts))
     }
 
-    fn store(&self, name: &str) -> Result<(&Store, crate::topology::Layout)> {
+    fn store(&self, name: &str) -> Result<(&Store, crate::engine::Layout)> {
         let (graph, id) = (&self.topology.0, self.topology.0.store_named(name)?);
         Ok((
             if graph.global.stores.contains(&id) { &self.globals[id] } else { &self.stores[id] },

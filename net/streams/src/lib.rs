@@ -27,6 +27,7 @@ pub use dsl::{
     Builder, Context, DelayedStream, GlobalTable, GroupedTable, JoinWindow, KeyValueStore, Processor,
     SessionStream, Sessions, Shared, StoreHandle, Stream, Table, WindowedStream, Windows,
 };
+pub use engine::Schedule;
 pub use error::{BoxError, Error, ErrorKind, RecordPosition, Result};
 pub use metrics::{Metrics, TaskId, TaskMetrics, TaskState};
 pub use ottla_client::Client;
@@ -34,4 +35,4 @@ pub use ottla_client::Client;
 pub use registry::Registered;
 pub use runtime::{Location, Streams};
 pub use topic::{DecodeError, Format, Plain, Topic};
-pub use topology::{Schedule, Topology};
+pub use topology::Topology;

@@ -9,11 +9,10 @@ use crate::{
         windows::{Shape, Span},
     },
     engine::{
-        TIME_MAX, decoded, encoded,
+        Graph, Layout, StoreId, TIME_MAX, decoded, encoded,
         keys::{time_at, time_before},
     },
     store::{Rows, Store, View},
-    topology::{Graph, Layout, StoreId},
 };
 
 impl Graph {

@@ -6,6 +6,7 @@ mod delete;
 mod draft;
 mod lists;
 mod register;
+mod removal;
 mod settings;
 mod tags;
 mod versions;

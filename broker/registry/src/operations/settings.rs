@@ -3,7 +3,7 @@
 use ottla_client::acl::Operation;
 use serde_json::{Map, Value};
 
-use super::{Call, Outcome, delete};
+use super::{Call, Outcome, removal};
 use crate::{
     Level,
     error::{Code, Result, refuse},
@@ -150,12 +150,12 @@ pub(super) fn set_mode(call: &Call<'_>, scope: &str) -> Result<Outcome> {
             .reduce(Result::and)
             .transpose()?;
         existing.iter().try_for_each(|version| {
-            delete::check_unreferenced(call, version, true, |other| {
+            removal::check_unreferenced(call, version, true, |other| {
                 !subject::is_within(&other.subject, scope)
             })
         })?;
         // Confluent writes `CLEAR_SUBJECT`, whose effect compaction can undo.
-        changes = delete::purge(call.state, &existing);
+        changes = removal::purge(call.state, &existing);
     }
     changes.push(records::mode(scope, Some(new)));
     Ok(Outcome::json(&ModeSetting { mode: new }).after(changes))

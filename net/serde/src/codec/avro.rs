@@ -10,11 +10,12 @@ use ottla_schema::avro::{Avro, Kind, TypeId};
 use serde::{Serialize, Serializer, ser::Error as _};
 use serde_json::Value;
 
-use super::{Column, avro_input::Input, logical};
+use super::{
+    Column,
+    avro_input::{DEPTH_MAX, Input},
+    logical,
+};
 use crate::{Error, Result};
-
-/// The levels of a value. A union counts as one, and a map as three.
-pub(super) const DEPTH_MAX: usize = 128;
 
 type Coders<'a> = (GenericDatumReader<'a>, GenericDatumWriter<'a>);
 

@@ -7,9 +7,11 @@ use ottla_schema::{
 };
 use serde_json::{Map, Value};
 
-use super::{avro::DEPTH_MAX, logical};
+use super::logical;
 use crate::Error;
 
+/// The levels of a value. A union counts as one, and a map as three.
+pub(super) const DEPTH_MAX: usize = 128;
 /// Nested unions of records can have exponentially many readings, and nested defaults as many values.
 const GUESSES_MAX: usize = 4_000_000;
 

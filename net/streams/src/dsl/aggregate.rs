@@ -7,8 +7,7 @@ use super::{
 };
 use crate::{
     Data, Error, Result,
-    engine::{Buffer, Cx, decoded, encoded},
-    topology::{Layout, StoreId},
+    engine::{Buffer, Cx, Layout, StoreId, decoded, encoded},
 };
 
 /// Adds a record to an aggregate, or begins one.

@@ -10,8 +10,10 @@ use std::{
 use super::{GlobalTable, KeyValueStore, Stream, Table, stream::Partitioning};
 use crate::{
     Data, DecodeError, Error, Result, Topic, Topology,
-    engine::{Cx, Input, Port, Step, encoded},
-    topology::{Graph, Layout, Node, NodeId, Sink, SinkId, Source, StoreId, StoreSpec, TopicName},
+    engine::{
+        Cx, Graph, Input, Layout, Node, NodeId, Port, Sink, SinkId, Source, Step, StoreId, StoreSpec,
+        TopicName, encoded,
+    },
 };
 
 /// Builds a [`Topology`]: take streams and tables from it, apply operators to them, and call [`build`](Self::build).

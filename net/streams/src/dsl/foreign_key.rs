@@ -11,8 +11,7 @@ use bytes::Bytes;
 use super::{Shared, Stream, Table, table::unless_null};
 use crate::{
     BoxError, Data,
-    engine::{Buffer, decoded, encoded},
-    topology::{Layout, StoreId},
+    engine::{Buffer, Layout, StoreId, decoded, encoded},
 };
 
 /// What a subscription asks for.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::Builder;
-use crate::topology::{Layout, NodeId, StoreId};
+use crate::engine::{Layout, NodeId, StoreId};
 
 /// What later operators have decided about a table. It is final once the topology is built.
 #[derive(Default)]

@@ -6,11 +6,10 @@ use super::{Shared, Stream, Table};
 use crate::{
     Data,
     engine::{
-        Buffer, decoded, encoded,
+        Buffer, Layout, StoreId, decoded, encoded,
         keys::{ROWS, time_at},
         millis,
     },
-    topology::{Layout, StoreId},
 };
 
 const STREAM_TIME: usize = 0;

@@ -5,8 +5,7 @@ use std::{marker::PhantomData, sync::Arc};
 use super::{Shared, Stream};
 use crate::{
     Data, Error, RecordPosition, Result, Schedule,
-    engine::{Cx, Port, TIME_MAX, decoded, encoded, millis},
-    topology::{Punctuator, StoreId},
+    engine::{Cx, Port, Punctuator, StoreId, TIME_MAX, decoded, encoded, millis},
 };
 
 /// A map that each task of a [`Processor`] has its own part of. See [`Builder::key_value_store`](super::Builder::key_value_store).

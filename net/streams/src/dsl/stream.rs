@@ -10,8 +10,7 @@ use std::{
 use super::{Builder, Shared};
 use crate::{
     Data, Error, Format, Result, Topic,
-    engine::{Buffer, Cx, Port},
-    topology::{NodeId, SinkId, TopicName},
+    engine::{Buffer, Cx, NodeId, Port, SinkId, TopicName},
 };
 
 /// Whether records are in the partitions of their keys.

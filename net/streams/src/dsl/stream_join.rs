@@ -9,12 +9,11 @@ use super::{Shared, Stream};
 use crate::{
     Data, Result,
     engine::{
-        Buffer, Cx, Port, decoded, encoded,
+        Buffer, Cx, Layout, Port, StoreId, decoded, encoded,
         keys::{ROWS, between, time_at, time_before},
         millis,
     },
     store::Row,
-    topology::{Layout, StoreId},
 };
 
 /// The clock of a store's latest record. In the store of unmatched records, that is the latest of both sides.

@@ -12,12 +12,11 @@ use super::{
 use crate::{
     Data, Windowed,
     engine::{
-        Buffer, decoded, encoded,
+        Buffer, Layout, decoded, encoded,
         keys::{INDEX, ROWS, between},
         millis,
     },
     store::Row,
-    topology::Layout,
 };
 
 const STREAM_TIME: usize = 0;

@@ -9,8 +9,7 @@ use super::{
 };
 use crate::{
     Data, Result, Topic,
-    engine::{Cx, Port, encoded, millis},
-    topology::{Layout, StoreId},
+    engine::{Cx, Layout, Port, StoreId, encoded, millis},
 };
 
 /// A row before and after. `old` is there only if a later operator has asked for it.

@@ -1,7 +1,10 @@
 //! Aggregations of a table's rows by another key. A change subtracts the old row from its group and adds the new one.
 
 use super::{Shared, Stream, Table, aggregate::update, table::unless_null};
-use crate::{Data, engine::encoded, topology::Layout};
+use crate::{
+    Data,
+    engine::{Layout, encoded},
+};
 
 /// The rows of a table in groups, as [`Table::group_by`] returns them.
 pub struct GroupedTable<'b, K, V> {

@@ -6,11 +6,10 @@
 use crate::{
     Data, Result,
     engine::{
-        Buffer, Cx, decoded,
+        Buffer, Cx, StoreId, decoded,
         keys::{INDEX, ROWS, between, time_at},
     },
     store::{Row, Rows, Store, View},
-    topology::StoreId,
 };
 
 const STREAM_TIME: usize = 0;

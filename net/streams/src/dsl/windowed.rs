@@ -10,8 +10,7 @@ use super::{
 };
 use crate::{
     Data, Result, Windowed,
-    engine::{Cx, decoded, encoded},
-    topology::{Layout, StoreId},
+    engine::{Cx, Layout, StoreId, decoded, encoded},
 };
 
 /// Combines the sessions so far, if any, with another one.

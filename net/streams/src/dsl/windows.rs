@@ -10,12 +10,11 @@ use std::time::Duration;
 use crate::{
     Result,
     engine::{
-        Buffer, Cx,
+        Buffer, Cx, StoreId,
         keys::{INDEX, ROWS, between, time_at},
         millis,
     },
     store::Row,
-    topology::StoreId,
 };
 
 /// The most windows that one record may be in.

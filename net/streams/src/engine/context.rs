@@ -1,27 +1,16 @@
-//! What an operator can reach while it handles a record.
+//! Passes records, failures and time through the operators of a task.
 
-use std::{fmt, pin::Pin};
+use std::fmt;
 
 use smallvec::SmallVec;
 
-use super::TIME_MAX;
-use crate::{
-    BoxError, Error, ErrorKind, OnBadRecord, Result,
-    store::{Rows, Store},
-    topology::{Graph, Schedule, SinkId},
+use super::{
+    Cx, Input, Step, TIME_MAX,
+    graph::{Schedule, SinkId},
 };
+use crate::{Error, ErrorKind, OnBadRecord, Result};
 
 type Header<'a> = (&'a [u8], Option<&'a [u8]>);
-
-/// A record as it was fetched.
-#[derive(Clone, Copy)]
-pub(crate) struct Input<'a> {
-    pub(crate) topic: &'a str,
-    pub(crate) partition: i32,
-    pub(crate) offset: i64,
-    pub(crate) timestamp: i64,
-    pub(crate) record: &'a ottla_base::record::Record<'a>,
-}
 
 /// A record to be written.
 pub(crate) struct Outgoing<'a> {
@@ -50,29 +39,6 @@ pub(crate) struct Counters {
     pub(crate) processed: u64,
     pub(crate) dropped: u64,
     pub(crate) bad: u64,
-}
-
-/// What became of a record at its source.
-pub(crate) enum Step<T> {
-    Done(T),
-    /// It has to be offered again after this future.
-    Pending(Pin<Box<dyn Future<Output = Result<(), BoxError>> + Send>>),
-}
-
-pub(crate) struct Cx<'a> {
-    pub(crate) graph: &'a Graph,
-    pub(crate) rules: &'a Rules,
-    /// The task's stores, and the instance's global ones. Both are indexed by store id.
-    pub(crate) stores: &'a mut [Store],
-    pub(crate) globals: &'a [Store],
-    pub(crate) output: &'a mut dyn Output,
-    pub(crate) counters: &'a mut Counters,
-    pub(crate) spare_rows: &'a mut Vec<Rows>,
-    /// The latest time among the task's records, or -1.
-    pub(crate) stream_time: &'a mut i64,
-    pub(crate) wall: i64,
-    /// The record from which the present one derives. Punctuation and delayed results have none.
-    pub(crate) input: Option<Input<'a>>,
 }
 
 impl Cx<'_> {

@@ -1,10 +1,9 @@
 //! Typed and ranged access to a task's stores.
 
-use super::{Buffer, Cx, keys::time_at};
+use super::{Buffer, Cx, graph::StoreId, keys::time_at};
 use crate::{
     Data, Error, ErrorKind, Result,
     store::{Row, Rows, View},
-    topology::StoreId,
 };
 
 /// Rows that one read of a range copies.

@@ -16,7 +16,11 @@ use super::{
     task::{Feed, Phase, Purpose, Task},
     worker::{Setback, Worker},
 };
-use crate::{Error, OnBadRecord, Result, TaskId, engine::Counters, store::Store, topology::TopicName};
+use crate::{
+    Error, OnBadRecord, Result, TaskId,
+    engine::{Counters, TopicName},
+    store::Store,
+};
 
 /// How long a topic may be unknown to the brokers that are asked, whose metadata may be behind.
 const MISSING_PATIENCE: Duration = Duration::from_secs(10);

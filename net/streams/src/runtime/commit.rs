@@ -16,7 +16,9 @@ use super::{
     worker::{Setback, Worker},
 };
 use crate::{
-    Error, ErrorKind, Guarantee, Result, TaskId, engine::Outgoing, store::Store, topology::TopicName,
+    Error, ErrorKind, Guarantee, Result, TaskId,
+    engine::{Outgoing, TopicName},
+    store::Store,
 };
 
 const REFRESH_EVERY: std::time::Duration = std::time::Duration::from_secs(3_600);

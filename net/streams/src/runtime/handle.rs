@@ -19,10 +19,9 @@ use super::{
 };
 use crate::{
     Config, Data, Endpoint, Error, ErrorKind, Metrics, OnBadRecord, Result, TaskId, Topology, Windowed,
-    engine::encoded,
+    engine::{Layout, StoreId, TopicName, encoded},
     query,
     store::Store,
-    topology::{Layout, StoreId, TopicName},
 };
 
 /// A query, which the worker runs between two turns of its tasks.

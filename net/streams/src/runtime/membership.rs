@@ -15,7 +15,7 @@ use ottla_client::{
 use super::{Shared, Tasks, restore::TOMBSTONES_LAST};
 use crate::{
     Config, Endpoint, Error, ErrorKind, TaskId,
-    topology::{Graph, Subtopology, TopicName},
+    engine::{Graph, Subtopology, TopicName},
 };
 
 /// How long the worker may take to give a task back.

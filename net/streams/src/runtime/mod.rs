@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::{Config, Endpoint, Error, Metrics, TaskId, Topology, topology::StoreId};
+use crate::{Config, Endpoint, Error, Metrics, TaskId, Topology, engine::StoreId};
 
 /// Tasks by role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

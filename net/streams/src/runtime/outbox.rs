@@ -6,10 +6,7 @@ use bytes::BytesMut;
 use ottla_base::record::{BatchBuilder, Codec};
 use ottla_client::{Str, batches::Place, partitioner::partition_of};
 
-use crate::{
-    engine::{Outgoing, Output},
-    topology::SinkId,
-};
+use crate::engine::{Outgoing, Output, SinkId};
 
 /// Output is sent once there is this much of it, without waiting for the commit.
 pub(super) const OUTBOX_MAX_BYTES: usize = 2 << 20;

@@ -13,11 +13,11 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Guarantee, Result, Schedule, TaskId,
+    engine::{Graph, StoreId},
     store::{
         Row, Rows, Store, View,
         database::{Checkpoint, Saved},
     },
-    topology::{Graph, StoreId},
 };
 
 /// How long a changelog keeps tombstones, in milliseconds. A copy that is older may have rows whose deletion it would never see.

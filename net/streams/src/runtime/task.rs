@@ -12,9 +12,8 @@ use super::{
 };
 use crate::{
     BoxError, Result, Schedule, TaskId, TaskMetrics, TaskState,
-    engine::{Counters, Cx, Rules, Step, millis},
+    engine::{Counters, Cx, Graph, Rules, Step, StoreId, Subtopology, millis},
     store::{Rows, Store, database::Database},
-    topology::{Graph, StoreId, Subtopology},
 };
 
 /// Records that a task processes before the worker looks at anything else.

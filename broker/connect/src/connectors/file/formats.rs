@@ -5,8 +5,9 @@ use std::{cell::RefCell, io, sync::Arc};
 use ottla_input::{Format, Options, time::TimeFormat};
 
 use super::{
-    source::Output,
-    tail::{CHECKED_BYTES, Ending, Tail},
+    offset::CHECKED_BYTES,
+    output::Output,
+    tail::{Ending, Tail},
 };
 use crate::{
     Config, Error, Result, Setting, Type,

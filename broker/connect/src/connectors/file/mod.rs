@@ -3,6 +3,8 @@
 //! They work on the machine's own files, with blocking calls on threads of their own, so they do not run in the simulator.
 
 mod formats;
+mod offset;
+mod output;
 mod roots;
 mod sink;
 mod source;

@@ -1,27 +1,20 @@
 //! `FileStreamSource`: follows one file. A thread reads it, and hands chunks of records to the task.
 
-use std::{
-    fs::File,
-    path::PathBuf,
-    sync::mpsc::{self, RecvTimeoutError},
-    time::Duration,
-};
+use std::{path::PathBuf, sync::mpsc};
 
 use async_trait::async_trait;
 use rustix::fs::OFlags;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::{
     formats,
+    offset::Offset,
+    output::{Chunk, Output},
     roots::Roots,
     tail::{Ending, Tail},
 };
 use crate::{Connector, Context, Error, Result, Setting, Source, SourceBatch, Type};
-
-/// How often the thread looks at a file that it has read to its end.
-pub(super) const LOOK_EVERY: Duration = Duration::from_millis(250);
-const CHUNK_MAX_BYTES: usize = 1 << 20;
 
 /// The connector `FileStreamSource`, for files below these directories.
 pub fn file_source(roots: &[PathBuf]) -> Connector {
@@ -64,42 +57,11 @@ pub fn file_source(roots: &[PathBuf]) -> Connector {
     })
 }
 
-/// How far a file has been read.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Offset {
-    /// In bytes. For CSV and JSON Lines it counts only as far as the checksum reaches.
-    pub(super) position: u64,
-    /// How many records of CSV or JSON Lines there were. A new task parses the file from its start, and skips them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) records: Option<u64>,
-    /// The CRC-32 of the file's first bytes, which tells a new file from the old one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) checksum: Option<u32>,
-}
-
-struct Chunk {
-    batch: SourceBatch,
-    offset: Option<Offset>,
-}
-
 struct FileSource {
     partition: Json,
     chunks: tokio::sync::mpsc::Receiver<Result<Chunk>>,
     /// Dropping it wakes the thread, which then ends.
     _alive: mpsc::Sender<()>,
-}
-
-/// The thread's side of the task.
-pub(super) struct Output {
-    pub(super) context: Context,
-    /// Where the file continues after the records so far.
-    pub(super) offset: Offset,
-    sent: Offset,
-    pub(super) batch: SourceBatch,
-    bytes: usize,
-    records_max: usize,
-    chunks: tokio::sync::mpsc::Sender<Result<Chunk>>,
-    alive: mpsc::Receiver<()>,
 }
 
 impl FileSource {
@@ -112,20 +74,10 @@ impl FileSource {
             .map_err(|e| format!("the stored offset is invalid ({e}): reset the connector's offsets"))?
             .unwrap_or_default();
         let ((sender, chunks), (_alive, alive)) = (tokio::sync::mpsc::channel(1), mpsc::channel());
-        let mut output = Output {
-            records_max: context.config.number("batch.size")?,
-            context,
-            sent: offset.clone(),
-            offset,
-            batch: SourceBatch::default(),
-            bytes: 0,
-            chunks: sender,
-            alive,
-        };
+        let mut output = Output::new(context, offset, sender, alive)?;
         let read = move || {
-            let Err(e) = output.follow(&roots);
-            // The task may be gone.
-            _ = output.chunks.blocking_send(Err(e));
+            let Err(e) = follow(&mut output, &roots);
+            output.fail(e);
         };
         std::thread::Builder::new()
             .name("ottla-file".into())
@@ -146,76 +98,36 @@ impl Source for FileSource {
     }
 }
 
-impl Output {
-    fn follow(&mut self, roots: &Roots) -> Result<std::convert::Infallible> {
-        let name = self.context.config.text("file").to_owned();
-        loop {
-            let file = roots.open(&name, OFlags::RDONLY)?;
-            self.context.warn("missing", file.is_none().then(|| format!("{name} does not exist yet")));
-            let Some(file) = file else {
-                self.wait(None)?;
-                continue;
-            };
-            let tail = Tail::new(file, &name);
-            let ending = formats::read(&tail, self);
-            // The records before a bad line are committed, so that the status names the first that is missing.
-            self.flush(Some(tail.file()), false)?;
-            let what = match ending? {
-                Ending::Shrunk => "has shrunk",
-                Ending::Replaced | Ending::Rotated => "was rotated or replaced",
-            };
-            let read = self
-                .offset
-                .records
-                .map_or(format!("{} bytes", self.offset.position), |count| format!("{count} records"));
-            if !self.context.config.is("file.replaced", "reread") {
-                return Err(Error::task(format_args!(
-                    "{name} {what} after {read} were read: to read it from its start, set file.replaced=reread or reset the connector's offsets"
-                )));
-            }
-            self.context.warn(
-                "replaced",
-                Some(format!("{name} {what} after {read} were read, and is read from its start")),
-            );
-            self.offset = Offset::default();
+fn follow(output: &mut Output, roots: &Roots) -> Result<std::convert::Infallible> {
+    let name = output.context.config.text("file").to_owned();
+    loop {
+        let file = roots.open(&name, OFlags::RDONLY)?;
+        output.context.warn("missing", file.is_none().then(|| format!("{name} does not exist yet")));
+        let Some(file) = file else {
+            output.wait(None)?;
+            continue;
+        };
+        let tail = Tail::new(file, &name);
+        let ending = formats::read(&tail, output);
+        // The records before a bad line are committed, so that the status names the first that is missing.
+        output.flush(Some(tail.file()), false)?;
+        let what = match ending? {
+            Ending::Shrunk => "has shrunk",
+            Ending::Replaced | Ending::Rotated => "was rotated or replaced",
+        };
+        let read = output
+            .offset
+            .records
+            .map_or(format!("{} bytes", output.offset.position), |count| format!("{count} records"));
+        if !output.context.config.is("file.replaced", "reread") {
+            return Err(Error::task(format_args!(
+                "{name} {what} after {read} were read: to read it from its start, set file.replaced=reread or reset the connector's offsets"
+            )));
         }
-    }
-
-    /// Counts what was added to the batch, and hands it over if it is full.
-    pub(super) fn added(&mut self, file: &File, bytes: usize) -> Result<()> {
-        self.bytes += bytes;
-        if self.batch.records.len() + self.batch.rejected.len() < self.records_max
-            && self.bytes < CHUNK_MAX_BYTES
-        {
-            Ok(())
-        } else {
-            self.flush(Some(file), true)
-        }
-    }
-
-    fn flush(&mut self, file: Option<&File>, is_full: bool) -> Result<()> {
-        if let Some(file) =
-            file.filter(|_| self.sent.position < super::tail::CHECKED_BYTES || self.offset.checksum.is_none())
-            && self.offset != self.sent
-        {
-            self.offset.checksum = super::tail::checksum(file, self.offset.position).ok();
-        }
-        let offset = (self.offset != self.sent).then(|| self.offset.clone());
-        (self.sent, self.bytes) = (self.offset.clone(), 0);
-        self.chunks
-            .blocking_send(Ok(Chunk {
-                batch: SourceBatch { has_more: is_full, ..std::mem::take(&mut self.batch) },
-                offset,
-            }))
-            .map_err(|_| Error::task("the task has ended"))
-    }
-
-    /// Hands over what has been read, and pauses.
-    pub(super) fn wait(&mut self, file: Option<&File>) -> Result<()> {
-        self.flush(file, false)?;
-        match self.alive.recv_timeout(LOOK_EVERY) {
-            Err(RecvTimeoutError::Timeout) => Ok(()),
-            _ => Err(Error::task("the task has ended")),
-        }
+        output.context.warn(
+            "replaced",
+            Some(format!("{name} {what} after {read} were read, and is read from its start")),
+        );
+        output.offset = Offset::default();
     }
 }

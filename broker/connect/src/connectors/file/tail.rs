@@ -3,13 +3,11 @@
 use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use super::{
+    offset::{CHECKED_BYTES, Offset, checksum},
+    output::Output,
     roots::is_same,
-    source::{Offset, Output},
 };
 use crate::{Error, Result};
-
-/// How many of a file's first bytes its checksum covers.
-pub(super) const CHECKED_BYTES: u64 = 1_024;
 
 /// Why a file cannot be followed any further.
 #[derive(Clone, Copy)]
@@ -24,11 +22,6 @@ pub(super) enum Ending {
 pub(super) struct Tail<'a> {
     file: File,
     pub(super) name: &'a str,
-}
-
-pub(super) fn checksum(file: &File, position: u64) -> io::Result<u32> {
-    let mut start = vec![0; position.min(CHECKED_BYTES) as usize];
-    file.read_exact_at(&mut start, 0).map(|()| crc32fast::hash(&start))
 }
 
 impl Tail<'_> {

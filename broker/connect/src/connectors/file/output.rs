@@ -1,0 +1,87 @@
+//! The reading thread's side of a file source: it collects records, and hands them to the task in chunks.
+
+use std::{
+    fs::File,
+    sync::mpsc::{self, RecvTimeoutError},
+    time::Duration,
+};
+
+use super::offset::{CHECKED_BYTES, Offset, checksum};
+use crate::{Context, Error, Result, SourceBatch};
+
+/// How often the thread looks at a file that it has read to its end.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+const CHUNK_MAX_BYTES: usize = 1 << 20;
+
+pub(super) struct Chunk {
+    pub(super) batch: SourceBatch,
+    pub(super) offset: Option<Offset>,
+}
+
+pub(super) struct Output {
+    pub(super) context: Context,
+    /// Where the file continues after the records so far.
+    pub(super) offset: Offset,
+    sent: Offset,
+    pub(super) batch: SourceBatch,
+    bytes: usize,
+    records_max: usize,
+    chunks: tokio::sync::mpsc::Sender<Result<Chunk>>,
+    alive: mpsc::Receiver<()>,
+}
+
+impl Output {
+    pub(super) fn new(
+        context: Context,
+        offset: Offset,
+        chunks: tokio::sync::mpsc::Sender<Result<Chunk>>,
+        alive: mpsc::Receiver<()>,
+    ) -> Result<Output> {
+        let records_max = context.config.number("batch.size")?;
+        let (sent, batch) = (offset.clone(), SourceBatch::default());
+        Ok(Output { context, offset, sent, batch, bytes: 0, records_max, chunks, alive })
+    }
+
+    /// Fails the task, unless that is gone.
+    pub(super) fn fail(self, error: Error) {
+        _ = self.chunks.blocking_send(Err(error));
+    }
+
+    /// Counts what was added to the batch, and hands it over if it is full.
+    pub(super) fn added(&mut self, file: &File, bytes: usize) -> Result<()> {
+        self.bytes += bytes;
+        if self.batch.records.len() + self.batch.rejected.len() < self.records_max
+            && self.bytes < CHUNK_MAX_BYTES
+        {
+            Ok(())
+        } else {
+            self.flush(Some(file), true)
+        }
+    }
+
+    pub(super) fn flush(&mut self, file: Option<&File>, is_full: bool) -> Result<()> {
+        if let Some(file) =
+            file.filter(|_| self.sent.position < CHECKED_BYTES || self.offset.checksum.is_none())
+            && self.offset != self.sent
+        {
+            self.offset.checksum = checksum(file, self.offset.position).ok();
+        }
+        let offset = (self.offset != self.sent).then(|| self.offset.clone());
+        (self.sent, self.bytes) = (self.offset.clone(), 0);
+        self.chunks
+            .blocking_send(Ok(Chunk {
+                batch: SourceBatch { has_more: is_full, ..std::mem::take(&mut self.batch) },
+                offset,
+            }))
+            .map_err(|_| Error::task("the task has ended"))
+    }
+
+    /// Hands over what has been read, and pauses.
+    pub(super) fn wait(&mut self, file: Option<&File>) -> Result<()> {
+        self.flush(file, false)?;
+        match self.alive.recv_timeout(LOOK_EVERY) {
+            Err(RecvTimeoutError::Timeout) => Ok(()),
+            _ => Err(Error::task("the task has ended")),
+        }
+    }
+}
