@@ -1,16 +1,40 @@
-//! Tells the program of which commit it is.
+//! Gives the program the commit that it is built from.
 
 use std::process::Command;
 
+/// What the program is built from, relative to the repository's root. A commit that changes nothing here, such as one to the
+/// manual, does not link the program again, which takes minutes in a release.
+const SOURCES: [&str; 20] = [
+    "Cargo.lock",
+    "Cargo.toml",
+    "broker/connect",
+    "broker/console",
+    "broker/mirror",
+    "broker/ottla/Cargo.toml",
+    "broker/ottla/src",
+    "broker/registry",
+    "broker/src",
+    "core/base",
+    "core/schema/src",
+    "core/src",
+    "net/access",
+    "net/admin",
+    "net/client/src",
+    "net/http",
+    "net/input",
+    "net/security/src",
+    "net/serde",
+    "net/src",
+];
+
 fn main() {
-    let git = |arguments: &[&str]| {
-        let told = Command::new("git").args(arguments).output().ok().filter(|told| told.status.success())?;
-        Some(String::from_utf8_lossy(&told.stdout).trim().to_owned())
-    };
-    // No name of a setting: cargo gives the variable to what it runs, too. A package has no repository around it.
-    let commit = git(&["rev-parse", "--short=12", "HEAD"]).unwrap_or_else(|| "unknown".into());
-    println!("cargo::rustc-env=BUILT_FROM_COMMIT={commit}");
-    if let Some(log) = git(&["rev-parse", "--path-format=absolute", "--git-path", "logs/HEAD"]) {
-        println!("cargo::rerun-if-changed={log}");
+    let head = Command::new("git").args(["rev-parse", "--short=12", "HEAD"]).output().ok();
+    // A package has no repository around it.
+    let commit =
+        head.filter(|head| head.status.success()).and_then(|head| String::from_utf8(head.stdout).ok());
+    // No name of a setting: cargo gives the variable to what it runs, too.
+    println!("cargo::rustc-env=BUILT_FROM_COMMIT={}", commit.as_deref().unwrap_or("unknown").trim());
+    for path in SOURCES {
+        println!("cargo::rerun-if-changed=../../{path}");
     }
 }
