@@ -199,7 +199,9 @@ fn many_cores_leave_descriptors_to_the_logs() {
 }
 
 fn serves_with(threads: u8, cores: u8) {
-    let dir = directory();
+    // The build may be in a folder that only root can enter.
+    let dir = tempfile::tempdir().expect("a directory");
+    ottla_harness::run(Command::new("install").arg(env!("CARGO_BIN_EXE_ottla")).arg(dir.path()), "");
     let data = dir.path().join("data");
     std::fs::create_dir(&data).expect("a directory");
     // No other process runs as this user: the limit counts the broker's own threads.
@@ -207,11 +209,11 @@ fn serves_with(threads: u8, cores: u8) {
     std::os::unix::fs::chown(&data, Some(user), Some(user)).expect("root gives it away");
     std::os::unix::fs::chown(dir.path(), Some(user), Some(user)).expect("root gives it away");
     let mut command = Command::new("setpriv");
+    command.current_dir(dir.path());
     command.args([&format!("--reuid={user}"), &format!("--regid={user}"), "--clear-groups", "bash", "-c"]);
     command.arg(format!(
-        "ulimit -u {threads}; exec {} serve --set listeners=PLAINTEXT://127.0.0.1:0 --set ottla.http.listener= \
+        "ulimit -u {threads}; exec ./ottla serve --set listeners=PLAINTEXT://127.0.0.1:0 --set ottla.http.listener= \
          --set ottla.cores={cores} --set log.dirs={}",
-        env!("CARGO_BIN_EXE_ottla"),
         data.display()
     ));
     let (mut child, address) = serving(&mut command);
