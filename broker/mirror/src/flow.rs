@@ -120,7 +120,7 @@ impl<E: Env> Flow<E> {
         if self.unchecked_topics.lock().contains(topic) {
             return Ok(());
         }
-        match client.check_no_expiry(topic).await {
+        match client.check_compacted(topic).await {
             Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => {
                 if self.unchecked_topics.lock().insert(topic.into()) {
                     tracing::warn!(
@@ -131,6 +131,8 @@ impl<E: Env> Flow<E> {
                 }
                 Ok(())
             }
+            // Earlier releases accepted any policy, and such a topic has worked.
+            Err(ClientError::Misuse(_)) if client.has_unlimited_retention(topic).await? => Ok(()),
             checked => checked,
         }
     }

@@ -22,8 +22,6 @@ use crate::{
 
 /// How often an instance checks that MirrorMaker has not been started beside it.
 const MIRROR_MAKER_EVERY: Duration = Duration::from_secs(10);
-/// How often it checks that the records of the positions topic do not expire. A lane checks that only when it starts.
-const POSITIONS_TOPIC_EVERY: Duration = Duration::from_secs(10);
 
 /// An instance of the mirror.
 pub struct Mirror<E: Env> {
@@ -110,13 +108,7 @@ async fn side_tasks<E: Env>(flow: &Flow<E>) {
         while_leading(flow, "MirrorMaker", Some(MIRROR_MAKER_EVERY), || async {
             Vec::from_iter(mirror_maker(flow).await.ok().flatten())
         }),
-        while_leading(flow, "positions", Some(POSITIONS_TOPIC_EVERY), || async {
-            match positions::ensure_topic(flow).await {
-                Err(e @ ClientError::Misuse(_)) => vec![flow.at_target(&e)],
-                // The lanes report a target that is unavailable.
-                Ok(()) | Err(_) => Vec::new(),
-            }
-        }),
+        positions::watch(flow),
     );
     let offsets = join(checkpoints::write_syncs(flow), checkpoints::run(flow));
     join4(

@@ -168,19 +168,20 @@ impl<E: Env> Api<E> {
         .await?;
         self.worker.configs.refresh().await?;
         self.stopped(name)?;
-        let offsets = match offsets {
-            Some(offsets) => offsets,
-            None => self
-                .source_offsets(name, config)
-                .await?
-                .into_keys()
-                .map(|partition| (partition, Json::Null))
-                .collect(),
-        };
+        // Reading them also shows which partitions of the topic have each.
+        let stored = self.source_offsets(name, config).await?;
+        let offsets =
+            offsets.unwrap_or_else(|| stored.into_keys().map(|partition| (partition, Json::Null)).collect());
         producer.begin()?;
         for store in self.worker.offset_stores(config).await? {
             for (partition, offset) in &offsets {
-                producer.send(store.record(name, partition, offset)).await.map_err(Error::from)?;
+                let records = match offset {
+                    Json::Null => store.tombstones(name, partition).await,
+                    offset => vec![store.record(name, partition, offset)],
+                };
+                for record in records {
+                    producer.send(record).await.map_err(Error::from)?;
+                }
             }
         }
         Ok(producer.commit().await.map_err(Error::from)?)

@@ -66,6 +66,14 @@ impl<E: Env> OffsetStore<E> {
         }
     }
 
+    /// The records that remove an offset for good: a tombstone in each partition that has had it.
+    pub(crate) async fn tombstones(&self, connector: &str, partition: &str) -> Vec<ProducerRecord> {
+        let tombstone = self.record(connector, partition, &Json::Null);
+        let seen_in = self.state.lock().await.0.partitions_of(tombstone.key.as_deref().unwrap_or_default());
+        let aimed = |index| ProducerRecord { partition: Some(index), ..tombstone.clone() };
+        if seen_in.is_empty() { vec![tombstone] } else { seen_in.into_iter().map(aimed).collect() }
+    }
+
     /// The offsets of a connector, for display.
     pub(crate) async fn read(&self, connector: &str) -> Result<Offsets> {
         let (reader, offsets) = &mut *self.state.lock().await;

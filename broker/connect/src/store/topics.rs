@@ -1,7 +1,7 @@
 //! Creates the topics that a worker needs, by Kafka Connect's settings.
 
 use ottla_base::env::Env;
-use ottla_client::{Client, table::NewTopic};
+use ottla_client::{Client, ClientError, table::NewTopic};
 
 use crate::{Config, Error, Result};
 
@@ -18,8 +18,7 @@ fn new_topic(settings: &Config) -> Result<NewTopic> {
 
 /// Creates a topic if it is missing.
 pub(crate) async fn ensure<E: Env>(client: &Client<E>, topic: &str, settings: &Config) -> Result<()> {
-    let ensured = client.ensure_topic(topic, &new_topic(settings)?).await;
-    ensured.map_err(|e| Error::task(format_args!("cannot create the topic {topic}: {e}")))
+    client.ensure_topic(topic, &new_topic(settings)?).await.map_err(|e| explain(topic, e))
 }
 
 /// The same for an internal topic, whose records must never expire.
@@ -28,6 +27,13 @@ pub(crate) async fn ensure_compacted<E: Env>(
     topic: &str,
     settings: &Config,
 ) -> Result<()> {
-    let ensured = client.ensure_compacted(topic, &new_topic(settings)?).await;
-    ensured.map_err(|e| Error::task(format_args!("cannot use the topic {topic}: {e}")))
+    client.ensure_compacted(topic, &new_topic(settings)?).await.map_err(|e| explain(topic, e))
+}
+
+/// Names the topic if a broker has refused it.
+fn explain(topic: &str, error: ClientError) -> Error {
+    match error {
+        ClientError::Broker(..) => Error::task(format_args!("cannot prepare the topic {topic}: {error}")),
+        other => other.into(),
+    }
 }

@@ -7,6 +7,7 @@ mod membership;
 mod placement;
 mod publisher;
 mod scheduler;
+mod topic_watch;
 
 use std::{
     collections::BTreeMap,
@@ -14,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{join, join3};
+use futures_util::future::{join, join4};
 use ottla_base::env::{Env, until};
 use ottla_client::{
     Client,
@@ -127,7 +128,13 @@ impl<E: Env> Worker<E> {
             }
             scheduler.ignore_earlier_requests();
             self.started.cancel();
-            join3(scheduler.run(), membership::follow(self, &mut member), publisher::run(self)).await;
+            join4(
+                scheduler.run(),
+                membership::follow(self, &mut member),
+                publisher::run(self),
+                topic_watch::run(self),
+            )
+            .await;
         };
         stopping.run_until_cancelled(Box::pin(work)).await;
         scheduler.stop().await;
@@ -141,11 +148,15 @@ impl<E: Env> Worker<E> {
 
     async fn prepare(&self) -> Result<()> {
         for kind in ["offset", "status", "config"] {
-            let mut settings = self.config.all.under(&format!("{kind}.storage."));
-            settings.0.extend((kind == "config").then(|| ("partitions".into(), "1".into())));
-            topics::ensure_compacted(&self.client, self.config.topic(kind), &settings).await?;
+            self.ensure_internal_topic(kind).await?;
         }
         Ok(self.configs.refresh().await?)
+    }
+
+    async fn ensure_internal_topic(&self, kind: &str) -> Result<()> {
+        let mut settings = self.config.all.under(&format!("{kind}.storage."));
+        settings.0.extend((kind == "config").then(|| ("partitions".into(), "1".into())));
+        topics::ensure_compacted(&self.client, self.config.topic(kind), &settings).await
     }
 
     /// Records the outcome of a loop's turn, logs a new failure, and returns whether it has succeeded.

@@ -1,6 +1,6 @@
 //! Reads and writes the positions of a flow, which are in MirrorMaker's topic of source offsets.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use bytes::BytesMut;
 use ottla_base::{
@@ -8,7 +8,7 @@ use ottla_base::{
     record::{BatchBuilder, Codec},
 };
 use ottla_client::{
-    ClientError,
+    ClientError, ErrorCode,
     batches::{BatchWriter, Place},
     consumer::ConsumerRecord,
     partitioner::partition_of,
@@ -21,6 +21,7 @@ use crate::{
 };
 
 const BATCH_MAX_BYTES: usize = 256 << 10;
+const WATCH_EVERY: Duration = Duration::from_secs(10);
 
 /// The stored positions, as far as this instance has read them. Its lanes share them, so that the topic is read once.
 pub(crate) struct Stored<E: Env> {
@@ -63,9 +64,34 @@ impl Replay for SourcePositions {
 }
 
 /// Creates the topic if it is missing, and refuses one whose records would expire.
-pub(crate) async fn ensure_topic<E: Env>(flow: &Flow<E>) -> Result<(), ClientError> {
+async fn ensure_topic<E: Env>(flow: &Flow<E>) -> Result<(), ClientError> {
     let config = flow.config();
     flow.ensure_state_topic(&flow.target, &config.positions_topic, config.factors.positions).await
+}
+
+/// Reports it if the topic is deleted, recreated or given a retention. A running lane only writes there, and would not notice.
+pub(crate) async fn watch<E: Env>(flow: &Flow<E>) {
+    let mut reader =
+        TopicReader::new(flow.target.clone(), &flow.config().positions_topic, ReaderConfig::default());
+    let mut has_seen = false;
+    loop {
+        let checked = match reader.check().await {
+            Ok(()) => {
+                has_seen = true;
+                ensure_topic(flow).await
+            }
+            failed => failed,
+        };
+        let problem = match checked {
+            Err(e @ ClientError::Misuse(_)) => Some(e),
+            Err(e @ ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) if has_seen => Some(e),
+            // The lanes create the topic, and report a target that is unavailable.
+            Ok(()) | Err(_) => None,
+        };
+        let pause = if has_seen && problem.is_none() { WATCH_EVERY } else { WATCH_EVERY / 10 };
+        flow.report("positions", problem.map(|e| flow.at_target(&e)));
+        flow.env().sleep(pause).await;
+    }
 }
 
 /// The partitions of the topic.

@@ -87,6 +87,12 @@ fn a_reader_follows_new_partitions_and_a_deletion_whose_tombstone_is_gone() {
         client.env().sleep(Duration::from_millis(500)).await;
         client.refresh(&[TOPIC]).await.expect("it exists");
         model.write(2, "added", Some("3")).await;
+        // Keys move in both directions, so no order of reading the partitions is right by itself.
+        for (key, from, to) in [("up", 0, 2), ("down", 2, 0)] {
+            model.write(from, key, Some("before")).await;
+            client.env().sleep(Duration::from_millis(10)).await;
+            model.write(to, key, Some("after")).await;
+        }
         refresh(&client, &mut reader, &mut state).await;
         assert_eq!(state, model.state);
 

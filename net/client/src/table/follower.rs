@@ -75,11 +75,16 @@ impl<V: View, E: Env> Follower<V, E> {
         };
         if 1 < described.partitions {
             return Err(ClientError::Misuse(format!(
-                "the topic {name} has {} partitions, so its records have no order: use a topic with one",
+                "the topic {name} has {} partitions, so its records have no order: export what a running process \
+                 still serves, and use a new topic with one partition",
                 described.partitions
             )));
         }
         let end = self.client.ask_for_offset(name, 0, -1, true).await?.max(at_least.unwrap_or(0));
+        let is_first = self.reader.position(0).is_none();
+        if is_first && let Err(ClientError::Misuse(why)) = self.client.check_compacted(name).await {
+            tracing::warn!("state may have been lost: {why}");
+        }
         self.reader.catch_up(&described, &[(0, end)].into(), &mut self.state).await
     }
 }

@@ -26,6 +26,7 @@
 //! [`Client::ensure_compacted`] and [`TopicReader`].
 
 mod follower;
+mod moved_keys;
 mod reader;
 mod topic;
 mod writer;

@@ -8,7 +8,7 @@ use ottla_base::{
     types::{Mono, Uuid},
 };
 
-use super::topic;
+use super::{moved_keys::MovedKeys, topic};
 use crate::{
     Client, ClientError, TokioEnv,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
@@ -16,9 +16,9 @@ use crate::{
 };
 
 const FETCH_MAX_BYTES: i32 = 4 << 20;
-/// How long the topic's `delete.retention.ms` is cached.
-const TOMBSTONE_LIFETIME_MAX_AGE: Duration = Duration::from_secs(60);
-/// Stands in for a `delete.retention.ms` that the user may not read.
+/// How long the topic's `delete.retention.ms` is cached. An operator can lower it at any time.
+const TOMBSTONE_LIFETIME_MAX_AGE: Duration = Duration::from_secs(1);
+/// Stands in for a `delete.retention.ms` that the user may not read. It is cached for as long, since each denial is audited.
 const TOMBSTONE_LIFETIME_ASSUMED: Duration = Duration::from_secs(60);
 
 /// A state that a [`TopicReader`] fills. Every [`View`](super::View) is one.
@@ -53,14 +53,16 @@ impl Default for ReaderConfig {
 /// Keeps a state equal to the replay of a compacted topic with any number of partitions. It reads only when it is asked to.
 ///
 /// The reader starts over if the topic has lost records, or if it has paused for so long that compaction may have removed a
-/// tombstone. Pass the same state to every call. After an error the state may be incomplete, until a later call succeeds.
+/// tombstone. If added partitions have moved a key, its record with the latest timestamp counts.
+///
+/// Pass the same state to every call. After an error the state may be incomplete, until a later call succeeds.
 pub struct TopicReader<E: Env = TokioEnv> {
     client: Client<E>,
     topic: String,
     config: ReaderConfig,
     /// The id of the topic that has been read. Old brokers report zero.
     topic_id: Option<Uuid>,
-    /// When `delete.retention.ms` was looked up, and its value.
+    /// Until when `delete.retention.ms` is cached, and its value.
     tombstone_lifetime: Option<(Mono, Duration)>,
     pass: Option<Pass<E>>,
 }
@@ -70,6 +72,8 @@ struct Pass<E: Env> {
     consumer: Consumer<E>,
     /// When the pass began or was last at the end.
     current_at: Mono,
+    /// Present once the topic has several partitions.
+    keys: Option<MovedKeys>,
 }
 
 /// The topic, as a broker has just described it.
@@ -116,14 +120,34 @@ impl<E: Env> TopicReader<E> {
     /// committed records first writes one to each partition, and passes their offsets.
     ///
     /// # Errors
-    /// The topic is missing, was recreated, or cannot be read now.
+    /// The topic is missing, was recreated, has partitions beyond those of `ends`, or cannot be read now.
     pub async fn read_to(
         &mut self,
         ends: &BTreeMap<i32, i64>,
         state: &mut dyn Replay,
     ) -> Result<(), ClientError> {
         let described = self.describe().await?.ok_or_else(|| self.missing())?;
+        if ends.last_key_value().is_some_and(|(last, _)| last + 1 < described.partitions) {
+            let why = format!("{} has got more partitions, and is read again", self.topic);
+            return Err(ClientError::Broker(ErrorCode::OffsetNotAvailable, why));
+        }
         self.catch_up(&described, ends, state).await
+    }
+
+    /// Checks that the topic is still the one that this reader has first seen, without reading it. A program that only writes
+    /// would not notice otherwise that its state is lost.
+    ///
+    /// # Errors
+    /// The topic is missing or was recreated, or the cluster is unavailable.
+    pub async fn check(&mut self) -> Result<(), ClientError> {
+        self.topic_id = Some(self.describe().await?.ok_or_else(|| self.missing())?.id);
+        Ok(())
+    }
+
+    /// The partitions in which a key has been read, if the topic has several. To delete a key that has moved, write a tombstone
+    /// to each, or its old record counts again once compaction has removed the tombstone.
+    pub fn partitions_of(&self, key: &[u8]) -> Vec<i32> {
+        self.pass.iter().flat_map(|pass| &pass.keys).flat_map(|keys| keys.partitions_of(key)).collect()
     }
 
     pub(super) fn missing(&self) -> ClientError {
@@ -150,7 +174,8 @@ impl<E: Env> TopicReader<E> {
             return Ok(described);
         }
         let why = format!(
-            "the topic {} was deleted or replaced: save what this process has, and then restart it",
+            "the topic {} was deleted or replaced, and a restart continues without its records: first export what this process \
+             still serves, if anything",
             self.topic
         );
         Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, why))
@@ -167,16 +192,23 @@ impl<E: Env> TopicReader<E> {
         let current_at = self.pass.as_ref().map(|pass| pass.current_at);
         let can_continue = match current_at {
             None => false,
-            Some(at) => !is_behind || described.asked_at.since(at) < self.tombstone_lifetime().await? / 2,
+            Some(_) if !is_behind => true,
+            Some(at) => {
+                let lifetime = self.tombstone_lifetime().await?;
+                self.client.env().now().since(at) < lifetime / 2
+            }
         };
         if !can_continue {
             let fetch = ConsumerConfig { max_bytes: FETCH_MAX_BYTES, ..ConsumerConfig::default() };
             let mut consumer = Consumer::new(self.client.clone(), fetch);
             consumer.read_committed();
             consumer.set_patience(self.config.leader_timeout);
-            self.pass = Some(Pass { consumer, current_at: self.client.env().now() });
+            self.pass = Some(Pass { consumer, current_at: self.client.env().now(), keys: None });
             self.topic_id = Some(described.id);
             state.restart();
+        }
+        if let Some(pass) = self.pass.as_mut().filter(|_| 1 < described.partitions) {
+            pass.keys.get_or_insert_default();
         }
         self.advance(ends, state).await?;
         self.pass.iter_mut().for_each(|pass| pass.current_at = described.asked_at);
@@ -185,16 +217,18 @@ impl<E: Env> TopicReader<E> {
 
     async fn tombstone_lifetime(&mut self) -> Result<Duration, ClientError> {
         let now = self.client.env().now();
-        if let Some((at, lifetime)) = self.tombstone_lifetime
-            && now.since(at) < TOMBSTONE_LIFETIME_MAX_AGE
+        if let Some((until, lifetime)) = self.tombstone_lifetime
+            && now < until
         {
             return Ok(lifetime);
         }
-        let lifetime = match topic::tombstone_lifetime(&self.client, &self.topic).await {
-            Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => TOMBSTONE_LIFETIME_ASSUMED,
-            lifetime => lifetime?,
+        let (lifetime, max_age) = match topic::tombstone_lifetime(&self.client, &self.topic).await {
+            Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => {
+                (TOMBSTONE_LIFETIME_ASSUMED, TOMBSTONE_LIFETIME_ASSUMED)
+            }
+            lifetime => (lifetime?, TOMBSTONE_LIFETIME_MAX_AGE),
         };
-        self.tombstone_lifetime = Some((now, lifetime));
+        self.tombstone_lifetime = Some((now + max_age, lifetime));
         Ok(lifetime)
     }
 
@@ -237,10 +271,16 @@ impl<E: Env> TopicReader<E> {
 
     /// Returns the next records. Ends the pass if the consumer has gone back, which it does when the topic has lost records.
     async fn poll(&mut self) -> Result<Vec<ConsumerRecord>, ClientError> {
-        let consumer = &mut self.pass.as_mut().expect("the caller has begun a pass").consumer;
+        let Pass { consumer, keys, .. } = self.pass.as_mut().expect("the caller has begun a pass");
         let polled = consumer.poll().await;
         if !consumer.has_gone_back() {
-            return polled;
+            let mut records = polled?;
+            if let Some(keys) = keys {
+                records.retain(|record| {
+                    record.key.as_ref().is_none_or(|key| keys.admit(key, record.partition, record.timestamp))
+                });
+            }
+            return Ok(records);
         }
         let why = format!("{} has lost records, and is read again", self.topic);
         tracing::error!("{why}");

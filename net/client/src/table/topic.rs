@@ -83,27 +83,38 @@ impl<E: Env> Client<E> {
         }
     }
 
-    /// Creates a [compacted](NewTopic::compacted) topic if it is missing, and refuses one whose records would expire.
+    /// Creates a [compacted](NewTopic::compacted) topic if it is missing, and refuses one that is not compacted.
     ///
     /// # Errors
-    /// Those of [`ensure_topic`](Self::ensure_topic) and [`check_no_expiry`](Self::check_no_expiry).
+    /// Those of [`ensure_topic`](Self::ensure_topic) and [`check_compacted`](Self::check_compacted).
     pub async fn ensure_compacted(&self, name: &str, topic: &NewTopic) -> Result<(), ClientError> {
         self.ensure_topic(name, &topic.clone().compacted()).await?;
-        self.check_no_expiry(name).await
+        self.check_compacted(name).await
     }
 
-    /// Checks that retention removes no records from a topic.
+    /// Checks that a topic has `cleanup.policy=compact`, so that neither retention nor a trim can remove its records.
     ///
     /// # Errors
-    /// [`ClientError::Misuse`] if it does, or the reason why the topic's configuration cannot be read.
-    pub async fn check_no_expiry(&self, name: &str) -> Result<(), ClientError> {
+    /// [`ClientError::Misuse`] if it has not, or the reason why the topic's configuration cannot be read.
+    pub async fn check_compacted(&self, name: &str) -> Result<(), ClientError> {
         let settings = self.retry_for(PROPAGATION_MAX, || settings(self, name)).await?;
-        match expiring_policy(&settings) {
-            None => Ok(()),
-            Some(policy) => Err(ClientError::Misuse(format!(
+        match settings.get("cleanup.policy").map_or("", String::as_str) {
+            "compact" => Ok(()),
+            policy => Err(ClientError::Misuse(format!(
                 "the topic {name} has cleanup.policy={policy}, so its records would expire: set it to compact"
             ))),
         }
+    }
+
+    /// Returns whether a topic has neither a time limit nor a size limit, so that retention removes nothing under any policy.
+    ///
+    /// # Errors
+    /// The topic's configuration cannot be read.
+    pub async fn has_unlimited_retention(&self, name: &str) -> Result<bool, ClientError> {
+        let settings = settings(self, name).await?;
+        Ok(["retention.ms", "retention.bytes"]
+            .iter()
+            .all(|key| settings.get(*key).is_some_and(|limit| limit.starts_with('-'))))
     }
 }
 
@@ -115,15 +126,6 @@ async fn settings<E: Env>(client: &Client<E>, topic: &str) -> Result<BTreeMap<St
         .collect())
 }
 
-/// The cleanup policy, unless the settings prove that no record expires.
-fn expiring_policy(settings: &BTreeMap<String, String>) -> Option<&str> {
-    let Some(policy) = settings.get("cleanup.policy") else { return Some("unknown") };
-    let is_unlimited = |name| settings.get(name).is_some_and(|limit| limit.starts_with('-'));
-    let expires =
-        policy.contains("delete") && !(is_unlimited("retention.ms") && is_unlimited("retention.bytes"));
-    expires.then_some(policy)
-}
-
 /// How long compaction leaves a tombstone for readers to see.
 pub(super) async fn tombstone_lifetime<E: Env>(
     client: &Client<E>,
@@ -131,23 +133,4 @@ pub(super) async fn tombstone_lifetime<E: Env>(
 ) -> Result<Duration, ClientError> {
     let ms = settings(client, topic).await?.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
     Ok(Duration::from_millis(ms.unwrap_or(0)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn records_expire_unless_the_policy_or_both_limits_rule_it_out() {
-        let expires = |policy: &str, ms: &str, bytes: &str| {
-            let all = [("cleanup.policy", policy), ("retention.ms", ms), ("retention.bytes", bytes)];
-            expiring_policy(&all.map(|(name, value)| (name.into(), value.into())).into()).is_some()
-        };
-        assert!(!expires("compact", "1000", "1000"));
-        assert!(!expires("delete", "-1", "-1"));
-        assert!(!expires("compact,delete", "-1", "-1"));
-        assert!(expires("delete", "1000", "-1"));
-        assert!(expires("compact,delete", "-1", "1000"));
-        assert!(expiring_policy(&BTreeMap::new()).is_some());
-    }
 }

@@ -101,7 +101,11 @@ impl<E: Env> Writer<E> {
             return Ok(());
         }
         let mut producer = match self.producer.take() {
-            Some(producer) => producer,
+            Some(producer) => {
+                // The policy may have been changed since the producer was created.
+                table.client.check_compacted(&table.config.topic).await?;
+                producer
+            }
             None => table.fence_others().await?,
         };
         producer.begin()?;

@@ -108,7 +108,7 @@ fn each_mishap_is_named_and_other_topics_go_on() {
 }
 
 #[test]
-fn positions_that_would_expire_are_refused() {
+fn positions_that_would_expire_or_are_gone_are_reported() {
     let pair = Mirrored::new("emit.heartbeats.enabled = false");
     let Mirrored { a, b, file } = &pair;
     let status = format!("mirror {} --status", file.path().display());
@@ -124,6 +124,8 @@ fn positions_that_would_expire_are_refused() {
     b.says("health", "all is well");
     b.run("topic alter mm2-offsets.A.internal --config cleanup.policy=delete --yes");
     b.says(&status, refusal);
+    b.run("topic delete mm2-offsets.A.internal --yes");
+    b.says(&status, "mm2-offsets.A.internal was deleted or replaced");
 }
 
 #[test]
