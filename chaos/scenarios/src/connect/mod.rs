@@ -142,7 +142,7 @@ async fn main(world: World) -> Result<Counts, String> {
         }
     };
     systems.lock().is_unreliable = true;
-    let (faults, requests, ()) = join3(processes.disturb(FAULTS_LAST), meddle(env, end), write).await;
+    let (faults, requests, ()) = join3(processes.disturb(FAULTS_LAST), meddle(&world, env, end), write).await;
     systems.lock().is_unreliable = false;
     // A request that has timed out may still pause or delete a connector.
     let settled = async || match restore().await {
