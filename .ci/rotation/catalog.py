@@ -117,7 +117,7 @@ SUITES = [
     Suite(
         "detection",
         "cargo test --workspace --test detection",
-        8,
+        15,
         "chaos/tests/detection.rs chaos/src/mutants.rs chaos/src/report chaos/check chaos/plan chaos/run chaos/scenarios sim",
         is_background=True,
     ),

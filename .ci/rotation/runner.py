@@ -47,7 +47,8 @@ class Runner:
 
     def start(self, suite: Suite, reason: str) -> None:
         print(f"-- {suite.name} starts, because {reason}: {suite.command}", flush=True)
-        priority, timeout = ("19", BACKGROUND_TIMEOUT) if suite.is_background else ("0", TIMEOUT)
+        # At the lowest priority, a background suite would get almost no time, and then run alone at the end.
+        priority, timeout = ("3", BACKGROUND_TIMEOUT) if suite.is_background else ("0", TIMEOUT)
         with self.log_of(suite).open("wb") as log:
             # `timeout` puts the suite into a process group of its own.
             process = subprocess.Popen(
