@@ -38,7 +38,10 @@ impl<E: Env> Broker<E> {
                 let Some(image) = taken_in.as_ref().filter(|_| !self.stopping.is_cancelled()) else { return };
                 for dir in &self.replicas.dirs {
                     let Some((opened, last)) = self.replicas.open_deferred(dir, &some, image).await else {
-                        waiting.extend(some.iter().filter(|partition| dir.holds(partition)).cloned());
+                        for partition in some.iter().filter(|partition| dir.holds(partition)) {
+                            partition.forget_asked();
+                            waiting.push_back(partition.clone());
+                        }
                         is_stalled = true;
                         continue;
                     };

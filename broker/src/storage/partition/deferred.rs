@@ -35,6 +35,11 @@ impl<E: Env> Partition<E> {
         ))
     }
 
+    /// Lets the next request count again, after the log was put back at the end of the queue.
+    pub(crate) fn forget_asked(&self) {
+        self.is_unasked.store(true, Ordering::Relaxed);
+    }
+
     /// Has the log opened before the others, if it is deferred: a client wants it.
     pub(crate) fn note_asked(&self) {
         if self.is_unasked.load(Ordering::Relaxed) && self.is_unasked.swap(false, Ordering::Relaxed) {
