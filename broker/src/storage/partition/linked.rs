@@ -178,6 +178,7 @@ impl<E: Env> Partition<E> {
             .is_ok_and(|log| (is_unclean || LeaderEpoch(0) < log.writable_from()) && to < log.log_end());
         if is_concerned {
             inner.high_watermark = inner.high_watermark.min(to);
+            inner.uncommits = inner.uncommits.wrapping_add(1);
         }
         is_concerned
     }

@@ -124,6 +124,8 @@ struct Inner<E: Env> {
     is_changing: bool,
     /// Set while the log is being truncated. A role change waits for the truncation to finish.
     is_truncating: bool,
+    /// How often the high watermark was lowered ahead of a truncation.
+    uncommits: u32,
     /// Set while the directory's checkpoint may hold a later recovery point than the log's own.
     is_above_checkpoint: bool,
     /// Set while the log is copied to another directory. It is not compacted meanwhile.
@@ -242,6 +244,7 @@ impl<E: Env> Partition<E> {
             writes: 0,
             is_changing: false,
             is_truncating: false,
+            uncommits: 0,
             is_above_checkpoint: false,
             is_moving: false,
             is_finished: false,

@@ -20,7 +20,8 @@ pub struct ReplicaState {
     pub epoch: LeaderEpoch,
     /// Whether the replica is the leader.
     pub leads: bool,
-    /// The number of truncations since the log was opened.
+    /// Counts the truncations since the log was opened. One that removes committed records counts twice: when it
+    /// lowers the high watermark, and when it removes them.
     pub cuts: u64,
     /// The log start offset.
     pub log_start: Offset,
@@ -57,7 +58,7 @@ impl<E: Env> Partition<E> {
             index: self.index,
             epoch: inner.epoch,
             leads: inner.leads(),
-            cuts: log.generation(),
+            cuts: log.generation() + u64::from(inner.uncommits),
             log_start: log.log_start(),
             log_end: log.log_end(),
             readable_end: log.completed_end(),
