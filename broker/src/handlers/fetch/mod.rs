@@ -42,7 +42,10 @@ use crate::{
     controller::Channel,
     quorum::Quorum,
     replication::{in_sync::InSync, throttles::ReplicaThrottle},
-    storage::{partition::Partition, replicas::ReplicaManager},
+    storage::{
+        partition::{Partition, ReadMode},
+        replicas::ReplicaManager,
+    },
 };
 
 /// After so many times that a follower has fetched the same records, it is logged; then each time that the number has
@@ -285,7 +288,8 @@ impl<E: Env> FetchApi<'_, E> {
             limit = limit.min(meter.lock().burst() as i64);
         }
         let mut round = Round { bytes: 0, is_urgent: false, absent: 0 };
-        let is_stable = request.isolation_level == 1;
+        // Clients of later versions advance past markers, as they must with Kafka. A link needs every one.
+        let mode = ReadMode { is_stable: request.isolation_level == 1, needs_record: version < 12 };
         let is_deposed = replica.is_none() && self.channel.reach.is_deposed();
         let (has_few_files, mut files) = (self.replicas.node_wide().descriptors.is_short(), 0);
         let is_exceeded = replica.is_some() && self.throttle.is_exceeded();
@@ -326,7 +330,7 @@ impl<E: Env> FetchApi<'_, E> {
                     }
                     let read = match is_deposed {
                         true => Err(ErrorCode::NotLeaderOrFollower),
-                        false => read(partition, p, left, is_first, replica, is_stable, source),
+                        false => read(partition, p, left, is_first, replica, mode, source),
                     };
                     let read = read.unwrap_or_else(Answer::error);
                     // A follower that serves consumers learns at once what is committed.

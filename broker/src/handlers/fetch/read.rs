@@ -15,7 +15,7 @@ use crate::{
     common::topology::ListenerType,
     handlers::{fetch_buffers::Answer, offsets::check_epoch, request::Origin},
     storage::partition::{
-        Partition, Positions, Read,
+        Partition, Positions, Read, ReadMode,
         replication::{Fetched, FollowerFetch},
     },
 };
@@ -116,12 +116,12 @@ pub(super) fn read<E: Env>(
     max_bytes: i64,
     first: bool,
     replica: Option<Replica>,
-    is_stable: bool,
+    mode: ReadMode,
     source: Source,
 ) -> Result<Answer<E>, ErrorCode> {
     let (from, most) = (Offset(p.fetch_offset), max_bytes.max(0) as u64);
     if source == Source::Here {
-        let read = partition.read_replica(from, most, first, is_stable)?;
+        let read = partition.read_replica(from, most, first, mode)?;
         return check_epoch(p.leader_epoch.max(-1), read.positions.epoch).map(|()| records(read));
     }
     let positions = partition.positions()?;
@@ -154,7 +154,7 @@ pub(super) fn read<E: Env>(
     {
         return Ok(Answer { nearer: Some(node), ..answered(positions, None, None) });
     }
-    let read = partition.read(from, most, first, is_stable)?;
+    let read = partition.read(from, most, first, mode)?;
     if max_bytes < 0 && from < read.positions.high_watermark {
         return Err(ErrorCode::UnknownServerError);
     }

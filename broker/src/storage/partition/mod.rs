@@ -174,6 +174,15 @@ pub(crate) struct Appended {
     pub(crate) append_time: i64,
 }
 
+/// How a consumer reads.
+#[derive(Clone, Copy)]
+pub(crate) struct ReadMode {
+    /// It reads only up to the last stable offset, and also gets the aborted transactions that overlap the result.
+    pub(crate) is_stable: bool,
+    /// Ranges without a record are passed over, markers included, because some clients repeat such a fetch for ever.
+    pub(crate) needs_record: bool,
+}
+
 /// The outcome of a client's read.
 pub(crate) struct Read<E: Env> {
     pub(crate) positions: Positions,
@@ -527,8 +536,7 @@ impl<E: Env> Partition<E> {
         self.lock().leader_positions()
     }
 
-    /// Reads from `from` up to the high watermark, as the leader. With `is_stable`, reads only up to the last
-    /// stable offset and also returns the aborted transactions that overlap the result.
+    /// Reads from `from` up to the high watermark, as the leader.
     ///
     /// # Errors
     /// The log is offline, another broker leads, `from` lies outside of the log, or a disk read fails.
@@ -537,9 +545,9 @@ impl<E: Env> Partition<E> {
         from: Offset,
         max_bytes: u64,
         at_least_one: bool,
-        is_stable: bool,
+        mode: ReadMode,
     ) -> Result<Read<E>, ErrorCode> {
-        self.read_by(Inner::leader_positions, from, max_bytes, at_least_one, is_stable)
+        self.read_by(Inner::leader_positions, from, max_bytes, at_least_one, mode)
     }
 
     /// Reads like [`Partition::read`], but also works on a follower.
@@ -552,29 +560,28 @@ impl<E: Env> Partition<E> {
         from: Offset,
         max_bytes: u64,
         at_least_one: bool,
-        is_stable: bool,
+        mode: ReadMode,
     ) -> Result<Read<E>, ErrorCode> {
-        match self.read_by(Inner::replica_positions, from, max_bytes, at_least_one, is_stable) {
+        match self.read_by(Inner::replica_positions, from, max_bytes, at_least_one, mode) {
             Err(ErrorCode::OffsetOutOfRange) => Err(ErrorCode::NotLeaderOrFollower),
             read => read,
         }
     }
 
-    /// Reads on until a range has a record, because some clients repeat a fetch that brings none for ever.
     fn read_by(
         &self,
         positions: fn(&Inner<E>) -> Result<Positions, ErrorCode>,
         from: Offset,
         max_bytes: u64,
         at_least_one: bool,
-        is_stable: bool,
+        mode: ReadMode,
     ) -> Result<Read<E>, ErrorCode> {
         const RANGES_MAX: usize = 64;
-        let mut read = self.read_range(positions, from, max_bytes, at_least_one, is_stable)?;
-        for _ in 0..RANGES_MAX {
+        let mut read = self.read_range(positions, from, max_bytes, at_least_one, mode.is_stable)?;
+        for _ in 0..if mode.needs_record { RANGES_MAX } else { 0 } {
             // After an error the range is sent as it is, and sending it reports the error.
             let Some(Ok(Some(next))) = read.slice.as_ref().map(|slice| slice.exhausted(from)) else { break };
-            read = self.read_range(positions, next, max_bytes, at_least_one, is_stable)?;
+            read = self.read_range(positions, next, max_bytes, at_least_one, mode.is_stable)?;
         }
         read.slice.iter_mut().for_each(Slice::omit_empty_runs);
         Ok(read)
