@@ -55,6 +55,11 @@ impl<E: Env> Controller<E> {
         Controller { env, quorum, settings, has_skipped: false.into() }
     }
 
+    /// The settings that this node was started with.
+    pub(crate) fn given_config(&self) -> Arc<ottla_core::config::BrokerConfig> {
+        self.settings.latest().given.clone()
+    }
+
     /// The partition count and replication factor of topics that do not name their own.
     pub(crate) fn defaults(&self) -> TopicDefaults {
         self.settings.latest().topic_defaults

@@ -2,7 +2,13 @@
 
 use std::time::Duration;
 
-use ottla_client::{ClientError, link::settings::check_change};
+use ottla_client::{
+    ClientError,
+    link::{
+        Inquiry, KeyReport, Origin,
+        settings::{ACLS, QUOTAS, SECURITY, check_change},
+    },
+};
 use ottla_core::{
     controller::{Refusal, link_changes::SourceTopic, refuse},
     env::{Env, until},
@@ -22,7 +28,7 @@ use super::rules::Refusable;
 use crate::{
     broker::Broker,
     controller::Controller,
-    links::{Links, commands, comparison::compare_range, source::Source},
+    links::{Links, access, commands, comparison::compare_range, credentials, source::Source},
     storage::replicas::ReplicaManager,
 };
 
@@ -70,21 +76,54 @@ impl<'a, E: Env> LinkApis<'a, E> {
         probed.unwrap_or_else(late).unwrap_or_else(|refusal| request.refused(&refusal.into()))
     }
 
+    async fn answer(&self, link: &str, inquiry: Inquiry) -> Result<ProbeLinkResponse, Refusal> {
+        match inquiry {
+            Inquiry::Details => Ok(self.links.details(link).response()),
+            Inquiry::Keys(place, number) => {
+                Ok(KeyReport::response(self.links.compare_keys(link, place, number).await?.as_ref()))
+            }
+            Inquiry::Origin(name) => {
+                let image = self.replicas.image();
+                Ok(Origin::response(image.topic(&name).and_then(|topic| {
+                    let entry = image.links().topic(&name, topic.id)?;
+                    let ends =
+                        topic.indexed().map(|(index, _)| entry.copied_end(index).map_or(-1, |end| end.0));
+                    Some((entry.source_id(), ends.collect()))
+                })))
+            }
+            _ => refuse(ErrorCode::InvalidRequest, "There is no such inquiry."),
+        }
+    }
+
     async fn probe(&self, request: &ProbeLinkRequest) -> Result<ProbeLinkResponse, Refusal> {
-        let image = self.replicas.image();
-        let mut settings = image.links().all().get(&*request.link).cloned().unwrap_or_default();
+        if let Some(inquiry) = Inquiry::of(request) {
+            return self.answer(&request.link, inquiry).await;
+        }
+        let (image, config) = (self.replicas.image(), self.controller.given_config());
+        let invalid = |message| Refusal { code: ErrorCode::InvalidConfig, message };
+        let mut stored = image.links().all().get(&*request.link).cloned().unwrap_or_default();
         let given =
             commands::settings(request.settings.iter().map(|setting| (&*setting.name, &*setting.value)))?;
-        check_change(&settings, &given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
+        check_change(&stored, &given).map_err(|e| invalid(e.to_string()))?;
+        // New credentials can replace those that cannot be decrypted.
+        stored.retain(|name, _| name != SECURITY || !given.contains_key(SECURITY));
+        let mut settings = credentials::open(&config, &request.link, &stored).map_err(invalid)?;
+        let tests_access = [ACLS, QUOTAS].iter().any(|name| given.contains_key(*name));
         settings.extend(given);
-        let source = Source::open(self.env, &request.link, &settings)
-            .or_else(|why| refuse(ErrorCode::InvalidConfig, why))?;
+        let source = Source::open(self.env, &request.link, &settings).map_err(invalid)?;
         let Some(topic) = &request.topic else {
-            return Ok(ProbeLinkResponse {
-                topics: list(&source).await?,
-                error_message: None,
-                ..Default::default()
-            });
+            let is_promoted = |topic: &str| {
+                image
+                    .links()
+                    .named(topic)
+                    .is_some_and(|entry| entry.link() == Some(&request.link) && !entry.is_following())
+            };
+            let topics = list(&source, &is_promoted, request.settings.is_empty()).await?;
+            if tests_access {
+                access::check_authorizer(&config, &source).map_err(invalid)?;
+                source.access().await.map_err(invalid)?;
+            }
+            return Ok(ProbeLinkResponse { topics, error_message: None, ..Default::default() });
         };
         let index = PartitionIndex(request.index);
         let Some(partition) = self.replicas.find(topic, index) else {
@@ -101,10 +140,16 @@ impl<'a, E: Env> LinkApis<'a, E> {
     }
 }
 
-/// The selected topics with their configuration and end offsets.
-async fn list<E: Env>(source: &Source<E>) -> Result<Vec<ProbedTopic>, Refusal> {
+/// The selected topics with their configuration and end offsets. The source need not have those that are promoted.
+async fn list<E: Env>(
+    source: &Source<E>,
+    is_promoted: &(dyn Fn(&str) -> bool + Sync),
+    hides_promoted: bool,
+) -> Result<Vec<ProbedTopic>, Refusal> {
     let failed = |e: ClientError| Refusal { code: ErrorCode::InvalidConfig, message: source.explain(&e) };
-    let (mut topics, missing) = source.topics().await.map_err(failed)?;
+    let (mut topics, mut missing) = source.topics().await.map_err(failed)?;
+    missing.retain(|(name, _)| !is_promoted(name));
+    topics.retain(|topic| !(hides_promoted && is_promoted(&topic.name)));
     let unconfigured = source.add_configs(&mut topics).await.map_err(failed)?;
     if let Some(why) =
         missing.into_iter().map(|(name, why)| format!("{name}: {why}")).chain(unconfigured).next()

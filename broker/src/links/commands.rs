@@ -2,13 +2,17 @@
 
 use ottla_client::{
     check,
-    link::{Operation, settings::check_change},
+    link::{
+        Operation,
+        settings::{PARTIAL, check_change},
+    },
 };
 use ottla_core::{
     controller::{
         Refusal,
-        link_changes::{LinkChange, LinkedPartition, SourceTopic, change_link},
-        links::LinkSettings,
+        link_changes::{LinkChange, LinkedPartition, SourceTopic, change_link_at},
+        link_updates::{LinkUpdate, update_link},
+        links::{LinkSettings, Unverified},
         refuse,
     },
     env::Env,
@@ -23,6 +27,7 @@ use ottla_net::messages::{
     },
 };
 
+use super::credentials;
 use crate::{
     common::peers::ConnectionPurpose,
     controller::{Common, Controller},
@@ -42,6 +47,36 @@ pub(crate) fn settings<'a>(
     given.map(setting).collect()
 }
 
+fn at(partition: &LinkPartition) -> LinkedPartition {
+    LinkedPartition {
+        topic: partition.topic.to_string(),
+        index: PartitionIndex(partition.index),
+        epoch: LeaderEpoch(partition.leader_epoch),
+    }
+}
+
+/// The request as an update, if it is one. A change to an ACL or quota has `=` and its value, or nothing to remove it.
+fn update(request: &AlterLinkRequest) -> Option<LinkUpdate> {
+    let (settings, partitions) = (request.settings.iter(), request.partitions.iter());
+    Some(match Operation::from_code(request.operation)? {
+        Operation::Promote => LinkUpdate::Promote(
+            request.topics.iter().map(|topic| (topic.name.to_string(), topic.end_offsets.clone())).collect(),
+            request.settings.iter().any(|setting| setting.name == PARTIAL),
+        ),
+        Operation::MarkUnverified => LinkUpdate::MarkUnverified(
+            partitions.map(|p| (at(p), (!p.reason.is_empty()).then(|| Unverified::of(&p.reason)))).collect(),
+        ),
+        Operation::CopyAgain => LinkUpdate::CopyAgain(partitions.map(at).collect()),
+        Operation::CopyAccess => {
+            let value = |bytes: &[u8]| Some(String::from_utf8_lossy(bytes.strip_prefix(b"=")?).into_owned());
+            LinkUpdate::CopyAccess(
+                settings.map(|change| (change.name.to_string(), value(&change.value))).collect(),
+            )
+        }
+        _ => return None,
+    })
+}
+
 fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
     let settings = || settings(request.settings.iter().map(|setting| (&*setting.name, &*setting.value)));
     let topic = |topic: &LinkTopic| SourceTopic {
@@ -53,17 +88,11 @@ fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
             all.iter().map(|config| (config.name.to_string(), config.value.to_string())).collect()
         }),
     };
-    let at = |partition: &LinkPartition| LinkedPartition {
-        topic: partition.topic.to_string(),
-        index: PartitionIndex(partition.index),
-        epoch: LeaderEpoch(partition.leader_epoch),
-    };
     let (topics, partitions) = (request.topics.iter(), request.partitions.iter());
     Ok(match Operation::from_code(request.operation) {
         Some(Operation::Create) => LinkChange::Create(settings()?, topics.map(topic).collect()),
         Some(Operation::Alter) => LinkChange::Alter(settings()?),
         Some(Operation::Follow) => LinkChange::Follow(topics.map(topic).collect()),
-        Some(Operation::Promote) => LinkChange::Promote(topics.map(|topic| topic.name.to_string()).collect()),
         Some(Operation::Remove) => LinkChange::Remove,
         Some(Operation::Mark) => LinkChange::Mark(
             partitions
@@ -91,12 +120,20 @@ pub(crate) async fn decide<E: Env>(
     controller: &Controller<E>,
     request: &AlterLinkRequest,
 ) -> Result<(), Refusal> {
-    let (changes, defaults) = ([change(request)?], controller.defaults());
-    let decided = controller.configure(&changes, false, |image, change| {
-        if let (LinkChange::Alter(given), Some(stored)) = (change, image.links().all().get(&*request.link)) {
+    let (link, config, defaults) = (&*request.link, controller.given_config(), controller.defaults());
+    let requests = [request];
+    let decided = controller.configure(&requests, false, |image, request| {
+        if let Some(update) = update(request) {
+            return update_link(image, link, &update, env.wall());
+        }
+        let mut change = change(request)?;
+        if let (LinkChange::Alter(given), Some(stored)) = (&change, image.links().all().get(link)) {
             check_change(stored, given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
         }
-        change_link(image, &request.link, change, defaults, || Uuid::from_random(|| env.random_u64()))
+        if let LinkChange::Create(given, _) | LinkChange::Alter(given) = &mut change {
+            credentials::seal(image, &config, link, given, || env.random_u64())?;
+        }
+        change_link_at(image, link, &change, defaults, || Uuid::from_random(|| env.random_u64()), env.wall())
     });
     decided.await.remove(0)
 }

@@ -2,47 +2,20 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
-use ottla_client::{
-    ClientError,
-    batches::{BatchReader, Event, Place, ReaderConfig},
+use bytes::BytesMut;
+use ottla_client::batches::{Chunk, Scan, Scanner};
+use ottla_core::{
+    env::Env,
+    errors::ErrorCode,
+    link::compare::compare,
+    types::{Offset, Uuid},
 };
-use ottla_core::{env::Env, errors::ErrorCode, link::compare::compare, types::Offset};
 use ottla_net::messages::generated::probe_link::response::Comparison;
 
 use super::source::Source;
 use crate::storage::partition::{Partition, linked::LinkedOffsets};
 
 const STEP_MAX_BYTES: i32 = 8 << 20;
-
-/// The source's start and end, and its batches from `from` or from its start.
-async fn read<E: Env>(
-    source: &Source<E>,
-    place: &Place,
-    from: Offset,
-    max_bytes: i32,
-) -> Result<(Offset, Offset, Bytes), ClientError> {
-    let mut config = ReaderConfig::default();
-    (config.max_bytes, config.partition_max_bytes, config.uses_sessions) = (max_bytes, max_bytes, false);
-    let (mut reader, mut offset) = (BatchReader::new(source.client.clone(), config), from.0);
-    reader.assign(place, offset);
-    loop {
-        match reader.poll().await.pop().map(|(_, event)| event) {
-            Some(Event::Fetched(fetched)) => {
-                return Ok((Offset(fetched.start), Offset(fetched.high_watermark), fetched.records));
-            }
-            Some(Event::OutOfRange { start, .. }) if offset < start => {
-                offset = start;
-                reader.assign(place, start);
-            }
-            Some(Event::OutOfRange { start, end, .. }) => {
-                return Ok((Offset(start), Offset(end), Bytes::new()));
-            }
-            Some(Event::Failed(e)) => return Err(e),
-            None => {}
-        }
-    }
-}
 
 /// Compares about `max_bytes` from `from` on, or from the first offset that both sides have.
 ///
@@ -64,20 +37,19 @@ pub(crate) async fn compare_range<E: Env>(
     }
     .map_err(here)?;
     let place = (partition.topic.as_str().into(), partition.index.0);
-    let (source_start, source_end, theirs) =
-        read(source, &place, from.max(start), max_bytes).await.map_err(|e| {
-            (
-                if e.is_retriable() { ErrorCode::NetworkException } else { ErrorCode::InvalidConfig },
-                source.explain(&e),
-            )
-        })?;
+    let mut scanner = Scanner::new(source.client.clone(), place, Uuid::ZERO, max_bytes);
+    let Chunk { offsets, records: theirs, .. } =
+        scanner.read(from.max(start).0).await.map_err(|e| source.refusal(&e))?;
+    let (source_start, source_end) = (Offset(offsets.start), Offset(offsets.end));
     let (first, end) = (start.max(source_start), end.min(source_end));
     let range = from.max(first).min(end)..end;
     let mut ours = BytesMut::new();
+    partition.load(range.start, max_bytes as u64).await;
     partition
         .read_some(range.start, end, max_bytes as u64, |batch| ours.extend_from_slice(batch))
         .map_err(here)?;
-    let is_compacted = partition.config().is_some_and(|config| config.compact);
+    // The settings of a topic that does not follow yet say nothing about the source.
+    let is_compacted = !is_linked || partition.config().is_some_and(|config| config.compact);
     let result = compare([if range.is_empty() { &[] } else { &theirs }, &ours], range, is_compacted);
     Ok(Comparison {
         first_offset: first.min(end).0,

@@ -10,20 +10,17 @@ use std::{
 use ottla_client::{
     ClientError,
     batches::{BatchReader, Event, Place, ReaderConfig},
-    link::{Operation, State},
+    link::State,
 };
 use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
     types::{Mono, Offset},
 };
-use ottla_net::messages::generated::alter_link::{AlterLinkRequest, request::LinkPartition};
-use parking_lot::Mutex;
-use tokio::sync::Notify;
 
 use super::{
-    commands::submit,
     link::Link,
+    lookups::Lookups,
     partition_copy::{PartitionCopy, Problem, stalled},
     source::Source,
 };
@@ -37,17 +34,10 @@ const LOG_EVERY: Duration = Duration::from_secs(30);
 /// After this long, other tasks of the core get their turn.
 const TURN: Duration = Duration::from_millis(2);
 
-/// Changes to the partitions' stop marks that the controller has not confirmed yet.
-#[derive(Default)]
-struct Marks {
-    pending: Mutex<BTreeMap<Place, LinkPartition>>,
-    added: Notify,
-}
-
 struct Copier<'a, E: Env> {
     link: &'a Link<E>,
     source: &'a Source<E>,
-    marks: &'a Marks,
+    lookups: &'a Lookups<'a, E>,
     reader: BatchReader<E>,
     copies: BTreeMap<Place, PartitionCopy<E>>,
     /// The partitions that wait for their next attempt, by its time.
@@ -61,11 +51,12 @@ struct Copier<'a, E: Env> {
 pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
     let own = link.clone();
     link.spawn("link", async move {
-        let (Ok(source), marks) = (&own.source, &Marks::default()) else { return };
+        let Ok(source) = &own.source else { return };
+        let lookups = &Lookups::new(&own, source);
         let copier = Copier {
             link: &own,
             source,
-            marks,
+            lookups,
             reader: BatchReader::new(source.client.clone(), ReaderConfig::default()),
             copies: BTreeMap::new(),
             waiting: BTreeSet::new(),
@@ -73,25 +64,8 @@ pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
             turn_began: Mono(0),
             next_log_at: Mono(0),
         };
-        until(store_marks(&own, marks), copier.run()).await;
+        until(Box::pin(lookups.run()), copier.run()).await;
     });
-}
-
-/// Stores in the metadata which partitions have diverged, so that their next leader knows it too.
-async fn store_marks<E: Env>(link: &Link<E>, marks: &Marks) {
-    loop {
-        marks.added.notified().await;
-        let sent = take(&mut *marks.pending.lock());
-        let request = AlterLinkRequest {
-            partitions: sent.values().cloned().collect(),
-            ..Operation::Mark.request(&link.name)
-        };
-        if !sent.is_empty() && submit(&link.common, &request).await.is_err() {
-            sent.into_iter().for_each(|(place, mark)| _ = marks.pending.lock().entry(place).or_insert(mark));
-            marks.added.notify_one();
-            link.common.env.sleep(PAUSES[1]).await;
-        }
-    }
 }
 
 impl<E: Env> Copier<'_, E> {
@@ -101,6 +75,7 @@ impl<E: Env> Copier<'_, E> {
             if link.has_new_metadata.swap(false, Ordering::Relaxed) {
                 self.follow_metadata();
             }
+            self.take_replies();
             self.note_commits();
             self.report();
             while self.waiting.first().is_some_and(|(at, _)| *at <= env.now()) {
@@ -144,9 +119,7 @@ impl<E: Env> Copier<'_, E> {
                     .find_by_id(topic.id, index)
                     .filter(|here| here.led_epoch() == Some(listed.leader_epoch));
                 let (Some(partition), place) = (here, (topic_name.clone(), index.0)) else { continue };
-                let is_same = |copy: &PartitionCopy<E>| {
-                    copy.epoch == listed.leader_epoch && Arc::ptr_eq(&copy.partition, &partition)
-                };
+                let is_same = |copy: &PartitionCopy<E>| copy.is_of(&partition, listed.leader_epoch);
                 let copy = before.remove(&place).filter(is_same).unwrap_or_else(|| {
                     new.push(place.clone());
                     PartitionCopy::new(name.clone(), partition.clone(), listed.leader_epoch, entry, now)
@@ -164,17 +137,42 @@ impl<E: Env> Copier<'_, E> {
     }
 
     fn begin(&mut self, place: &Place) {
-        match self.copies.get_mut(place).map(PartitionCopy::begin) {
-            Some(Ok(offset)) => self.reader.assign(place, offset.0),
-            Some(Err(problem)) => self.pause(place, problem),
-            None => {}
+        let Some(copy) = self.copies.get_mut(place) else { return };
+        match copy.begin(self.link.common.env.now()) {
+            Ok(offset) => self.reader.assign(place, offset.0),
+            Err(problem) => self.pause(place, problem),
+        }
+    }
+
+    /// Passes on what partitions have asked for, and lets those go on that have waited for it.
+    fn take_replies(&mut self) {
+        let (now, mut resumed) = (self.link.common.env.now(), BTreeSet::new());
+        for place in take(&mut *self.link.doubted.lock()) {
+            if let Some(copy) = self.copies.get_mut(&place) {
+                copy.doubt_keys();
+                copy.ask(&place, self.lookups);
+            }
+        }
+        for (place, asker, reply) in self.lookups.take_replies() {
+            let copy = self.copies.get_mut(&place).filter(|copy| copy.is_of(&asker.partition, asker.epoch));
+            let Some(copy) = copy else { continue };
+            match copy.take_reply(reply) {
+                Ok(may_go_on) => {
+                    copy.ask(&place, self.lookups);
+                    resumed.extend(may_go_on.then_some(place));
+                }
+                Err(problem) => self.pause(&place, problem),
+            }
+        }
+        if !resumed.is_empty() {
+            let due: Vec<_> = self.waiting.extract_if(.., |(_, place)| resumed.contains(place)).collect();
+            self.waiting.extend(due.into_iter().map(|(_, place)| (now, place)));
         }
     }
 
     fn handle(&mut self, place: &Place, event: Event) {
         let now = self.link.common.env.now();
         let Some(copy) = self.copies.get_mut(place) else { return };
-        let was_suspect = copy.suspicion.is_some();
         // The response before this one confirmed the old end, and the time since then is at most one wait.
         copy.confirm(self.reader.heard_at(place));
         let next = match event {
@@ -195,19 +193,12 @@ impl<E: Env> Copier<'_, E> {
             ))),
             Event::Failed(e) => Err(stalled(self.source.explain(&e))),
         };
-        if was_suspect != copy.suspicion.is_some() {
-            let (topic, index) = place.clone();
-            let reason = copy.suspicion.as_deref().unwrap_or_default().into();
-            let mark =
-                LinkPartition { topic, index, leader_epoch: copy.epoch.0, reason, ..Default::default() };
-            self.marks.pending.lock().insert(place.clone(), mark);
-            self.marks.added.notify_one();
-        }
         match next {
             Err(problem) => self.pause(place, problem),
             Ok(offset) => {
                 self.reader.seek(place, offset.0);
                 let is_paused = !copy.settle(now) && UNCOMMITTED_MAX_BYTES < copy.uncommitted_bytes;
+                copy.ask(place, self.lookups);
                 if is_paused {
                     self.reader.unassign(place);
                 }
@@ -220,18 +211,31 @@ impl<E: Env> Copier<'_, E> {
     fn pause(&mut self, place: &Place, problem: Problem) {
         let now = self.link.common.env.now();
         let Some(copy) = self.copies.get_mut(place) else { return };
-        let (is_stopped, is_repeated) = (State::Stalled < problem.state, copy.problem.is_some());
+        copy.ask(place, self.lookups);
+        let is_stopped = State::Stalled < problem.state;
+        let is_repeated = copy.problem.is_some();
+        if State::Stalled <= problem.state {
+            copy.interrupt();
+        }
         // Thousands of partitions may fail for one reason, and a single failure is usually a change of leader.
         let is_news = copy.problem.as_ref().is_none_or(|known| known.state != problem.state);
-        if if is_stopped { is_news } else { is_repeated && self.next_log_at <= now } {
+        if if is_stopped {
+            is_news
+        } else {
+            problem.state == State::Stalled && is_repeated && self.next_log_at <= now
+        } {
             tracing::warn!("link {}: {}-{}: {}", self.link.name, place.0, place.1, problem.why);
             self.next_log_at = now + LOG_EVERY;
         }
         // A partition that waits for an operator goes on saying so while the source is unreachable.
-        if is_stopped || copy.problem.as_ref().is_none_or(|known| known.state == State::Stalled) {
+        if is_stopped || copy.problem.as_ref().is_none_or(|known| known.state <= State::Stalled) {
             copy.problem = Some(problem);
         }
         self.reader.unassign(place);
+        self.uncommitted.entry(place.clone()).and_modify(|is_paused| *is_paused = false);
+        if std::mem::replace(&mut copy.is_waiting, true) {
+            return;
+        }
         self.waiting.insert((now + PAUSES[if is_stopped { 2 } else { is_repeated.into() }], place.clone()));
     }
 
@@ -242,7 +246,8 @@ impl<E: Env> Copier<'_, E> {
             // Subscribe first, or a commit on another core could pass unnoticed.
             copy.partition.wait_for_data(&self.link.signal);
             let is_committed = copy.settle(now);
-            if is_committed && *is_paused {
+            copy.ask(place, self.lookups);
+            if is_committed && *is_paused && !std::mem::replace(&mut copy.is_waiting, true) {
                 self.waiting.insert((now, place.clone()));
             }
             !is_committed

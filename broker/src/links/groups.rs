@@ -1,10 +1,15 @@
 //! Copies the committed offsets of the source's groups into the coordinators on this broker.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use ottla_client::{ClientError, link::State};
+use futures_util::future::join_all;
+use ottla_client::{ClientError, group_admin::OffsetsWithMetadata, link::State};
 use ottla_core::{
-    controller::Image,
+    controller::{Image, links::LinkedTopic},
     env::Env,
     errors::ErrorCode,
     group::{
@@ -20,16 +25,26 @@ use ottla_net::messages::{
     },
 };
 
-use super::{link::Link, source::Source};
+use super::{
+    group_offsets::{may_lower, truncated_at},
+    link::{CopiedOffsets, Link},
+    source::{Source, SourceGroups},
+};
 use crate::{
     common::peers::ConnectionPurpose,
-    coordinators::groups::{GroupDriver, Groups},
+    coordinators::{
+        groups::{GroupDriver, Groups},
+        shard::Unanswered,
+    },
 };
 
 const COPY_EVERY: Duration = Duration::from_secs(2);
 const PEER_WITHIN: Duration = Duration::from_secs(4);
 /// A failure is reported once it has occurred in so many rounds in a row. A coordinator that moves causes fewer.
 const FAILED_ROUNDS_MAX: u32 = 3;
+/// So many groups are committed together, and share their syncs.
+const GROUPS_AT_ONCE: usize = 256;
+const UNAVAILABLE: &str = "its coordinator here is unavailable";
 
 type Key = (String, i32);
 
@@ -59,22 +74,25 @@ pub(super) async fn copy<E: Env>(link: &Link<E>, groups: &Groups<E>) -> (i32, i3
     (selected, round.copied)
 }
 
-/// Whether a group has read records that a resync has deleted since. Its offset would skip those that replace them.
-fn was_truncated(image: &Image, (topic, index): &Key, own: &CommittedOffset) -> bool {
-    let resync =
-        image.links().topic(topic, own.topic_id).and_then(|entry| entry.resync(PartitionIndex(*index)));
-    resync.is_some_and(|resync| {
-        resync.offset.0 < own.offset
-            && resync.truncates_before.is_some_and(|epoch| (0..epoch.0).contains(&own.leader_epoch))
-    })
+/// The new offsets of a group.
+struct Change<E: Env> {
+    group: String,
+    coordinator: Arc<GroupDriver<E>>,
+    offsets: Vec<(String, PartitionIndex, CommittedOffset)>,
+    /// One of its offsets would skip records, so it is a problem if the group has members.
+    is_invalid: bool,
 }
 
 struct Round<'a, E: Env> {
     link: &'a Link<E>,
     groups: &'a Groups<E>,
     is_final: bool,
+    /// A partition has been truncated, so that groups which the source lacks matter too.
+    has_resynced: bool,
     /// The high watermarks of the partitions that agree with the source. They are looked up when first needed.
     ends: Option<BTreeMap<Key, i64>>,
+    /// An offset was left out, because its partition does not follow or its leader has not responded.
+    has_skipped: bool,
     selected: i32,
     copied: i32,
     problems: Vec<String>,
@@ -82,95 +100,186 @@ struct Round<'a, E: Env> {
 
 impl<'a, E: Env> Round<'a, E> {
     fn new(link: &'a Link<E>, groups: &'a Groups<E>, is_final: bool) -> Round<'a, E> {
-        Round { link, groups, is_final, ends: None, selected: 0, copied: 0, problems: Vec::new() }
+        let has_resynced =
+            link.following(&link.common.replicas.image()).any(|(_, entry)| entry.has_resynced());
+        Round {
+            link,
+            groups,
+            is_final,
+            has_resynced,
+            ends: None,
+            has_skipped: false,
+            selected: 0,
+            copied: 0,
+            problems: Vec::new(),
+        }
     }
 
     async fn run(&mut self) {
         let link = self.link;
         let mut memory = link.copied_offsets.lock().await;
-        let has_topics = link.following(&link.common.replicas.image()).next().is_some();
-        let (Ok(source), true) = (&link.source, has_topics) else { return };
-        let mut names: Vec<String> = match source.client.list_groups().await {
-            Ok(listed) => listed
-                .iter()
-                .map(|group| group.group_id.to_string())
-                .filter(|name| source.groups.has(name))
-                .collect(),
-            Err(e) => return self.problems.push(format!("groups cannot be listed: {}", source.explain(&e))),
-        };
-        // The source does not list a group that the link may not describe. Asking for it brings that to light.
-        names.extend(source.groups.names().map(str::to_owned));
-        names.sort();
-        names.dedup();
-        memory.retain(|name, _| names.binary_search(name).is_ok());
-        self.selected = names.len() as i32;
-        if !names.is_empty()
-            && let Err(why) = self.groups.ensure_topic().await
-        {
-            return self.problems.push(format!("the offsets of groups cannot be stored: {why}"));
-        }
-        for name in names {
-            let Ok(coordinator) = self.groups.coordinator(&name) else { continue };
-            match self.copy_group(source, &coordinator, &name, memory.entry(name.clone()).or_default()).await
-            {
-                Ok(()) => self.copied += 1,
-                Err(why) => self.problems.push(format!("the offsets of group {name} are not copied: {why}")),
+        let (began, has_topics) =
+            (link.common.env.now(), link.following(&link.common.replicas.image()).next().is_some());
+        let Ok(source) = &link.source else { return };
+        let is_complete = match has_topics {
+            true => {
+                self.copy_all(source, &mut memory).await.map_err(|why| self.problems.push(why)) == Ok(true)
             }
+            false => true,
+        };
+        if is_complete && !self.has_skipped && self.problems.is_empty() {
+            *link.offsets_current_at.lock() = Some(began);
         }
     }
 
-    /// `copied` has the offsets that this link gave the group last.
-    async fn copy_group(
+    /// Returns whether all coordinators of this broker have taken part.
+    async fn copy_all(&mut self, source: &Source<E>, memory: &mut CopiedOffsets) -> Result<bool, String> {
+        let SourceGroups { names, shared } =
+            source.groups().await.map_err(|e| format!("groups cannot be listed: {}", source.explain(&e)))?;
+        self.problems.extend(shared.iter().map(|group| {
+            format!("{group} is a share group, whose progress cannot be copied: leave it out with --groups")
+        }));
+        memory.retain(|name, _| names.binary_search(name).is_ok());
+        self.selected = names.len() as i32;
+        if !names.is_empty() {
+            self.groups
+                .ensure_topic()
+                .await
+                .map_err(|why| format!("the offsets of groups cannot be stored: {why}"))?;
+        }
+        let (mut own, mut is_complete) = (Vec::new(), true);
+        for name in &names {
+            match self.groups.coordinator(name) {
+                Ok(_) => own.push(name.clone()),
+                Err(why) => is_complete &= !matches!(why, Unanswered::Loading),
+            }
+        }
+        let mut theirs = source.client.committed_of_groups(&own, self.is_final).await;
+        for name in self.groups_after_resync().await {
+            theirs.entry(name).or_insert(Ok(OffsetsWithMetadata::new()));
+        }
+        let mut changes = Vec::new();
+        for (at, (name, offsets)) in theirs.into_iter().enumerate() {
+            if (at + 1).is_multiple_of(GROUPS_AT_ONCE) {
+                self.link.common.env.yield_now().await;
+            }
+            let planned = match offsets {
+                Ok(offsets) => self.plan(&name, offsets, memory.entry(name.clone()).or_default()).await,
+                Err(e) => Err(source.explain(&e)),
+            };
+            match planned {
+                Ok(Some(change)) => changes.push(change),
+                outcome => self.count(&names, &name, outcome.map(drop)),
+            }
+        }
+        self.check_source_ids(source, &mut changes).await?;
+        for some in changes.chunks(GROUPS_AT_ONCE) {
+            let mut commits = Vec::new();
+            for change in some {
+                commits.push(self.commit(change));
+            }
+            for (change, outcome) in some.iter().zip(join_all(commits).await) {
+                if outcome == Ok(true) {
+                    let written = change
+                        .offsets
+                        .iter()
+                        .map(|(topic, index, value)| ((topic.clone(), index.0), value.offset));
+                    memory.entry(change.group.clone()).or_default().extend(written);
+                }
+                self.count(&names, &change.group, outcome.map(drop));
+            }
+        }
+        Ok(is_complete)
+    }
+
+    fn count(&mut self, selected: &[String], group: &String, outcome: Result<(), String>) {
+        match outcome {
+            Ok(()) => self.copied += i32::from(selected.binary_search(group).is_ok()),
+            Err(why) => self.problems.push(format!("the offsets of group {group} are not copied: {why}")),
+        }
+    }
+
+    /// All groups that this broker coordinates, if a partition has been resynced. Any may have read the deleted records.
+    async fn groups_after_resync(&mut self) -> Vec<String> {
+        let mut names = Vec::new();
+        if self.has_resynced {
+            for coordinator in self.groups.start_all() {
+                match coordinator.ask(Request::List).await {
+                    Ok(Answer::Groups(listed)) => names.extend(listed.into_iter().map(|listed| listed.group)),
+                    _ => self
+                        .problems
+                        .push("the groups here cannot be listed: a coordinator is unavailable".into()),
+                }
+            }
+        }
+        names
+    }
+
+    /// Compares a group's offsets in the source with those here. `copied` has the offsets that this link gave it last.
+    async fn plan(
         &mut self,
-        source: &Source<E>,
-        coordinator: &Arc<GroupDriver<E>>,
         group: &str,
+        mut theirs: OffsetsWithMetadata,
         copied: &mut BTreeMap<Key, i64>,
-    ) -> Result<(), String> {
+    ) -> Result<Option<Change<E>>, String> {
         let common = &self.link.common;
-        let mut theirs = match source.client.committed_with_metadata(group, self.is_final).await {
-            Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => return Ok(()),
-            fetched => fetched.map_err(|e| source.explain(&e))?,
-        };
-        let image = common.replicas.image();
-        theirs.retain(|(topic, _), _| self.followed(&image, topic).is_some());
-        if theirs.is_empty() {
-            return Ok(());
+        let (image, coordinator) =
+            (common.replicas.image(), self.groups.coordinator(group).map_err(|_| UNAVAILABLE)?);
+        if !self.has_resynced && theirs.keys().all(|(topic, _)| self.followed(&image, topic).is_none()) {
+            return Ok(None);
         }
         let fetch = Fetch { group: group.into(), member: None, epoch: -1, places: None, is_stable: false };
         let Ok(Answer::Offsets(Ok(ours))) = coordinator.ask(Request::Fetch(fetch)).await else {
-            return Err("its coordinator here is unavailable".into());
+            return Err(UNAVAILABLE.into());
         };
         let ours: BTreeMap<Key, CommittedOffset> = ours
             .into_iter()
             .filter_map(|(topic, index, offset)| Some(((topic, index.0), offset.ok()??)))
-            .filter(|((topic, _), offset)| self.followed(&image, topic) == Some(offset.topic_id))
+            .filter(|((topic, _), offset)| {
+                self.followed(&image, topic).is_some_and(|entry| entry.id() == offset.topic_id)
+            })
             .collect();
-        let mut offsets = Vec::new();
-        for (key, (offset, metadata)) in theirs {
-            let own = ours.get(&key);
-            if own.is_some_and(|own| own.offset == offset && *own.metadata == *metadata) {
-                copied.insert(key, offset);
-                continue;
-            }
-            // After a failover, an offset beyond the end would skip the records that are written here next.
-            let end = self.ends().await.get(&key).copied();
-            let Some(offset) = end.map(|end| offset.min(end)) else {
-                if self.is_final {
-                    return Err(format!("{}-{} is not following", key.0, key.1));
+        let mut change = Change { group: group.into(), coordinator, offsets: Vec::new(), is_invalid: false };
+        for key in BTreeSet::from_iter(theirs.keys().chain(ours.keys()).cloned()) {
+            let Some(entry) = self.followed(&image, &key.0) else { continue };
+            let (index, own) = (PartitionIndex(key.1), ours.get(&key));
+            let truncated_at = own.and_then(|own| truncated_at(entry, index, own));
+            let may_lower = own.is_none_or(|own| may_lower(entry, index, own, copied.get(&key).copied()));
+            // Such an offset may lie beyond the end until the partition has been copied again.
+            let predates_truncation = !self.is_final
+                && own
+                    .zip(entry.divergence(index))
+                    .is_some_and(|(own, divergence)| own.committed <= divergence.at);
+            let (offset, metadata) = match (theirs.remove(&key), truncated_at) {
+                (Some((offset, metadata)), _)
+                    if !predates_truncation
+                        && own.is_some_and(|own| (own.offset, &*own.metadata) == (offset, &*metadata)) =>
+                {
+                    copied.insert(key, offset);
+                    continue;
                 }
-                continue;
+                (Some((offset, _)), _) if !may_lower && own.is_some_and(|own| offset <= own.offset) => {
+                    continue;
+                }
+                // After a failover, an offset beyond the end would skip the records that are written here next.
+                (Some((offset, metadata)), _) => match self.ends().await.get(&key).copied() {
+                    Some(end) => (offset.min(end), metadata.to_string()),
+                    None if self.is_final => return Err(format!("{}-{} is not following", key.0, key.1)),
+                    None => {
+                        self.has_skipped = true;
+                        continue;
+                    }
+                },
+                (None, Some(offset)) => (offset, String::new()),
+                (None, None) => continue,
             };
-            // A group that has moved here keeps its progress. Only the link's own commits are taken back. After a restart
-            // they are known by having no leader epoch.
             let is_due = own.is_none_or(|own| {
-                let is_copied = copied.get(&key).map_or(own.leader_epoch < 0, |copied| *copied == own.offset)
-                    || was_truncated(&image, &key, own);
-                own.offset < offset || is_copied && (own.offset, &*own.metadata) != (offset, &*metadata)
+                let differs = (own.offset, &*own.metadata) != (offset, &*metadata);
+                own.offset < offset || may_lower && (differs || predates_truncation)
             });
-            if let Some(topic_id) = self.followed(&common.replicas.image(), &key.0).filter(|_| is_due) {
+            if is_due {
                 // The source's leader epochs mean nothing here.
-                let (metadata, committed) = (metadata.to_string(), common.clock.wall(&common.env));
+                let (committed, topic_id) = (common.clock.wall(&common.env), entry.id());
                 let value = CommittedOffset {
                     offset,
                     leader_epoch: -1,
@@ -179,35 +288,64 @@ impl<'a, E: Env> Round<'a, E> {
                     expires: None,
                     topic_id,
                 };
-                offsets.push((key.0, PartitionIndex(key.1), value));
+                change.offsets.push((key.0, index, value));
+                change.is_invalid |= truncated_at.is_some();
             }
         }
-        if offsets.is_empty() {
+        Ok((!change.offsets.is_empty()).then_some(change))
+    }
+
+    /// Leaves out the offsets in topics that the source has created again, which their partitions may not have noticed yet.
+    async fn check_source_ids(&self, source: &Source<E>, changes: &mut [Change<E>]) -> Result<(), String> {
+        let topics: BTreeSet<&str> =
+            changes.iter().flat_map(|change| &change.offsets).map(|(topic, ..)| &**topic).collect();
+        if topics.is_empty() {
             return Ok(());
         }
-        let written: Vec<_> =
-            offsets.iter().map(|(topic, index, value)| ((topic.clone(), index.0), value.offset)).collect();
-        let who = Identity { member: String::new(), instance: None, generation: -1 };
-        let commit = Commit { group: group.into(), who, offsets, knows_epochs: true, within: None };
-        let Ok(Answer::Commit(codes)) = coordinator.ask(Request::Commit(commit)).await else {
-            return Err("its coordinator here is unavailable".into());
+        let described = source.client.describe_topics(Some(&Vec::from_iter(topics))).await;
+        let described =
+            described.map_err(|e| format!("the offsets of groups are not copied: {}", source.explain(&e)))?;
+        let ids: BTreeMap<&str, Uuid> = described
+            .topics
+            .iter()
+            .filter_map(|topic| Some((topic.name.as_deref()?, topic.topic_id)))
+            .collect();
+        let image = self.link.common.replicas.image();
+        let is_current = |topic: &str| {
+            self.followed(&image, topic).is_some_and(|entry| {
+                entry.source_id() == Uuid::ZERO
+                    || ids.get(topic).is_none_or(|id| [Uuid::ZERO, entry.source_id()].contains(id))
+            })
         };
-        match codes.into_iter().find(|code| !code.is_none()) {
-            None => copied.extend(written),
-            // The group has members here, which commit for themselves.
-            Some(ErrorCode::UnknownMemberId) if !self.is_final => {}
-            Some(ErrorCode::UnknownMemberId) => {
-                return Err("it has members here, and is behind its offsets in the source: stop them".into());
-            }
-            Some(code) => return Err(ClientError::Broker(code, String::new()).to_string()),
-        }
+        changes.iter_mut().for_each(|change| change.offsets.retain(|(topic, ..)| is_current(topic)));
         Ok(())
     }
 
-    /// The id of the topic with this name, if it follows the link.
-    fn followed(&self, image: &Image, topic: &str) -> Option<Uuid> {
+    /// Returns whether the offsets were stored. A group with members here commits for itself.
+    async fn commit(&self, change: &Change<E>) -> Result<bool, String> {
+        let who = Identity { member: String::new(), instance: None, generation: -1 };
+        let (group, offsets) = (change.group.clone(), change.offsets.clone());
+        let commit = Commit { group, who, offsets, knows_epochs: true, within: None };
+        let Ok(Answer::Commit(codes)) = change.coordinator.ask(Request::Commit(commit)).await else {
+            return Err(UNAVAILABLE.into());
+        };
+        match codes.into_iter().find(|code| !code.is_none()) {
+            None => Ok(true),
+            Some(ErrorCode::UnknownMemberId) if change.is_invalid => {
+                Err("it has members here, and has read records that a resync has deleted: stop them".into())
+            }
+            Some(ErrorCode::UnknownMemberId) if self.is_final => {
+                Err("it has members here, and other offsets than in the source: stop them".into())
+            }
+            Some(ErrorCode::UnknownMemberId) => Ok(false),
+            Some(code) => Err(ClientError::Broker(code, String::new()).to_string()),
+        }
+    }
+
+    /// The entry of the topic with this name, if it follows the link.
+    fn followed<'i>(&self, image: &'i Image, topic: &str) -> Option<&'i LinkedTopic> {
         let entry = image.links().topic(topic, image.topic(topic)?.id)?;
-        (entry.is_following() && entry.link() == Some(&self.link.name)).then(|| entry.id())
+        (entry.is_following() && entry.link() == Some(&self.link.name)).then_some(entry)
     }
 
     async fn ends(&mut self) -> &BTreeMap<Key, i64> {
@@ -230,7 +368,9 @@ impl<'a, E: Env> Round<'a, E> {
                     response.into_iter().flat_map(|response| response.links).flat_map(|link| link.partitions),
                 );
             }
-            let agrees = |partition: &&DescribedLinkPartition| State::of(partition) == State::Following;
+            let agrees = |partition: &&DescribedLinkPartition| {
+                matches!(State::of(partition), State::Following | State::Verifying | State::Incomplete)
+            };
             self.ends = Some(
                 partitions
                     .iter()

@@ -1,7 +1,7 @@
 //! What the tasks of one link share on a broker.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -9,13 +9,17 @@ use std::{
     time::Duration,
 };
 
-use ottla_client::link::settings::SOURCE;
+use ottla_client::{
+    batches::Place,
+    link::{Details, settings::SOURCE},
+};
 use ottla_core::{
     controller::{
         Image, TopicImage,
         links::{LinkSettings, LinkedTopic},
     },
     env::{Env, until},
+    types::Mono,
 };
 use ottla_net::messages::generated::describe_links::response::{
     DescribedLink, DescribedLinkPartition, DescribedLinkTopic,
@@ -24,7 +28,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::source::Source;
+use super::{credentials, keys::KeyComparisons, source::Source};
 use crate::controller::Common;
 
 /// If the copier does not report within this time, its partitions are left out, and so count as stalled.
@@ -47,17 +51,31 @@ pub(super) struct Link<E: Env> {
     pub(super) has_new_metadata: AtomicBool,
     /// Those who wait for the copier's report.
     pub(super) inquiries: Mutex<Vec<oneshot::Sender<Vec<DescribedLinkPartition>>>>,
+    /// The partitions in which a client's comparison has found keys that differ.
+    pub(super) doubted: Mutex<BTreeSet<Place>>,
     /// Held while groups are copied.
     pub(super) copied_offsets: tokio::sync::Mutex<CopiedOffsets>,
+    /// When the link began to run here.
+    began: Mono,
+    /// When the groups that this broker coordinates last had the source's offsets, if they have since then.
+    pub(super) offsets_current_at: Mutex<Option<Mono>>,
+    /// The users that the source's clients log in as, once this broker has copied ACLs or quotas.
+    pub(super) source_users: Mutex<Option<BTreeSet<String>>>,
+    /// How the ACLs and quotas here differ from the source's, after they were copied.
+    pub(super) access_differences: Mutex<Vec<String>>,
+    pub(super) comparisons: KeyComparisons,
     /// The current problems of each task.
     problems: Mutex<BTreeMap<&'static str, Vec<String>>>,
 }
 
 impl<E: Env> Link<E> {
     pub(super) fn new(name: &str, settings: &LinkSettings, common: &Common<E>) -> Arc<Link<E>> {
-        let source = Source::open(&common.env, name, settings);
-        let unusable =
-            source.as_ref().err().map(|why| format!("{why}: correct it with `ottla link alter {name}`"));
+        let source =
+            credentials::open(&common.settings.latest().given, name, settings).and_then(|settings| {
+                Source::open(&common.env, name, &settings)
+                    .map_err(|why| format!("{why}: correct it with `ottla link alter {name}`"))
+            });
+        let unusable = source.as_ref().err().cloned();
         let link = Arc::new(Link {
             name: name.into(),
             settings: settings.clone(),
@@ -67,11 +85,23 @@ impl<E: Env> Link<E> {
             signal: Arc::default(),
             has_new_metadata: true.into(),
             inquiries: Mutex::default(),
+            doubted: Mutex::default(),
             copied_offsets: Default::default(),
+            began: common.env.now(),
+            offsets_current_at: Mutex::default(),
+            source_users: Mutex::default(),
+            access_differences: Mutex::default(),
+            comparisons: KeyComparisons::default(),
             problems: Mutex::default(),
         });
         link.report("settings", Vec::from_iter(unusable));
         link
+    }
+
+    /// Keeps the problems of topics across a change of settings, until the source has been looked at again.
+    pub(super) fn inherit_problems(&self, earlier: &Link<E>) {
+        let problems = earlier.problems.lock().get("topics").cloned();
+        self.problems.lock().extend(problems.map(|problems| ("topics", problems)));
     }
 
     /// Runs a task until the link ends, on the last core, since the first one sends heartbeats.
@@ -94,9 +124,12 @@ impl<E: Env> Link<E> {
         entries.filter_map(|(_, entry)| Some((image.topic_by_id(entry.id())?, entry)))
     }
 
-    /// Whether all its topics are promoted. It then only waits to be removed, and its source may be gone.
-    pub(super) fn is_done(&self, image: &Image) -> bool {
-        image.links().topics_of(&self.name).map(|(_, entry)| !entry.is_following()).min() == Some(true)
+    /// Whether this broker does what is needed only once: it is the active one with the lowest id.
+    pub(super) fn is_in_charge(&self, image: &Image) -> bool {
+        image
+            .brokers()
+            .find(|broker| broker.is_active())
+            .is_some_and(|first| first.node == self.common.channel.node)
     }
 
     /// Replaces the problems of a task, and logs the new ones.
@@ -122,6 +155,23 @@ impl<E: Env> Link<E> {
         until(self.common.env.sleep(REPORT_WITHIN), report).await.and_then(Result::ok).unwrap_or_default()
     }
 
+    pub(super) fn details(&self) -> Details {
+        let (image, mut details) = (self.common.replicas.image(), Details::default());
+        let current_at = *self.offsets_current_at.lock();
+        let age = self.common.env.now().since(current_at.unwrap_or(self.began));
+        details.may_be_older = current_at.is_none();
+        details.offsets_age = self.following(&image).next().map(|_| age);
+        details.is_encrypted = credentials::is_encrypted(&self.settings);
+        let is_missing = |user: &&String| !image.access().users().contains_key(*user);
+        let users = self.source_users.lock();
+        let users = users.as_ref().filter(|_| self.is_in_charge(&image));
+        details.missing_users = users.map(|users| users.iter().filter(is_missing).cloned().collect());
+        if users.is_some() {
+            details.access_differences.clone_from(&self.access_differences.lock());
+        }
+        details
+    }
+
     pub(super) async fn describe(&self) -> DescribedLink {
         let partitions = if self.source.is_ok() { self.partitions().await } else { Vec::new() };
         let image = self.common.replicas.image();
@@ -133,7 +183,7 @@ impl<E: Env> Link<E> {
                 is_promoted: !entry.is_following(),
             })
         };
-        if self.is_done(&image) {
+        if image.links().is_done(&self.name) {
             self.problems.lock().clear();
         }
         DescribedLink {

@@ -3,11 +3,18 @@
 //! Each attempt begins by fetching the partition's last batches again. New ones are appended only if those are unchanged, so
 //! the log stays a prefix of the source's. A failure ends the attempt, and the next one repeats the comparison.
 
-use std::{sync::Arc, time::Duration};
+use std::{mem::take, sync::Arc, time::Duration};
 
-use ottla_client::{ClientError, batches::Fetched, link::State};
+use ottla_client::{
+    ClientError,
+    batches::{Fetched, Place},
+    link::{KeyReport, State},
+};
 use ottla_core::{
-    controller::{link_changes::ADOPTED, links::LinkedTopic},
+    controller::{
+        link_changes::ADOPTED,
+        links::{LinkedTopic, Unverified},
+    },
     env::Env,
     errors::ErrorCode,
     link::{Finding, Tail},
@@ -21,6 +28,10 @@ use ottla_core::{
 };
 use ottla_net::messages::generated::describe_links::response::DescribedLinkPartition;
 
+use super::{
+    key_check::KeyCheck,
+    lookups::{Asker, Lookup, Lookups, Reply},
+};
 use crate::storage::partition::{
     Partition,
     linked::{LinkedOffsets, SourceBatches},
@@ -65,9 +76,20 @@ fn may_hide_marker(mut next: Offset, source: &[u8]) -> bool {
     })
 }
 
+/// What is known of the records that a partition had before its link was created.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Adoption {
+    /// The source has yet to say whether it was promoted from a copy of them.
+    Unknown,
+    /// They may include records that the source never had.
+    Unproven,
+    /// The source had them all.
+    Proven,
+}
+
 pub(super) struct PartitionCopy<E: Env> {
     pub(super) partition: Arc<Partition<E>>,
-    pub(super) epoch: LeaderEpoch,
+    epoch: LeaderEpoch,
     link: Arc<str>,
     source_id: Uuid,
     initial_end: Offset,
@@ -76,7 +98,22 @@ pub(super) struct PartitionCopy<E: Env> {
     /// The tail, and the log end offset that it belongs to.
     tail: Option<(Tail, Offset)>,
     /// Why the last batch must be found in the source before more is copied. Otherwise one that compaction has changed passes.
-    pub(super) suspicion: Option<String>,
+    suspicion: Option<String>,
+    /// Whether the metadata has a suspicion, or has been asked to store one.
+    is_marked_suspect: bool,
+    adoption: Option<Adoption>,
+    keys: KeyCheck,
+    /// The lowest offset of the source's groups, once it has been looked up.
+    consumed: Option<Option<Offset>>,
+    asks_consumed: bool,
+    /// What has yet to be asked for.
+    lookups: Vec<Lookup>,
+    /// It waits for its next attempt.
+    pub(super) is_waiting: bool,
+    /// This attempt has found the last batch unchanged in the source, or there is none.
+    has_found_tail: bool,
+    /// This attempt has found some records of the last batch, which compaction has changed.
+    has_found_remnant: bool,
     /// This attempt has reached the end of the log without finding a difference.
     is_verified: bool,
     /// This attempt has jumped over records that the source has deleted.
@@ -90,8 +127,10 @@ pub(super) struct PartitionCopy<E: Env> {
     source_start: Offset,
     /// -1 until the source has responded.
     source_end: Offset,
-    /// An end offset of the source that is not committed here yet, and when it was reported.
-    goal: Option<(Offset, Mono)>,
+    /// An end offset of the source that is not committed here yet, and the times between which it was reported.
+    goal: Option<(Offset, [Mono; 2])>,
+    /// The source answers the next fetch after this time. Its response may take much longer to arrive.
+    asked_after: Mono,
     /// When the source last had nothing that is missing here.
     current_at: Mono,
     progress: (Offset, Mono),
@@ -118,6 +157,15 @@ impl<E: Env> PartitionCopy<E> {
             open: Vec::new(),
             checked_open: None,
             suspicion: entry.stopped(partition.index).map(str::to_owned),
+            is_marked_suspect: entry.stopped(partition.index).is_some(),
+            adoption: (entry.stopped(partition.index) == Some(ADOPTED)).then_some(Adoption::Unknown),
+            keys: KeyCheck::new(entry.unverified(partition.index)),
+            consumed: None,
+            asks_consumed: false,
+            lookups: Vec::new(),
+            is_waiting: true,
+            has_found_tail: false,
+            has_found_remnant: false,
             is_verified: false,
             has_skipped: false,
             short_since: None,
@@ -125,6 +173,7 @@ impl<E: Env> PartitionCopy<E> {
             source_start: Offset(0),
             source_end: Offset(-1),
             goal: None,
+            asked_after: now,
             current_at: now,
             progress: (Offset(-1), now),
             copied_bytes: 0,
@@ -133,22 +182,169 @@ impl<E: Env> PartitionCopy<E> {
         }
     }
 
+    pub(super) fn is_of(&self, partition: &Arc<Partition<E>>, epoch: LeaderEpoch) -> bool {
+        self.epoch == epoch && Arc::ptr_eq(&self.partition, partition)
+    }
+
+    fn is_compacted(&self) -> bool {
+        self.partition.config().is_some_and(|config| config.compact)
+    }
+
     fn offsets(&self) -> Result<LinkedOffsets, Problem> {
         self.partition.linked_offsets().map_err(failed_here)
     }
 
     /// Begins an attempt, and returns the offset to fetch.
-    pub(super) fn begin(&mut self) -> Result<Offset, Problem> {
+    pub(super) fn begin(&mut self, now: Mono) -> Result<Offset, Problem> {
+        (self.is_waiting, self.asked_after) = (false, now);
         let LinkedOffsets { start, end, .. } = self.offsets()?;
+        if start == end {
+            self.keys.begin_empty(now);
+        }
+        self.prepare_adoption(start, end)?;
         let tail = match self.tail.take().filter(|(_, of)| *of == end) {
             Some((tail, _)) => tail,
             None => self.read_tail(start, end).map_err(failed_here)?,
         };
         let from = tail.first_offset().unwrap_or(end);
         planted!("link/trusts-the-source": from = end);
+        (self.has_found_tail, self.has_found_remnant) = (from == end, false);
         (self.tail, self.is_verified, self.has_skipped) = (Some((tail, end)), false, false);
         (self.open, self.checked_open) = (self.partition.open_transactions(), None);
         Ok(from)
+    }
+
+    /// Finds out what is needed before the records that the partition had before its link can be judged.
+    fn prepare_adoption(&mut self, start: Offset, end: Offset) -> Result<(), Problem> {
+        match self.adoption {
+            Some(_) if end == Offset(0) => Ok(()),
+            Some(Adoption::Unknown) => Err(self.wait_for(Lookup::Origin, State::Starting)),
+            // A tombstone that the source has removed since the switch leaves a gap, which is noticed.
+            Some(Adoption::Proven) if start == Offset(0) => Ok(()),
+            Some(adoption) if self.is_compacted() && self.keys.mark.is_none() => {
+                let mark =
+                    if adoption == Adoption::Proven { Unverified::CopyAgain } else { Unverified::Stop };
+                Err(self.wait_for(Lookup::Mark(Some(mark)), State::Verifying))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Ends the attempt until a reply comes.
+    fn wait_for(&mut self, lookup: Lookup, state: State) -> Problem {
+        self.lookups.push(lookup);
+        if state == State::Verifying { self.verifying() } else { Problem { state, why: String::new() } }
+    }
+
+    fn verifying(&self) -> Problem {
+        let next = self.keys.failure.as_ref().map_or_else(
+            || "That is checked once it has caught up, and needs no action".into(),
+            |why| format!("The keys cannot be compared now: {why}"),
+        );
+        let why = format!(
+            "the source has compacted records that were not compared, so deleted keys may still exist here. {next}"
+        );
+        Problem { state: State::Verifying, why }
+    }
+
+    /// Notes that an attempt has failed.
+    pub(super) fn interrupt(&mut self) {
+        self.keys.interrupt();
+    }
+
+    /// Has the keys compared, and the partition stopped if they differ. Brokers of 0.2.0 missed tombstones without a mark.
+    pub(super) fn doubt_keys(&mut self) {
+        if self.keys.mark.is_none() {
+            self.lookups.push(Lookup::Mark(Some(Unverified::Stop)));
+        }
+    }
+
+    /// Passes on what the partition needs now.
+    pub(super) fn ask(&mut self, place: &Place, lookups: &Lookups<'_, E>) {
+        if self.is_marked_suspect != self.suspicion.is_some() {
+            self.is_marked_suspect = self.suspicion.is_some();
+            self.lookups.push(Lookup::Suspicion(self.suspicion.clone()));
+        }
+        if let Some(number) = self.suspicion.is_none().then(|| self.keys.begin(false)).flatten() {
+            self.lookups.push(Lookup::Keys(number, self.keys.mark == Some(Unverified::CopyAgain)));
+        }
+        for lookup in take(&mut self.lookups) {
+            let asker =
+                Asker { partition: self.partition.clone(), epoch: self.epoch, source_id: self.source_id };
+            lookups.ask(place, asker, lookup);
+        }
+    }
+
+    fn ask_consumed(&mut self) {
+        if !std::mem::replace(&mut self.asks_consumed, true) {
+            self.lookups.push(Lookup::Consumed);
+        }
+    }
+
+    /// Returns whether a paused partition should try again at once.
+    pub(super) fn take_reply(&mut self, reply: Reply) -> Result<bool, Problem> {
+        match reply {
+            Reply::Marked(mark) => self.keys.mark = Some(mark),
+            Reply::Origin(copied_end) if self.adoption == Some(Adoption::Unknown) => {
+                let is_proven = copied_end == Some(self.offsets()?.end);
+                self.adoption = Some(if is_proven { Adoption::Proven } else { Adoption::Unproven });
+            }
+            Reply::Origin(_) => return Ok(false),
+            Reply::Consumed(offset) => {
+                let is_news = self.consumed.replace(offset) != Some(offset);
+                self.asks_consumed = false;
+                if self.lacks_from().is_some() {
+                    self.ask_consumed();
+                }
+                return Ok(is_news);
+            }
+            Reply::Keys(number, outcome) => {
+                let is_complete = self.keys.end(number);
+                self.keys.failure = outcome.as_ref().err().cloned();
+                return outcome
+                    .map_or(Ok(false), |report| self.judge_keys(&report, is_complete).map(|()| true));
+            }
+        }
+        Ok(true)
+    }
+
+    fn judge_keys(&mut self, report: &KeyReport, is_complete: bool) -> Result<(), Problem> {
+        let is_adopting = self.suspicion.as_deref() == Some(ADOPTED);
+        let is_blind = is_adopting && report.equal == 0 && report.target.start < report.source.start;
+        if let Some(why) = report.differences().or(is_blind.then(|| ADOPTED.into())) {
+            self.keys.difference = Some(why.clone());
+            return Err(self.diverged(why));
+        }
+        if is_adopting {
+            self.adoption = Some(Adoption::Proven);
+        } else if is_complete && self.suspicion.is_none() {
+            self.keys.mark = None;
+            self.lookups.push(Lookup::Mark(None));
+        }
+        Ok(())
+    }
+
+    /// This partition's start, if the source has earlier records.
+    fn lacks_from(&self) -> Option<Offset> {
+        self.offsets()
+            .ok()
+            .map(|own| own.start)
+            .filter(|start| self.is_verified && self.source_start < *start)
+    }
+
+    /// The problem of a partition that has deleted records before it followed, if a group of the source still needs them.
+    fn incomplete(&self) -> Option<Problem> {
+        let (start, link) = (self.lacks_from()?, &self.link);
+        let Some(consumed) = self.consumed else {
+            return Some(Problem { state: State::Starting, why: String::new() });
+        };
+        let first = consumed.filter(|consumed| *consumed < start)?.max(self.source_start);
+        let why = format!(
+            "this cluster has deleted offsets {first} to {}, which a group of the source has yet to read. Let it read them, or \
+             run `ottla link resync {link}` to copy the partition again",
+            start + -1
+        );
+        Some(Problem { state: State::Incomplete, why })
     }
 
     fn read_tail(&self, start: Offset, end: Offset) -> Result<Tail, ErrorCode> {
@@ -183,16 +379,22 @@ impl<E: Env> PartitionCopy<E> {
             "{why}. To delete the records here that the source lacks, run `ottla link resync {link}`; to keep them, `ottla link promote {link} --force --topics {topic}`"
         );
         self.suspicion = Some(why);
+        // The mark also has a resync copy the partition again.
+        if self.keys.mark != Some(Unverified::Stop) && (self.keys.mark.is_some() || self.is_compacted()) {
+            self.lookups.push(Lookup::Mark(Some(Unverified::Stop)));
+        }
         Problem { state: State::Diverged, why: problem }
     }
 
     /// The source ends before this log does.
     fn short(&mut self, end: Offset, now: Mono) -> Problem {
         let ends = format!("it ends at offset {}, and this copy at {end}", self.source_end);
-        if now.since(*self.short_since.get_or_insert(now)) < SHORT_MAX && self.suspicion.is_none() {
-            return stalled(format!("the source is behind: {ends}"));
+        let is_brief = now.since(*self.short_since.get_or_insert(now)) < SHORT_MAX;
+        match self.suspicion.clone() {
+            None if is_brief => stalled(format!("the source is behind: {ends}")),
+            Some(why) if is_brief && why != ADOPTED => self.diverged(why),
+            _ => self.diverged(format!("the source has lost records: {ends}")),
         }
-        self.diverged(format!("the source has lost records: {ends}"))
     }
 
     /// Handles a position outside the source's log, and returns the offset to fetch instead.
@@ -209,8 +411,20 @@ impl<E: Env> PartitionCopy<E> {
         if source_end < own.end {
             return Err(self.short(own.end, now));
         }
-        let is_new = start <= self.initial_end && self.tail.as_ref().is_some_and(|(tail, _)| tail.is_empty());
-        if own.end < start && !is_new && self.may_skip_at != Some(own.end) {
+        let is_empty = self.tail.as_ref().is_some_and(|(tail, _)| tail.is_empty());
+        let is_proven = self.adoption == Some(Adoption::Proven);
+        let is_new = start <= self.initial_end && (is_empty || is_proven);
+        // No consumer that fails over misses such records. Kafka Streams deletes them from its repartition topics.
+        let is_consumed = self.consumed.flatten().is_some_and(|offset| start <= offset);
+        if own.end < start && !is_new && !is_consumed && self.may_skip_at != Some(own.end) {
+            if self.suspicion.is_none() || is_proven {
+                self.ask_consumed();
+                if self.consumed.is_none() {
+                    return Err(stalled(
+                        "the source has deleted records that were not copied, and its groups are being read",
+                    ));
+                }
+            }
             let why = format!(
                 "the source has deleted offsets {} to {} before they were copied. To skip them and delete the earlier records here too, run `ottla link resync {}`; to keep those, promote the topic with --force",
                 own.end,
@@ -220,6 +434,11 @@ impl<E: Env> PartitionCopy<E> {
             return Err(Problem { state: State::Overtaken, why });
         }
         (self.has_skipped, self.checked_open) = (own.end < start, None);
+        if own.end <= start {
+            // All records here are about to be deleted.
+            self.keys.begin_empty(now);
+            self.has_found_tail = true;
+        }
         self.open.retain(|first| start <= *first);
         let first = self.tail.as_ref().and_then(|(tail, _)| tail.first_offset()).unwrap_or(own.end);
         Ok(start.max(first))
@@ -230,7 +449,12 @@ impl<E: Env> PartitionCopy<E> {
         self.check_topic(fetched.topic_id)?;
         let (next, source_end) = (Offset(fetched.next_offset()), Offset(fetched.high_watermark));
         self.source_end = source_end;
-        self.goal.get_or_insert((source_end, now));
+        self.goal.take_if(|(goal, _)| source_end < *goal);
+        self.goal.get_or_insert((source_end, [self.asked_after, now]));
+        self.asked_after = now;
+        if let Some(why) = self.keys.difference.clone() {
+            return Err(self.diverged(why));
+        }
         if let Some(first) = self.checked_open {
             return self.check_open(first, fetched);
         }
@@ -238,9 +462,19 @@ impl<E: Env> PartitionCopy<E> {
         if next < end || source_end < end {
             return if source_end <= next { Err(self.short(end, now)) } else { Ok(next) };
         }
-        let is_empty = self.tail.as_ref().is_some_and(|(tail, _)| tail.is_empty());
-        if let Some(why) = self.suspicion.clone().filter(|why| !(is_empty && why == ADOPTED)) {
-            return Err(self.diverged(why));
+        self.check_suspicion()?;
+        self.check_markers(end, new)?;
+        if !self.has_found_tail || fetched.has_gap(end.0.max(fetched.start)) {
+            let lasts = self.partition.config().map_or(0, |config| config.delete_retention_ms.max(0) as u64);
+            // If nothing is left of the last batch, the source may have lost it, and keys that it lacks may exist only here.
+            let had_all =
+                self.has_found_tail || self.has_found_remnant || self.adoption == Some(Adoption::Proven);
+            let mark = if had_all { Unverified::CopyAgain } else { Unverified::Stop };
+            let is_admitted = self.keys.admits_gap(now, Duration::from_millis(lasts));
+            if !is_admitted || !had_all && self.keys.mark == Some(Unverified::CopyAgain) {
+                return Err(self.wait_for(Lookup::Mark(Some(mark)), State::Verifying));
+            }
+            self.has_found_tail = true;
         }
         if !self.open.is_empty() && may_hide_marker(end, new) {
             let still_open = self.partition.open_transactions();
@@ -267,8 +501,46 @@ impl<E: Env> PartitionCopy<E> {
             return Err(self.lacks_marker(first));
         }
         (self.is_verified, self.suspicion, self.short_since, self.problem) = (true, None, None, None);
-        self.source_start = Offset(fetched.start);
+        (self.source_start, self.adoption) = (Offset(fetched.start), None);
+        if self.lacks_from().is_some() {
+            self.ask_consumed();
+        } else {
+            self.consumed = None;
+        }
         Ok(next)
+    }
+
+    /// Stops a partition whose last batch had to be found in the source, and was not.
+    fn check_suspicion(&mut self) -> Result<(), Problem> {
+        let Some(why) = self.suspicion.clone() else { return Ok(()) };
+        if why == ADOPTED {
+            if self.adoption == Some(Adoption::Proven)
+                || self.tail.as_ref().is_some_and(|(tail, _)| tail.is_empty())
+            {
+                return Ok(());
+            }
+            // Compaction may have changed the batch. Nothing is appended before the keys are known to be the source's.
+            if self.keys.mark.is_some() {
+                self.lookups.extend(self.keys.begin(true).map(|number| Lookup::Keys(number, false)));
+                return Err(self.verifying());
+            }
+        }
+        Err(self.diverged(why))
+    }
+
+    /// Stalls before a gap that can only be markers. Ottla 0.2.0 leaves out those that end a segment, if a fetch begins there.
+    fn check_markers(&self, end: Offset, new: &[u8]) -> Result<(), Problem> {
+        let gap = batches(new).next().map_or(0, |(_, batch)| batch.base_offset() - end);
+        if gap <= 0
+            || self.has_skipped
+            || self.is_compacted()
+            || (self.partition.open_transactions().len() as i64) < gap
+        {
+            return Ok(());
+        }
+        Err(stalled(format!(
+            "the source has left out offset {end}, which may end a transaction. If it is Ottla 0.2.0, upgrade it; otherwise use `ottla mirror`"
+        )))
     }
 
     fn lacks_marker(&mut self, first: Offset) -> Problem {
@@ -304,8 +576,9 @@ impl<E: Env> PartitionCopy<E> {
                     "the source has other records from offset {offset} or earlier: it ends at offset {source_end}, and this copy at {end}"
                 )));
             }
+            self.has_found_remnant |= 0 < batch.record_count() && batch.last_offset() + 1 == end;
             if finding == Finding::Same {
-                self.suspicion = None;
+                (self.suspicion, self.has_found_tail) = (None, true);
             }
         }
         Ok((end, &[]))
@@ -313,7 +586,7 @@ impl<E: Env> PartitionCopy<E> {
 
     fn append(&mut self, source: &SourceBatches<'_>) -> Result<(), Problem> {
         self.partition.append_linked(self.epoch, source).map_err(failed_here)?;
-        if std::mem::take(&mut self.has_skipped) {
+        if take(&mut self.has_skipped) {
             let (link, Partition { topic, index, .. }) = (&self.link, &*self.partition);
             tracing::info!(
                 "link {link}: the source no longer has offset {} of {topic}-{index}: continuing at its start",
@@ -336,8 +609,11 @@ impl<E: Env> PartitionCopy<E> {
         let Ok(LinkedOffsets { high_watermark, end, .. }) = self.offsets() else { return true };
         if self.is_verified {
             self.partition.follow_source_start(self.source_start);
-            if let Some((_, reported_at)) = self.goal.take_if(|(goal, _)| *goal <= high_watermark) {
+            if let Some((_, [asked_after, reported_at])) =
+                self.goal.take_if(|(goal, _)| *goal <= high_watermark)
+            {
                 self.current_at = reported_at;
+                self.keys.catch_up(asked_after);
             }
         }
         if self.progress.0 != high_watermark || self.source_end <= high_watermark {
@@ -367,12 +643,15 @@ impl<E: Env> PartitionCopy<E> {
             (end < self.source_end && NO_PROGRESS_MAX < now.since(self.progress.1))
                 .then(|| stalled("no record has been committed for a minute: check this cluster with `ottla cluster status`"))
         });
+        let is_current =
+            problem.is_none() && self.source_end <= end && (self.is_verified || 0 < self.copied_bytes);
+        let problem =
+            problem.or_else(|| self.incomplete()).or_else(|| self.keys.mark.map(|_| self.verifying()));
         let state = match &problem {
             Some(problem) => problem.state,
             None if self.is_verified || 0 < self.copied_bytes => State::Following,
             None => State::Starting,
         };
-        let is_current = state == State::Following && self.source_end <= end;
         DescribedLinkPartition {
             topic: self.partition.topic.as_str().into(),
             index: self.partition.index.0,

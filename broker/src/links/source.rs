@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use ottla_client::{
-    Client, ClientConfig, ClientError, Str, check,
-    link::settings::{self, GROUPS, REPLICATION_FACTOR, SOURCE, TOPICS},
+    Client, ClientConfig, ClientError, Str,
+    acl::AclFilter,
+    check,
+    link::settings::{self, ACLS, GROUPS, QUOTAS, REPLICATION_FACTOR, SOURCE, TOPICS},
     offsets::LATEST,
 };
 use ottla_core::{
-    controller::{link_changes::SourceTopic, links::LinkSettings},
+    controller::{link_access::SourceAccess, link_changes::SourceTopic, links::LinkSettings},
     env::Env,
     errors::ErrorCode,
     limits::PARTITIONS_MAX,
@@ -28,8 +30,18 @@ const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
 pub(crate) struct Source<E: Env> {
     pub(crate) client: Client<E>,
-    topics: Selection,
+    pub(super) topics: Selection,
     pub(super) groups: Selection,
+    pub(crate) copies_acls: bool,
+    pub(super) copies_quotas: bool,
+}
+
+/// The groups that a link selects.
+pub(super) struct SourceGroups {
+    /// Those that commit offsets, in order.
+    pub(super) names: Vec<String>,
+    /// Share groups, whose progress is not an offset.
+    pub(super) shared: Vec<String>,
 }
 
 impl<E: Env> Source<E> {
@@ -51,6 +63,8 @@ impl<E: Env> Source<E> {
         if get(REPLICATION_FACTOR).is_some_and(|factor| !matches!(factor.parse::<i16>(), Ok(1..))) {
             return Err(format!("{REPLICATION_FACTOR}: give a positive number"));
         }
+        let flag =
+            |name| get(name).map_or(Ok(false), str::parse).map_err(|_| format!("{name}: give true or false"));
         let config = ClientConfig {
             client_id: format!("ottla-link-{link}"),
             request_timeout: REQUEST_TIMEOUT,
@@ -66,7 +80,53 @@ impl<E: Env> Source<E> {
             topics: Selection::new(get(TOPICS).ok_or("topics: name at least one")?)
                 .map_err(|why| format!("topics: {why}"))?,
             groups: Selection::new(get(GROUPS).unwrap_or(".*")).map_err(|why| format!("groups: {why}"))?,
+            copies_acls: flag(ACLS)?,
+            copies_quotas: flag(QUOTAS)?,
         })
+    }
+
+    /// Lists the selected groups of all protocols.
+    ///
+    /// # Errors
+    /// A broker of the source does not respond.
+    pub(super) async fn groups(&self) -> Result<SourceGroups, ClientError> {
+        let (mut names, mut shared) = (Vec::new(), Vec::new());
+        for group in self.client.list_groups().await?.iter().filter(|group| self.groups.has(&group.group_id))
+        {
+            let list = if group.protocol_type == "share" { &mut shared } else { &mut names };
+            list.push(group.group_id.to_string());
+        }
+        // The source does not list a group that the link may not describe. Asking for it brings that to light.
+        names.extend(self.groups.names().map(str::to_owned));
+        names.sort();
+        names.dedup();
+        Ok(SourceGroups { names, shared })
+    }
+
+    /// Reads the ACLs and quotas, as far as the link copies them.
+    ///
+    /// # Errors
+    /// A sentence: the source does not respond, or refuses.
+    pub(crate) async fn access(&self) -> Result<SourceAccess, String> {
+        let failed = |what: &str, operation: &str, e: ClientError| {
+            let why = match e {
+                ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _) => {
+                    format!("the source denies access: allow {operation} on its cluster")
+                }
+                e => self.explain(&e),
+            };
+            format!("{what} are not copied: {why}. To do without, give --{}=false", what.to_lowercase())
+        };
+        let mut access = SourceAccess::default();
+        if self.copies_acls {
+            let acls = self.client.describe_acls(&AclFilter::default()).await;
+            access.acls = Some(acls.map_err(|e| failed("ACLs", "Describe", e))?);
+        }
+        if self.copies_quotas {
+            access.quotas =
+                Some(self.client.list_quotas().await.map_err(|e| failed("quotas", "DescribeConfigs", e))?);
+        }
+        Ok(access)
     }
 
     /// Lists the selected topics without their configuration. Also returns a sentence for each named one that cannot be
@@ -151,6 +211,14 @@ impl<E: Env> Source<E> {
             .iter_mut()
             .for_each(|topic| topic.end_offsets = places(topic).map(|place| ends[&place]).collect());
         Ok(())
+    }
+
+    /// The code and the sentence for a client whose request has failed at the source.
+    pub(super) fn refusal(&self, error: &ClientError) -> (ErrorCode, String) {
+        (
+            if error.is_retriable() { ErrorCode::NetworkException } else { ErrorCode::InvalidConfig },
+            self.explain(error),
+        )
     }
 
     /// Puts an error of the source into words, with its remedy.

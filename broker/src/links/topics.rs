@@ -21,25 +21,26 @@ const CONFIGS_EVERY: u32 = 6;
 pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
     let own = link.clone();
     link.spawn("link-topics", async move {
-        let (Ok(source), common) = (&own.source, &own.common) else { return };
         let mut config_problems = Vec::new();
-        for round in 0u32.. {
-            common.env.next_tick(LOOK_EVERY).await;
-            let image = common.replicas.image();
-            let is_in_charge = image
-                .brokers()
-                .find(|broker| broker.is_active())
-                .is_some_and(|first| first.node == common.channel.node);
-            if !is_in_charge || own.is_done(&image) {
-                own.report("topics", Vec::new());
-                continue;
-            }
-            let with_configs = round.is_multiple_of(CONFIGS_EVERY) || !config_problems.is_empty();
-            let looked = look(&own, source, with_configs, &mut config_problems).await;
-            let problems = looked.unwrap_or_else(|e| vec![source.explain(&e)]);
-            own.report("topics", [problems, config_problems.clone()].concat());
+        for number in 0u32.. {
+            let with_configs = number.is_multiple_of(CONFIGS_EVERY) || !config_problems.is_empty();
+            round(&own, with_configs, &mut config_problems).await;
+            own.common.env.next_tick(LOOK_EVERY).await;
         }
     });
+}
+
+/// Looks at the source's topics, if this broker is in charge.
+pub(super) async fn round<E: Env>(link: &Link<E>, with_configs: bool, config_problems: &mut Vec<String>) {
+    let image = link.common.replicas.image();
+    let is_due = link.is_in_charge(&image) && !image.links().is_done(&link.name);
+    let (Ok(source), true) = (&link.source, is_due) else { return link.report("topics", Vec::new()) };
+    match look(link, source, with_configs, config_problems).await {
+        Ok(problems) => link.report("topics", [problems, config_problems.clone()].concat()),
+        // The source may be gone for good.
+        Err(_) if image.links().is_promoted(&link.name) => {}
+        Err(e) => link.report("topics", vec![source.explain(&e)]),
+    }
 }
 
 /// Returns the problems of single topics.

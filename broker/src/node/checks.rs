@@ -4,6 +4,7 @@ use ottla_core::{config::BrokerConfig, group::consumer::Migration};
 
 use crate::{
     common::{StartError, error::Mistakes, topology::Topology},
+    links::credentials,
     node::{
         directory::{check_alone, check_path},
         survey::{Configured, configured},
@@ -36,6 +37,7 @@ pub(crate) fn check(
         mistakes.take(topology.as_ref().map_or(Ok(()), |topology| check_alone(config, topology, first)));
     }
     mistakes.take(check_groups(config));
+    mistakes.take(credentials::check_secrets(config).map_err(StartError::Refused));
     if topology.as_ref().is_some_and(|topology| !topology.is_standalone) {
         mistakes.take(check_session(config));
     }

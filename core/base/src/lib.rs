@@ -13,4 +13,5 @@ pub mod providers;
 pub mod quota;
 pub mod record;
 pub mod secret;
+pub mod topic_settings;
 pub mod types;

@@ -12,9 +12,9 @@ use crate::{
     secret::Secret,
 };
 
-const ACL: i32 = 1_000;
+pub(super) const ACL: i32 = 1_000;
 const CREDENTIAL: i32 = 1_001;
-const QUOTA: i32 = 1_002;
+pub(super) const QUOTA: i32 = 1_002;
 /// Marks that the cluster has had users, so that the initial users do not come back once all are deleted.
 const HAD_USERS: i32 = 1_003;
 
@@ -129,7 +129,7 @@ pub fn acl_record(acl: &Acl, is_present: bool) -> Record {
     record(ACL, resource, &name, is_present.then(String::new))
 }
 
-fn parse_acl(record: &Config) -> Option<Acl> {
+pub(super) fn parse_acl(record: &Config) -> Option<Acl> {
     let [resource_type, pattern_type, name] = split(&record.resource)?;
     let [permission, operation, principal, host] = split(&record.name)?;
     let code = |text: &str| text.parse().ok();
@@ -156,7 +156,7 @@ pub fn quota_record(entity: &Entity, kind: QuotaKind, rate: Option<f64>) -> Reco
     record(QUOTA, join(fields.each_ref()), kind.key(), rate.map(|rate| rate.to_string()))
 }
 
-fn parse_entity(text: &str) -> Option<Entity> {
+pub(super) fn parse_entity(text: &str) -> Option<Entity> {
     let [user, client_id, ip] = split(text)?.map(|field| match field.strip_prefix('=') {
         Some(name) => Selector::Named(name.into()),
         None if field.is_empty() => Selector::Absent,
@@ -170,11 +170,11 @@ fn record(resource_type: i32, resource: String, name: &str, value: Option<String
 }
 
 /// Writes each field as `LENGTH:TEXT`, because names may contain any separator.
-fn join<const N: usize>(fields: [&String; N]) -> String {
+pub(super) fn join<const N: usize>(fields: [&String; N]) -> String {
     fields.map(|field| format!("{}:{field}", field.len())).concat()
 }
 
-fn split<const N: usize>(mut text: &str) -> Option<[&str; N]> {
+pub(super) fn split<const N: usize>(mut text: &str) -> Option<[&str; N]> {
     let mut fields = [""; N];
     for field in &mut fields {
         let (length, rest) = text.split_once(':')?;

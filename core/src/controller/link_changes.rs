@@ -9,8 +9,9 @@ use super::{
     ConfigChange, Image, NewTopic, PartitionImage, Refusal, Subject, TopicDefaults, TopicImage,
     alter_configs, create_topics,
     links::{
-        FOLLOWING, INITIAL_END, LinkSettings, LinkedTopic, OF_LINK, RESYNC, SOURCE_ID, STOPPED, TOPIC_ID,
-        WRITABLE_FROM, setting_record, topic_record,
+        DIVERGED, FOLLOWING, FOLLOWING_SINCE, INITIAL_END, LinkSettings, LinkedTopic, OF_LINK, RESYNC,
+        SEARCHING, SOURCE_ID, STOPPED, TOPIC_ID, UNVERIFIED, WRITABLE_FROM, access_record, setting_record,
+        topic_record,
     },
     records::{Nodes, PartitionChange, Record},
     refuse,
@@ -21,7 +22,7 @@ use crate::{
     errors::ErrorCode,
     limits::{LINK_SETTINGS_MAX_BYTES, LINKS_MAX},
     link::configs,
-    types::{LeaderEpoch, Offset, PartitionIndex, TopicName, Uuid, is_internal},
+    types::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicName, Uuid, is_internal},
 };
 
 /// The reason of a partition that had records before its link was created.
@@ -73,10 +74,11 @@ pub enum LinkChange {
 }
 
 /// Records, and the image as it is after them.
-struct Decision<'a> {
-    link: &'a str,
-    image: Image,
+pub(super) struct Decision<'a> {
+    pub(super) link: &'a str,
+    pub(super) image: Image,
     records: Vec<Record>,
+    now: Timestamp,
 }
 
 /// Decides about a change to a link, as a whole.
@@ -90,6 +92,21 @@ pub fn change_link(
     defaults: TopicDefaults,
     new_id: impl FnMut() -> Uuid,
 ) -> Result<Vec<Record>, Refusal> {
+    change_link_at(image, link, change, defaults, new_id, Timestamp(0))
+}
+
+/// The same, and stores the time. It tells the offsets that groups had before from those that they commit afterwards.
+///
+/// # Errors
+/// Kafka's code and a sentence.
+pub fn change_link_at(
+    image: &Image,
+    link: &str,
+    change: &LinkChange,
+    defaults: TopicDefaults,
+    new_id: impl FnMut() -> Uuid,
+    now: Timestamp,
+) -> Result<Vec<Record>, Refusal> {
     match (change, image.links().all().contains_key(link)) {
         (LinkChange::Create(..), true) => {
             return refuse(
@@ -98,9 +115,9 @@ pub fn change_link(
             );
         }
         (LinkChange::Create(..), false) | (_, true) => {}
-        (_, false) => return refuse(ErrorCode::ResourceNotFound, format!("There is no link {link}.")),
+        (_, false) => return no_link(link),
     }
-    let mut decision = Decision { link, image: image.clone(), records: Vec::new() };
+    let mut decision = Decision::new(image, link, now);
     match change {
         LinkChange::Create(settings, topics) => {
             check_new(image, link)?;
@@ -108,7 +125,12 @@ pub fn change_link(
             topics.iter().try_for_each(|topic| decision.adopt(topic))?;
             decision.follow(topics, defaults, new_id)?;
         }
-        LinkChange::Alter(settings) => decision.configure(settings)?,
+        LinkChange::Alter(settings) => {
+            decision.configure(settings)?;
+            if settings.contains_key("topics") {
+                decision.search(true);
+            }
+        }
         LinkChange::Follow(topics) => decision.follow(topics, defaults, new_id)?,
         LinkChange::Promote(topics) => topics.iter().try_for_each(|topic| decision.promote(topic))?,
         LinkChange::Remove => decision.remove()?,
@@ -125,7 +147,11 @@ pub fn change_link(
                 .try_for_each(|(at, offset, truncates)| decision.resync(at, *offset, *truncates))?;
         }
     }
-    finalized(image, "Links", decision.records)
+    decision.finish(image)
+}
+
+pub(super) fn no_link<T>(link: &str) -> Result<T, Refusal> {
+    refuse(ErrorCode::ResourceNotFound, format!("There is no link {link}."))
 }
 
 fn check_new(image: &Image, link: &str) -> Result<(), Refusal> {
@@ -202,15 +228,32 @@ fn config_changes(
         .collect()
 }
 
-impl Decision<'_> {
-    fn extend(&mut self, records: impl IntoIterator<Item = Record>) {
+impl<'a> Decision<'a> {
+    pub(super) fn new(image: &Image, link: &'a str, now: Timestamp) -> Decision<'a> {
+        Decision { link, image: image.clone(), records: Vec::new(), now }
+    }
+
+    pub(super) fn finish(self, before: &Image) -> Result<Vec<Record>, Refusal> {
+        finalized(before, "Links", self.records)
+    }
+
+    /// Decides whether a link whose topics are all promoted goes on looking for others.
+    pub(super) fn search(&mut self, is_searching: bool) {
+        let links = self.image.links();
+        let is_set = links.all().get(self.link).is_some_and(|settings| settings.contains_key(SEARCHING));
+        if is_set != is_searching && (is_set || links.is_promoted(self.link)) {
+            self.extend([setting_record(self.link, SEARCHING, is_searching.then(|| "true".into()).as_ref())]);
+        }
+    }
+
+    pub(super) fn extend(&mut self, records: impl IntoIterator<Item = Record>) {
         for record in records {
             self.image.replay(&record);
             self.records.push(record);
         }
     }
 
-    fn set(&mut self, topic: &str, field: &str, value: Option<String>) {
+    pub(super) fn set(&mut self, topic: &str, field: &str, value: Option<String>) {
         self.extend([topic_record(topic, field, value)]);
     }
 
@@ -248,6 +291,7 @@ impl Decision<'_> {
             (SOURCE_ID, source.id.to_string()),
             (OF_LINK, self.link.into()),
             (FOLLOWING, String::new()),
+            (FOLLOWING_SINCE, self.now.0.to_string()),
         ] {
             self.set(&source.name, field, Some(value));
         }
@@ -340,7 +384,7 @@ impl Decision<'_> {
         Ok(())
     }
 
-    fn following(&self, name: &str) -> Result<(&TopicImage, &LinkedTopic), Refusal> {
+    pub(super) fn following(&self, name: &str) -> Result<(&TopicImage, &LinkedTopic), Refusal> {
         let found =
             self.image.topic(name).and_then(|topic| Some((topic, self.image.links().topic(name, topic.id)?)));
         match found.filter(|(_, entry)| entry.is_following() && entry.link() == Some(self.link)) {
@@ -352,7 +396,7 @@ impl Decision<'_> {
         }
     }
 
-    fn current(&self, at: &LinkedPartition) -> Result<(&TopicImage, &PartitionImage), Refusal> {
+    pub(super) fn current(&self, at: &LinkedPartition) -> Result<(&TopicImage, &PartitionImage), Refusal> {
         let (topic, _) = self.following(&at.topic)?;
         match topic
             .partition(at.index)
@@ -366,7 +410,7 @@ impl Decision<'_> {
         }
     }
 
-    fn promote(&mut self, name: &str) -> Result<(), Refusal> {
+    pub(super) fn promote(&mut self, name: &str) -> Result<(), Refusal> {
         // A request may be repeated after its response was lost.
         if self
             .image
@@ -378,7 +422,7 @@ impl Decision<'_> {
         }
         let topic = self.following(name)?.0.clone();
         self.clear(name, |field| {
-            field == FOLLOWING || field.starts_with(STOPPED) || field.starts_with(INITIAL_END)
+            [FOLLOWING, STOPPED, INITIAL_END, UNVERIFIED].iter().any(|start| field.starts_with(start))
         });
         for (index, partition) in topic.indexed() {
             self.set(
@@ -401,6 +445,7 @@ impl Decision<'_> {
             // The log of a topic is still replayed by the epochs from which it was writable.
             self.clear(name, |field| field == OF_LINK || !exists);
         }
+        self.extend(before.links().copied_access(link).map(|key| access_record(link, key, false)));
         self.extend(before.links().all()[link].keys().map(|name| setting_record(link, name, None)));
         Ok(())
     }
@@ -409,6 +454,31 @@ impl Decision<'_> {
         if offset < Offset(0) {
             return refuse(ErrorCode::InvalidRequest, "An offset is not negative.");
         }
+        self.current(at)?;
+        let (topic, entry) = self.following(&at.topic)?;
+        let is_compacted =
+            topic.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
+        // Compaction may have removed earlier records in favour of those that are truncated.
+        let copies_again = truncates && (is_compacted || entry.unverified(at.index).is_some());
+        if truncates {
+            self.note_divergence(at, offset);
+            self.set(&at.topic, &format!("{UNVERIFIED}{}", at.index), None);
+        }
+        self.continue_from(at, if copies_again { Offset(0) } else { offset }, truncates)
+    }
+
+    /// Records the offset from which groups may have read other records than the source's.
+    pub(super) fn note_divergence(&mut self, at: &LinkedPartition, offset: Offset) {
+        let value = format!("{offset} {} {}", at.epoch.0 + 2, self.now.0);
+        self.set(&at.topic, &format!("{DIVERGED}{}", at.index), Some(value));
+    }
+
+    pub(super) fn continue_from(
+        &mut self,
+        at: &LinkedPartition,
+        offset: Offset,
+        truncates: bool,
+    ) -> Result<(), Refusal> {
         let (topic, partition) = self.current(at)?;
         let mut changes = vec![next_epoch(topic, at.index, partition)];
         let mut directive = format!("{offset} ");

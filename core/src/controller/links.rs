@@ -2,7 +2,7 @@
 //!
 //! Like ACLs, they are configuration records with resource types of their own, so they need no new format version.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, ops::Bound, sync::Arc};
 
 use super::{
     TopicImage,
@@ -10,11 +10,15 @@ use super::{
 };
 use crate::{
     secret::Secret,
-    types::{LeaderEpoch, Offset, PartitionIndex, Uuid},
+    types::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid},
 };
 
 const LINK: i32 = 2_000;
 const LINKED_TOPIC: i32 = 2_001;
+const COPIED_ACCESS: i32 = 2_002;
+
+/// A setting of a link: it looks for topics although all that it has are promoted.
+pub(super) const SEARCHING: &str = "searching";
 
 /// The fields of a linked topic. Those of a partition end with its number.
 pub(super) const TOPIC_ID: &str = "id";
@@ -25,6 +29,10 @@ pub(super) const WRITABLE_FROM: &str = "writable.from.";
 pub(super) const INITIAL_END: &str = "initial.end.";
 pub(super) const STOPPED: &str = "stopped.";
 pub(super) const RESYNC: &str = "resync.";
+pub(super) const FOLLOWING_SINCE: &str = "following.since";
+pub(super) const DIVERGED: &str = "diverged.";
+pub(super) const UNVERIFIED: &str = "unverified.";
+pub(super) const COPIED_END: &str = "copied.end.";
 
 /// The settings of a link. They include the credentials for its source.
 pub type LinkSettings = BTreeMap<String, Secret>;
@@ -34,6 +42,8 @@ pub type LinkSettings = BTreeMap<String, Secret>;
 pub struct Links {
     settings: Arc<BTreeMap<String, LinkSettings>>,
     topics: Arc<BTreeMap<String, Arc<LinkedTopic>>>,
+    /// The ACLs and quotas that each link has copied; see [`link_access`](super::link_access).
+    access: Arc<BTreeMap<String, BTreeMap<String, String>>>,
 }
 
 /// A topic that follows a link, or once did. The entry outlives the topic, so that a link does not copy a topic again that
@@ -48,6 +58,44 @@ pub struct Resync {
     pub offset: Offset,
     /// If set, a leader whose log has only earlier epochs truncates it to `offset` first.
     pub truncates_before: Option<LeaderEpoch>,
+}
+
+/// Records that a resync has deleted because they were not the source's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Divergence {
+    /// Their first offset.
+    pub offset: Offset,
+    /// The first leader epoch after the resync.
+    pub epoch: LeaderEpoch,
+    /// The time of the resync, or 0 if 0.2.0 has made it.
+    pub at: Timestamp,
+}
+
+/// A partition may have missed deletions, so its keys have to be compared with the source's. The value says what is done if
+/// it has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Unverified {
+    /// It is copied again, since all its records came from the source.
+    CopyAgain,
+    /// It stops, because it may have records that exist nowhere else, or has been copied again already.
+    Stop,
+}
+
+impl Unverified {
+    /// The value as it is stored and sent.
+    pub fn name(self) -> &'static str {
+        match self {
+            Unverified::CopyAgain => "copy-again",
+            Unverified::Stop => "stop",
+        }
+    }
+
+    /// Reads a name. An unknown one counts as the more careful value.
+    pub fn of(name: &str) -> Unverified {
+        if name == Unverified::CopyAgain.name() { Unverified::CopyAgain } else { Unverified::Stop }
+    }
 }
 
 impl fmt::Debug for Links {
@@ -85,12 +133,33 @@ impl Links {
             .map(|(name, topic)| (&**name, &**topic))
     }
 
+    /// Whether a link has topics, and all are promoted.
+    pub fn is_promoted(&self, link: &str) -> bool {
+        self.topics_of(link).map(|(_, entry)| !entry.is_following()).min() == Some(true)
+    }
+
+    /// Whether a link only waits to be removed. Its source may be gone.
+    pub fn is_done(&self, link: &str) -> bool {
+        self.is_promoted(link)
+            && self.settings.get(link).is_none_or(|settings| !settings.contains_key(SEARCHING))
+    }
+
+    /// The keys of the ACLs and quotas that a link has copied.
+    pub(super) fn copied_access(&self, link: &str) -> impl Iterator<Item = &str> {
+        self.access.get(link).into_iter().flat_map(|all| all.keys().map(String::as_str))
+    }
+
     /// Applies a record for which [`is_about_links`] holds.
     pub(super) fn replay(&mut self, record: &Config) {
         let Config { resource_type, resource, name, value } = record;
         if *resource_type == LINK {
             let all = Arc::make_mut(&mut self.settings);
             if set(all.entry(resource.clone()).or_default(), name, value.as_deref().map(Secret::from)) {
+                all.remove(resource);
+            }
+        } else if *resource_type == COPIED_ACCESS {
+            let all = Arc::make_mut(&mut self.access);
+            if set(all.entry(resource.clone()).or_default(), name, value.clone()) {
                 all.remove(resource);
             }
         } else {
@@ -104,6 +173,9 @@ impl Links {
     pub(super) fn snapshot(&self, records: &mut Vec<Record>) {
         for (link, settings) in &*self.settings {
             records.extend(settings.iter().map(|(name, value)| setting_record(link, name, Some(value))));
+        }
+        for (link, copied) in &*self.access {
+            records.extend(copied.keys().map(|key| access_record(link, key, true)));
         }
         for (topic, fields) in &*self.topics {
             records
@@ -162,7 +234,7 @@ impl LinkedTopic {
 
     /// Whether any partition is [`stopped`](Self::stopped).
     pub fn has_stopped(&self) -> bool {
-        self.fields().any(|name| name.starts_with(STOPPED))
+        self.has_any(STOPPED)
     }
 
     /// The latest resync of a partition.
@@ -174,8 +246,46 @@ impl LinkedTopic {
         })
     }
 
+    /// When the topic began to follow, or 0 if that was under 0.2.0.
+    pub fn following_since(&self) -> Timestamp {
+        Timestamp(self.0.get(FOLLOWING_SINCE).and_then(|ms| ms.parse().ok()).unwrap_or(0))
+    }
+
+    /// What the latest resync of a partition has deleted, if anything.
+    pub fn divergence(&self, index: PartitionIndex) -> Option<Divergence> {
+        let mut fields =
+            self.of(DIVERGED, index).or_else(|| self.of(RESYNC, index))?.split(' ').map(str::parse::<i64>);
+        let (offset, epoch) = (Offset(fields.next()?.ok()?), LeaderEpoch(fields.next()?.ok()? as i32));
+        Some(Divergence { offset, epoch, at: Timestamp(fields.next().and_then(Result::ok).unwrap_or(0)) })
+    }
+
+    pub(super) fn has_divergence(&self, index: PartitionIndex) -> bool {
+        self.of(DIVERGED, index).is_some()
+    }
+
+    /// Whether any partition has been resynced.
+    pub fn has_resynced(&self) -> bool {
+        self.has_any(RESYNC)
+    }
+
+    /// Whether the keys of a partition have to be compared with the source's.
+    pub fn unverified(&self, index: PartitionIndex) -> Option<Unverified> {
+        self.of(UNVERIFIED, index).map(Unverified::of)
+    }
+
+    /// The offset below which a promoted partition is known to have the source's records.
+    pub fn copied_end(&self, index: PartitionIndex) -> Option<Offset> {
+        self.of(COPIED_END, index)?.parse().ok().map(Offset)
+    }
+
     pub(super) fn fields(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
+    }
+
+    /// Whether any partition has a field.
+    fn has_any(&self, field: &str) -> bool {
+        let mut from = self.0.range::<str, _>((Bound::Included(field), Bound::Unbounded));
+        from.next().is_some_and(|(name, _)| name.starts_with(field))
     }
 
     fn of(&self, field: &str, index: PartitionIndex) -> Option<&str> {
@@ -185,7 +295,7 @@ impl LinkedTopic {
 
 /// Whether a configuration record belongs to a link.
 pub fn is_about_links(record: &Config) -> bool {
-    matches!(record.resource_type, LINK | LINKED_TOPIC)
+    matches!(record.resource_type, LINK | LINKED_TOPIC | COPIED_ACCESS)
 }
 
 /// Describes a record for a trace, without any secret.
@@ -193,6 +303,7 @@ pub fn describe(record: &Config) -> String {
     let Config { resource_type, resource, name, value } = record;
     match value {
         Some(_) if *resource_type == LINK => format!("{name} of link {resource} is set"),
+        Some(_) if *resource_type == COPIED_ACCESS => format!("link {resource} has copied {name}"),
         Some(value) => format!("linked topic {resource} has {name}={value}"),
         None => format!("{name} of {resource} is removed"),
     }
@@ -201,6 +312,11 @@ pub fn describe(record: &Config) -> String {
 pub(super) fn setting_record(link: &str, name: &str, value: Option<&Secret>) -> Record {
     let value = value.map(|value| value.expose().clone());
     Record::Config(Config { resource_type: LINK, resource: link.into(), name: name.into(), value })
+}
+
+pub(super) fn access_record(link: &str, key: &str, is_copied: bool) -> Record {
+    let value = is_copied.then(String::new);
+    Record::Config(Config { resource_type: COPIED_ACCESS, resource: link.into(), name: key.into(), value })
 }
 
 pub(super) fn topic_record(topic: &str, name: &str, value: Option<String>) -> Record {

@@ -328,6 +328,8 @@ impl Feature {
     pub const VERSION_JOURNAL: i16 = 3;
     /// The level at which brokers may keep replicas in several log directories.
     pub const VERSION_LOG_DIRS: i16 = 3;
+    /// The level at which the credentials of links may be encrypted.
+    pub const VERSION_LINK_SECRET: i16 = 3;
 
     fn known(self) -> Result<Feature, String> {
         let Feature { name, level, .. } = &self;

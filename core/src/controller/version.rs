@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 1 | those of the first release |
 //! | 2 | compacted segments, transactions, records of features and of settings at run time |
-//! | 3 | the journal of a log directory, and replicas in several log directories |
+//! | 3 | the journal of a log directory, replicas in several log directories, encrypted credentials of links |
 //!
 //! A release stops at the record of a level that it does not know, before it serves anything of that level.
 

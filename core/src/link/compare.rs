@@ -42,8 +42,13 @@ pub fn compare(sides: [&[u8]; 2], range: Range<Offset>, is_compacted: bool) -> C
             pairs.entry(print.first).or_default()[side] = Some(print);
         }
     }
+    let mut reached = Offset(-1);
     for (first, pair) in pairs {
+        // Compaction keeps the offsets of a batch, so it never makes one begin inside another.
+        let overlaps = first <= reached;
+        reached = pair.iter().flatten().map(|print| print.last).fold(reached, Offset::max);
         let finding = match pair {
+            _ if overlaps => Finding::Different,
             [Some(source), Some(target)] => source.compare(&target),
             _ if is_compacted => Finding::Unknown,
             _ => Finding::Different,
@@ -87,6 +92,9 @@ mod tests {
         let changed = compare([&whole, &[first.clone(), batch(2, 1, &["x"])].concat()], range.clone(), true);
         assert_eq!(changed.differs_at, Some(Offset(2)));
         assert_ne!(changed.digests[0], changed.digests[1]);
+
+        let shifted = batch(1, 1, &["x"]);
+        assert_eq!(compare([&whole, &shifted], range.clone(), true).differs_at, Some(Offset(1)));
 
         let shortened = [compacted(&first), third].concat();
         assert_eq!(compare([&whole, &shortened], range.clone(), false).differs_at, Some(Offset(2)));

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+pub use ottla_base::topic_settings::is_local;
+
 use crate::config::{canonical_topic_value, check_topic};
 
 /// These decide which records a topic accepts and keeps. They are copied even where the source topic only inherits them,
@@ -16,13 +18,6 @@ const ALWAYS: [&str; 8] = [
     "retention.bytes",
     "retention.ms",
 ];
-
-/// Whether a setting concerns the replicas and disks of one cluster, so that a link leaves it alone.
-pub fn is_local(name: &str) -> bool {
-    matches!(name, "min.insync.replicas" | "unclean.leader.election.enable")
-        || name.ends_with(".replication.throttled.replicas")
-        || ["flush.", "remote.", "local.retention."].iter().any(|prefix| name.starts_with(prefix))
-}
 
 /// Selects from the source's settings, each with its name, its value and whether the topic sets it itself. Settings that
 /// Ottla does not have are left out.

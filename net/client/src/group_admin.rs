@@ -323,20 +323,8 @@ impl<E: Env> Client<E> {
         group: &str,
         require_stable: bool,
     ) -> Result<OffsetsWithMetadata, ClientError> {
-        let group_id = Str::from(group);
-        let request = OffsetFetchRequest { group_id, topics: None, require_stable, ..Default::default() };
-        let response: OffsetFetchResponse =
-            self.ask_coordinator(group, UpTo(ApiKey::OffsetFetch, 7), &request).await?;
-        check(response.error_code, None)?;
-        let topics = response.topics.iter();
-        let partitions = topics.flat_map(|t| t.partitions.iter().map(|p| (t.name.to_string(), p)));
-        partitions.clone().try_for_each(|(_, p)| check(p.error_code, None))?;
-        let known = partitions.filter(|(_, p)| 0 <= p.committed_offset);
-        Ok(known
-            .map(|(topic, p)| {
-                ((topic, p.partition_index), (p.committed_offset, p.metadata.clone().unwrap_or_default()))
-            })
-            .collect())
+        let request = fetch_request(group, require_stable);
+        fetched_offsets(&self.ask_coordinator(group, UpTo(ApiKey::OffsetFetch, 7), &request).await?)
     }
 
     /// Returns a group's lag in each partition: the end offset minus the committed offset.
@@ -403,30 +391,64 @@ impl<E: Env> Client<E> {
         group: &str,
         offsets: &OffsetsWithMetadata,
     ) -> Result<(), ClientError> {
-        let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-        for ((topic, index), (offset, metadata)) in offsets {
-            if topics.last().is_none_or(|last| *last.name != **topic) {
-                let name = Str::from(topic.as_str());
-                topics.push(OffsetCommitRequestTopic { name, ..Default::default() });
-            }
-            topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
-                partition_index: *index,
-                committed_offset: *offset,
-                committed_leader_epoch: -1,
-                committed_metadata: Some(metadata.clone()),
-            });
-        }
-        let request = OffsetCommitRequest {
-            group_id: Str::from(group),
-            generation_id_or_member_epoch: -1,
-            topics,
-            ..Default::default()
-        };
-        let response: OffsetCommitResponse =
-            self.ask_coordinator(group, UpTo(ApiKey::OffsetCommit, 9), &request).await?;
-        let mut partitions = response.topics.iter().flat_map(|t| &t.partitions);
-        partitions.try_for_each(|p| check(p.error_code, None))
+        let request = commit_request(group, offsets);
+        check_commit(&self.ask_coordinator(group, UpTo(ApiKey::OffsetCommit, 9), &request).await?)
     }
+}
+
+/// Asks for all offsets of one group, up to version 7.
+pub(crate) fn fetch_request(group: &str, require_stable: bool) -> OffsetFetchRequest {
+    OffsetFetchRequest { group_id: group.into(), topics: None, require_stable, ..Default::default() }
+}
+
+pub(crate) fn fetched_offsets(response: &OffsetFetchResponse) -> Result<OffsetsWithMetadata, ClientError> {
+    check(response.error_code, None)?;
+    collect_offsets(response.topics.iter().flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|p| (&topic.name, p.partition_index, p.error_code, p.committed_offset, &p.metadata))
+    }))
+}
+
+/// Each entry has a topic, a partition, an error code, an offset and its metadata.
+pub(crate) fn collect_offsets<'a>(
+    entries: impl Iterator<Item = (&'a Str, i32, i16, i64, &'a Option<Str>)>,
+) -> Result<OffsetsWithMetadata, ClientError> {
+    let mut offsets = OffsetsWithMetadata::new();
+    for (topic, index, code, offset, metadata) in entries {
+        check(code, None)?;
+        if 0 <= offset {
+            offsets.insert((topic.to_string(), index), (offset, metadata.clone().unwrap_or_default()));
+        }
+    }
+    Ok(offsets)
+}
+
+pub(crate) fn commit_request(group: &str, offsets: &OffsetsWithMetadata) -> OffsetCommitRequest {
+    let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
+    for ((topic, index), (offset, metadata)) in offsets {
+        if topics.last().is_none_or(|last| *last.name != **topic) {
+            let name = Str::from(topic.as_str());
+            topics.push(OffsetCommitRequestTopic { name, ..Default::default() });
+        }
+        topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
+            partition_index: *index,
+            committed_offset: *offset,
+            committed_leader_epoch: -1,
+            committed_metadata: Some(metadata.clone()),
+        });
+    }
+    OffsetCommitRequest {
+        group_id: Str::from(group),
+        generation_id_or_member_epoch: -1,
+        topics,
+        ..Default::default()
+    }
+}
+
+pub(crate) fn check_commit(response: &OffsetCommitResponse) -> Result<(), ClientError> {
+    response.topics.iter().flat_map(|topic| &topic.partitions).try_for_each(|p| check(p.error_code, None))
 }
 
 impl From<DescribedGroup> for GroupDescription {

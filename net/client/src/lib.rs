@@ -34,6 +34,7 @@ mod coordinator;
 mod fetch_order;
 pub mod group;
 pub mod group_admin;
+pub mod group_batches;
 pub mod link;
 mod login;
 pub mod member;

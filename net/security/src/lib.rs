@@ -7,6 +7,7 @@
 pub mod authority;
 mod properties;
 pub mod sasl;
+pub mod sealing;
 pub mod tls;
 
 pub use properties::{Properties, Protocol};

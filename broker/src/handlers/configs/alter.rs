@@ -110,6 +110,7 @@ impl<E: Env> ConfigApis<'_, E> {
             well_formed.clone()?;
             let decided = decide(image, subject(*kind, name, &settings.config)?, configs)?;
             for record in &decided {
+                check_linked(image, name, record)?;
                 // A broker's default for groups has the bounds of a group's own value.
                 if let Record::Config(change) = record
                     && let (
@@ -201,4 +202,21 @@ pub(in crate::handlers) fn warn_of_settings<'a>(topic: &str, given: impl Iterato
     for name in given.filter(|name| TOPIC_NOT_HONOURED.contains(name)) {
         tracing::warn!("the setting {name} of topic {topic} is stored but has no effect in this release");
     }
+}
+
+/// Refuses to compact a topic that follows a link whose source does not. The link would undo the change, but not its effect.
+fn check_linked(image: &Image, name: &str, record: &Record) -> Result<(), Refusal> {
+    let (Record::TopicConfig(change), Some(topic)) = (record, image.topic(name)) else { return Ok(()) };
+    let compacts = |policy: Option<&String>| policy.is_some_and(|policy| policy.contains("compact"));
+    if change.name == "cleanup.policy"
+        && compacts(change.value.as_ref())
+        && !compacts(topic.configs.get("cleanup.policy"))
+        && image.links().topic(name, topic.id).is_some_and(|entry| entry.is_following())
+    {
+        let why = format!(
+            "{name} follows a link: change cleanup.policy in the source, or promote the topic first."
+        );
+        return refuse(ErrorCode::InvalidConfig, why);
+    }
+    Ok(())
 }

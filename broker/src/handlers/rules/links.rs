@@ -1,7 +1,7 @@
 //! Rules for links. A link makes brokers connect to an address of the caller's choice and write any topic, so changing one
 //! takes the permission that also changes ACLs.
 
-use ottla_client::link::Operation;
+use ottla_client::link::{Inquiry, Operation};
 use ottla_core::{acl::Operation::*, errors::ErrorCode};
 use ottla_net::messages::generated::{
     self as m,
@@ -23,11 +23,20 @@ whole! {
         false if caller.may_on_cluster(ClusterAction) => Ok(()),
         false => caller.require_on_cluster(Describe),
     },
-    probe_link: ProbeLinkRequest => |_, caller| caller.require_on_cluster(Alter),
+    probe_link: ProbeLinkRequest => |request, caller| match Inquiry::of(request) {
+        Some(Inquiry::Details) if caller.may_on_cluster(ClusterAction) => Ok(()),
+        Some(Inquiry::Details) => caller.require_on_cluster(Describe),
+        Some(Inquiry::Origin(topic)) => caller.require_on_topic(Describe, &topic, None),
+        _ => caller.require_on_cluster(Alter),
+    },
 }
 
 fn is_of_broker(request: &AlterLinkRequest) -> bool {
-    matches!(Operation::from_code(request.operation), Some(Operation::Follow | Operation::Mark))
+    use Operation::*;
+    matches!(
+        Operation::from_code(request.operation),
+        Some(Follow | Mark | MarkUnverified | CopyAgain | CopyAccess)
+    )
 }
 
 impl Rule for AlterLinkRequest {

@@ -20,6 +20,10 @@ pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
             "ottla_link_partitions_stopped",
             "Linked partitions that wait for an operator's decision",
         ),
+        Family::gauge(
+            "ottla_link_partitions_verifying",
+            "Linked partitions whose keys have yet to be compared with the source's",
+        ),
         Family::counter(
             "ottla_link_copied_bytes_total",
             "Bytes copied into the partitions that this broker leads",
@@ -27,16 +31,23 @@ pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
     ];
     let mut problems =
         Family::gauge("ottla_link_problems", "Problems of a link with its settings, topics or groups");
+    let mut ages = Family::gauge(
+        "ottla_link_offsets_age_seconds",
+        "Time since a link last copied the offsets of all groups",
+    );
     for link in broker.links.describe(None, false).await {
         let of_link = label("link", &link.name);
         problems.add(&of_link, link.problems.len());
-        let mut topics: BTreeMap<&str, [f64; 5]> = BTreeMap::new();
+        ages.add(&of_link, broker.links.details(&link.name).offsets_age.unwrap_or_default().as_secs_f64());
+        let mut topics: BTreeMap<&str, [f64; 6]> = BTreeMap::new();
         for partition in &link.partitions {
-            let [records, seconds, stalled, stopped, bytes] = topics.entry(&partition.topic).or_default();
+            let [records, seconds, stalled, stopped, verifying, bytes] =
+                topics.entry(&partition.topic).or_default();
             *records += lag(partition) as f64;
             *seconds = seconds.max(partition.lag_ms as f64 / 1e3);
             *stalled += f64::from(State::of(partition) == State::Stalled);
             *stopped += f64::from(State::Stalled < State::of(partition));
+            *verifying += f64::from(State::of(partition) == State::Verifying);
             *bytes += partition.copied_bytes as f64;
         }
         for (topic, values) in topics {
@@ -44,5 +55,5 @@ pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
             families.iter_mut().zip(values).for_each(|(family, value)| family.add(&labels, value));
         }
     }
-    families.iter().chain([&problems]).for_each(|family| family.write(out));
+    families.iter().chain([&problems, &ages]).for_each(|family| family.write(out));
 }

@@ -1,5 +1,7 @@
 //! When records reached this replica. Lag in seconds goes by this, because producers choose timestamps as they like.
 
+use std::time::Duration;
+
 use ottla_core::types::{Mono, Offset};
 
 const SAMPLES_MAX: usize = 48;
@@ -36,6 +38,11 @@ impl Arrivals {
                 self.0.push((end, now));
             }
         }
+    }
+
+    /// An offset below which all records had arrived at least `age` before `now`.
+    pub(super) fn older_than(&self, age: Duration, now: Mono) -> Offset {
+        self.0.iter().rfind(|(_, at)| age <= now.since(*at)).map_or(Offset(0), |(end, _)| *end)
     }
 
     /// The time by which the record at `offset` had arrived.

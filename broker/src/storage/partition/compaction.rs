@@ -1,6 +1,6 @@
 //! Compaction of a partition's log, which runs concurrently with reads and writes.
 
-use std::io;
+use std::{io, time::Duration};
 
 use ottla_core::{
     env::{Env, disk::Trouble},
@@ -10,17 +10,27 @@ use ottla_core::{
         retention_clock::Expiry,
     },
     planted,
-    types::{Offset, Timestamp},
+    types::{Mono, Offset, Timestamp},
 };
 
 use super::{Inner, Partition};
 
+/// How long a linked partition keeps new records from compaction. The source may have stopped compacting before they were
+/// written, and a link learns that within half of this time.
+const LINKED_DELAY: Duration = Duration::from_secs(60);
+
 impl<E: Env> Inner<E> {
+    /// Returns the last stable offset, or in a linked partition an earlier one.
+    fn settled_end(&self, log: &Log<E::Disk>, now: Mono) -> Offset {
+        let stable = log.last_stable(self.high_watermark);
+        if self.is_linked() { stable.min(self.arrivals.older_than(LINKED_DELAY, now)) } else { stable }
+    }
+
     /// Returns the offset up to which the log may be compacted: the last stable offset or the checkpointed
     /// recovery point, whichever is lower. Crash recovery rereads the log past the recovery point, and would
     /// mistake a compacted segment there for one that extends too far.
-    fn compactable_to(&self, log: &Log<E::Disk>) -> Offset {
-        let (stable, checkpointed) = (log.last_stable(self.high_watermark), self.checkpointed_recovery_point);
+    fn compactable_to(&self, log: &Log<E::Disk>, now: Mono) -> Offset {
+        let (stable, checkpointed) = (self.settled_end(log, now), self.checkpointed_recovery_point);
         planted!("compaction/passes-what-is-open": stable = self.high_watermark);
         planted!("compaction/passes-the-checkpoint": checkpointed = stable);
         stable.min(checkpointed)
@@ -32,21 +42,21 @@ impl<E: Env> Partition<E> {
     pub(crate) fn dirty_ratio(&self, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
-        log.dirty_ratio(inner.compactable_to(log), now, expiry)
+        log.dirty_ratio(inner.compactable_to(log, self.env.now()), now, expiry)
     }
 
     /// Returns how much of the log could be compacted after a checkpoint.
     pub(crate) fn dirty_ratio_after_checkpoint(&self, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok()?;
-        log.dirty_ratio_after_checkpoint(log.last_stable(inner.high_watermark), now, expiry)
+        log.dirty_ratio_after_checkpoint(inner.settled_end(log, self.env.now()), now, expiry)
     }
 
     /// Starts to compact the log, unless a change of settings has made it ineligible since it was selected.
     pub(crate) fn compact(&self, rules: &CompactionRules) -> Option<Compaction<E::Disk>> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok().filter(|_| !inner.is_moving)?;
-        let limit = inner.compactable_to(log);
+        let limit = inner.compactable_to(log, self.env.now());
         log.dirty_ratio(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
     }
 

@@ -50,9 +50,12 @@ impl<E: Env> Partition<E> {
 
     /// Expires idle producers and, on the leader, applies retention. Nothing expires by age if `time` is
     /// `None`. Returns whether any segments now lie below the log start offset.
+    ///
+    /// A linked partition deletes only what its source has deleted. Its own retention could remove records that the source's
+    /// groups have yet to read.
     pub(crate) fn retain(&self, time: Option<RetentionTime>, producer_expiration_ms: i64) -> bool {
         let mut inner = self.lock();
-        let (leads, high_watermark) = (inner.leads(), inner.high_watermark);
+        let (leads, high_watermark) = (inner.leads() && !inner.is_linked(), inner.high_watermark);
         let Ok(log) = &mut inner.log else { return false };
         if let Some(time) = time {
             log.expire_producers(time, producer_expiration_ms);

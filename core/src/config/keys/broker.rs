@@ -51,6 +51,11 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.lazy.partitions", Int, Some("1024"), AtLeast(0), false)
         .effect(Node, "The number of partitions above which a broker opens logs in the background after a start, and writes no \
             index, snapshot or epoch file for logs under 4 KiB."),
+    row("ottla.link.old.secret", Password, None, Any, false)
+        .effect(Encryption, "A second secret with which the credentials of links can be decrypted, while `ottla.link.secret` changes."),
+    row("ottla.link.secret", Password, None, Any, false)
+        .effect(Encryption, "The secret with which the credentials of links are encrypted in the metadata: at least 32 random \
+            characters, the same on all nodes."),
     row("ottla.node.principal", String, Some(""), Any, false)
         .effect(Authorization, "The principal of each node, with `{id}` in place of its id, as in `User:CN=node-{id}`. These principals \
             are super users, and only they can replicate, vote or register, each under its own id."),

@@ -4,7 +4,9 @@
 //! partition is unassigned, so that its caller can check what the new leader has before it goes on. A [`BatchWriter`] sends
 //! batches in transactions, and retries nothing either.
 
+pub mod keys;
 mod reader;
+mod scan;
 mod session;
 mod writer;
 
@@ -19,6 +21,7 @@ use ottla_net::messages::generated::fetch::response::AbortedTransaction;
 
 pub use self::{
     reader::BatchReader,
+    scan::{Chunk, Scan, Scanner},
     writer::{BatchWriter, WriteError},
 };
 pub use crate::topic_partition::Place;
@@ -96,6 +99,15 @@ impl Fetched {
         batches(&self.records)
             .last()
             .map_or(self.offset, |(_, batch)| self.offset.max(batch.last_offset().0 + 1))
+    }
+
+    /// Whether compaction has removed any record from the offset `from` up to the end of these batches.
+    pub fn has_gap(&self, from: i64) -> bool {
+        let mut next = from;
+        batches(&self.records).filter(|(_, batch)| from <= batch.last_offset().0).any(|(_, batch)| {
+            std::mem::replace(&mut next, batch.last_offset().0 + 1) < batch.base_offset().0
+                || batch.record_count() <= batch.last_offset_delta()
+        })
     }
 
     /// The batches that a consumer would read, each with its bytes: no markers, no empty batches and, with

@@ -103,7 +103,12 @@ impl<E: Env> BatchWriter<E> {
         BatchWriter::open_with_timeout(client, transactional_id, TRANSACTION_TIMEOUT).await
     }
 
-    /// The same with a transaction timeout other than 60 s.
+    /// The producer id that its batches get, if it is transactional.
+    pub fn producer_id(&self) -> Option<ProducerId> {
+        self.transactions.as_ref().map(|transactions| transactions.producer.0)
+    }
+
+    /// Works like [`open`](Self::open), with a transaction timeout other than 60 s.
     ///
     /// # Errors
     /// As [`open`](Self::open), or the timeout exceeds the broker's maximum.

@@ -10,7 +10,11 @@ use ottla_net::messages::{
     },
 };
 
-use super::{Link, Operation, PATIENCE, State, settings::Settings};
+use super::{
+    Link, Operation, PATIENCE, State,
+    inquiry::{Inquiry, KeyReport},
+    settings::Settings,
+};
 use crate::{ClientError, batches::Place, check};
 
 /// How much of each side one request compares.
@@ -28,17 +32,54 @@ pub struct Verification {
     pub uncompared: i64,
     /// The digests of the source and of the target, as far as they were compared.
     pub digests: [u64; 2],
-    /// The first offset of the first batch that differs.
+    /// The first offset of a batch that differs, or of a record that makes a key differ.
     pub differs_at: Option<i64>,
+    /// The comparison of the keys, and what each side has beyond `offsets`. Brokers of 0.2.0 report none.
+    pub keys: Option<KeyReport>,
+}
+
+/// What a resync does to a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ResyncPlan {
+    /// The partition's records from this offset on are not known to be the source's.
+    pub offset: i64,
+    /// All its records are deleted and copied again. Compaction may have removed earlier ones in favour of those from `offset` on.
+    pub copies_again: bool,
 }
 
 impl<E: Env> Link<E> {
-    /// Compares every batch of a partition that both sides have, up to the first difference. After a promotion, only what was
-    /// copied counts.
+    /// Compares every batch of a partition that both sides have, up to the first difference. If the partition is compacted, it
+    /// also compares the latest record of every key. After a promotion, only what was copied counts.
     ///
     /// # Errors
     /// The partition has no leader, or the leader cannot read the source.
     pub async fn verify(&self, place: &Place) -> Result<Verification, ClientError> {
+        let batches = self.verify_batches(place).await?;
+        let keys = self.compare_keys(place).await?;
+        let key_offset = keys.as_ref().and_then(|keys| Some(keys.first_difference.as_ref()?.0));
+        Ok(Verification {
+            differs_at: batches.differs_at.into_iter().chain(key_offset).min(),
+            keys,
+            ..batches
+        })
+    }
+
+    async fn compare_keys(&self, place: &Place) -> Result<Option<KeyReport>, ClientError> {
+        let number = self.client.env().random_u64() as i64;
+        let request = Inquiry::Keys(place.clone(), number).request(&self.name);
+        loop {
+            let response = self.ask_leader(place, &request).await?;
+            if response.error_code != 0 {
+                return Ok(None);
+            }
+            if let Some(report) = response.topics.first() {
+                return KeyReport::of(report).ok_or(ClientError::Decode).map(Some);
+            }
+        }
+    }
+
+    async fn verify_batches(&self, place: &Place) -> Result<Verification, ClientError> {
         let mut step = self.compare(&Settings::new(), place, 0, STEP_BYTES).await?;
         let mut total = Verification { offsets: step.first_offset..step.end_offset, ..Default::default() };
         loop {
@@ -59,21 +100,39 @@ impl<E: Env> Link<E> {
     /// # Errors
     /// Fails like [`verify`](Self::verify).
     pub async fn resync_offset(&self, partition: &DescribedLinkPartition) -> Result<i64, ClientError> {
-        if State::of(partition) != State::Diverged {
-            return Ok(partition.end_offset);
+        Ok(self.plan_resync(partition).await?.offset)
+    }
+
+    /// The same, and whether the partition is copied again.
+    ///
+    /// # Errors
+    /// Fails like [`verify`](Self::verify).
+    pub async fn plan_resync(&self, partition: &DescribedLinkPartition) -> Result<ResyncPlan, ClientError> {
+        match State::of(partition) {
+            State::Diverged => {}
+            State::Incomplete => return Ok(ResyncPlan { offset: 0, copies_again: true }),
+            _ => return Ok(ResyncPlan { offset: partition.end_offset, copies_again: false }),
         }
         let verification = self.verify(&(partition.topic.clone(), partition.index)).await?;
-        let offset = verification.differs_at.unwrap_or(verification.offsets.end);
+        // If the source has deleted all that could be compared, none of the records here is known to be the source's.
+        let unknown =
+            verification.keys.as_ref().filter(|_| verification.records == 0).map(|keys| keys.target.start);
+        let offset = verification
+            .differs_at
+            .or(unknown)
+            .unwrap_or(verification.offsets.end)
+            .min(verification.offsets.end);
         // If nothing differs, the source has lost the marker of a transaction, or the last batch cannot be compared.
-        Ok(match partition.open_since {
+        let offset = match partition.open_since {
             _ if offset < partition.end_offset => offset,
             open_since @ 0.. => open_since,
             _ => offset,
-        })
+        };
+        Ok(ResyncPlan { offset, copies_again: verification.keys.is_some_and(|keys| keys.is_compacted) })
     }
 
     /// Lets stopped partitions follow again, each from its [`resync_offset`](Self::resync_offset). Their records from there on
-    /// are deleted, and any that the source has deleted are skipped.
+    /// are deleted, and any that the source has deleted are skipped. A compacted partition is copied again from its start.
     ///
     /// # Errors
     /// A partition's leader has changed since its status was taken, or there is no controller.
@@ -83,32 +142,33 @@ impl<E: Env> Link<E> {
             index: partition.index,
             leader_epoch: partition.leader_epoch,
             offset: *offset,
-            truncates: State::of(partition) == State::Diverged,
+            truncates: matches!(State::of(partition), State::Diverged | State::Incomplete),
             ..Default::default()
         };
         let partitions = partitions.iter().map(decision).collect();
         self.send(&AlterLinkRequest { partitions, ..Operation::Resync.request(&self.name) }).await
     }
 
-    /// Refuses an existing topic that has records, of which none is the source's.
+    /// Refuses an existing topic if its first batches differ from the source's, and none is equal. Where nothing can be
+    /// compared, each partition's leader decides.
     pub(super) async fn check_related(
         &self,
         settings: &Settings,
         topic: &str,
         partitions: i32,
     ) -> Result<(), ClientError> {
-        let mut has_records = false;
+        let mut differs = false;
         for place in (0..partitions).map(|index| (topic.into(), index)) {
-            if 0 < self.compare(settings, &place, 0, 64 << 10).await?.records {
+            let first = self.compare(settings, &place, 0, 64 << 10).await?;
+            if 0 < first.records {
                 return Ok(());
             }
-            has_records |= self.client.list_offset(topic, place.1, -2).await?
-                < self.client.list_offset(topic, place.1, -1).await?;
+            differs |= 0 <= first.differs_at;
         }
         let why = format!(
             "this cluster has its own topic {topic}, with other records than the source's: delete it, or leave it out"
         );
-        if has_records { Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, why)) } else { Ok(()) }
+        if differs { Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, why)) } else { Ok(()) }
     }
 
     async fn compare(
@@ -125,11 +185,27 @@ impl<E: Env> Link<E> {
             max_bytes,
             ..self.probe(settings)
         };
+        Ok(self.ask_leader(place, &request).await?.comparison)
+    }
+
+    /// The response has an error code only if a broker of 0.2.0 has refused an inquiry.
+    async fn ask_leader(
+        &self,
+        place: &Place,
+        request: &ProbeLinkRequest,
+    ) -> Result<ProbeLinkResponse, ClientError> {
         let ask = || async {
             let (leader, _) = self.client.leader(&place.0, place.1).await?;
             let response =
-                leader.call(ApiKey::ProbeLink, &request).await.and_then(|response: ProbeLinkResponse| {
-                    check(response.error_code, response.error_message.as_ref()).map(|()| response.comparison)
+                leader.call(ApiKey::ProbeLink, request).await.and_then(|response: ProbeLinkResponse| {
+                    match check(response.error_code, response.error_message.as_ref()) {
+                        Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _))
+                            if Inquiry::of(request).is_some() =>
+                        {
+                            Ok(response)
+                        }
+                        checked => checked.map(|()| response),
+                    }
                 });
             self.client.doubt(&place.0, response)
         };

@@ -3,6 +3,7 @@
 //! The brokers store and run a link. Only they have the credentials for its source, so these calls talk to them alone.
 
 mod comparison;
+mod inquiry;
 mod promotion;
 pub mod settings;
 mod status;
@@ -25,7 +26,9 @@ use ottla_net::messages::{
 
 use self::settings::Settings;
 pub use self::{
-    comparison::Verification,
+    comparison::{ResyncPlan, Verification},
+    inquiry::{Details, Inquiry, KeyReport, Origin},
+    promotion::Promotion,
     status::{LinkStatus, State, lag},
 };
 use crate::{Client, ClientError, TokioEnv, check};
@@ -52,13 +55,19 @@ pub enum Operation {
     Follow = 5,
     /// From a broker: records that partitions have stopped, or match the source again.
     Mark = 6,
+    /// From a broker: records that the keys of partitions have to be compared with the source's, or have been.
+    MarkUnverified = 7,
+    /// From a broker: truncates partitions that have missed deletions, so that they are copied again.
+    CopyAgain = 8,
+    /// From a broker: creates, changes and removes ACLs and quotas as the source has them.
+    CopyAccess = 9,
 }
 
 impl Operation {
     /// The operation with this number.
     pub fn from_code(code: i8) -> Option<Operation> {
         use Operation::*;
-        [Create, Alter, Promote, Remove, Resync, Follow, Mark]
+        [Create, Alter, Promote, Remove, Resync, Follow, Mark, MarkUnverified, CopyAgain, CopyAccess]
             .into_iter()
             .find(|operation| *operation as i8 == code)
     }
@@ -89,12 +98,13 @@ impl<E: Env> Link<E> {
     }
 
     /// Creates the link and the topics that it selects now, and returns their names. A topic that exists here already becomes
-    /// read-only and continues where it ends, provided that it begins with the same records as the source's.
+    /// read-only and continues where it ends, provided that its records are the source's.
     ///
     /// # Errors
     /// A broker cannot use the source, a topic here has other records, or the controller refuses.
     pub async fn create(&self, settings: &Settings) -> Result<Vec<String>, ClientError> {
         let topics = self.source_topics(settings).await?;
+        self.check_copies_access(settings).await?;
         let here = self.client.describe_topics(None).await?;
         for broker in &here.brokers {
             // A broker of an earlier release would accept writes to the linked topics.
@@ -143,7 +153,29 @@ impl<E: Env> Link<E> {
     pub async fn alter(&self, settings: &Settings) -> Result<(), ClientError> {
         self.status().await?;
         self.source_topics(settings).await?;
+        self.check_copies_access(settings).await?;
         self.send(&self.with_settings(Operation::Alter, settings)).await
+    }
+
+    /// Refuses to copy ACLs or quotas while a broker of 0.2.0 would ignore that.
+    async fn check_copies_access(&self, given: &Settings) -> Result<(), ClientError> {
+        let is_set = |name: &&str| given.get(*name).is_some_and(|value| value.expose().trim() == "true");
+        let Some(name) = [settings::ACLS, settings::QUOTAS].into_iter().find(is_set) else { return Ok(()) };
+        for broker in self.client.describe_topics(Some(&[])).await?.brokers {
+            let Ok(connection) = self.client.connect(&format!("{}:{}", broker.host, broker.port)).await
+            else {
+                continue;
+            };
+            let response: ProbeLinkResponse =
+                connection.call(ApiKey::ProbeLink, &Inquiry::Details.request(&self.name)).await?;
+            if response.topics.is_empty() {
+                return Err(ClientError::Misuse(format!(
+                    "broker {} cannot copy {name}: upgrade it to 0.3.0 first",
+                    broker.node_id
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Ends the link. Topics that still follow become writable with the records that they have.
@@ -160,6 +192,14 @@ impl<E: Env> Link<E> {
     /// There is no such link, or no broker responds.
     pub async fn status(&self) -> Result<LinkStatus, ClientError> {
         self.describe(false).await
+    }
+
+    /// Has the link copy new topics, offsets, ACLs and quotas now, and describes it.
+    ///
+    /// # Errors
+    /// Fails like [`status`](Self::status).
+    pub async fn refresh(&self) -> Result<LinkStatus, ClientError> {
+        self.describe(true).await
     }
 
     async fn describe(&self, copies_groups: bool) -> Result<LinkStatus, ClientError> {

@@ -1,13 +1,16 @@
 //! Makes linked topics writable.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use ottla_base::{env::Env, errors::ErrorCode};
 use ottla_net::messages::generated::alter_link::{AlterLinkRequest, request::LinkTopic};
 
 use super::{
-    Link, Operation, State,
-    settings::{Settings, TOPICS},
+    Link, LinkStatus, Operation, State,
+    settings::{PARTIAL, Settings, TOPICS},
 };
 use crate::{ClientError, batches::Place};
 
@@ -17,6 +20,20 @@ const QUIET_FOR: Duration = Duration::from_secs(1);
 const TOPICS_AT_ONCE: usize = 100;
 
 type Ends = BTreeMap<Place, i64>;
+
+/// What a planned promotion has covered.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Promotion {
+    /// The topics that it has made writable.
+    pub topics: Vec<String>,
+    /// How many groups the source has shown.
+    pub groups: i32,
+}
+
+fn names<'a>(places: impl Iterator<Item = &'a Place>) -> Vec<String> {
+    Vec::from_iter(places.map(|(topic, _)| topic.to_string()).collect::<BTreeSet<_>>())
+}
 
 impl<E: Env> Link<E> {
     /// Waits until the source's producers have stopped and these topics have all records and group offsets, then makes them
@@ -29,14 +46,41 @@ impl<E: Env> Link<E> {
         &self,
         topics: &[String],
         within: Duration,
-        mut waiting: impl FnMut(&str),
+        waiting: impl FnMut(&str),
     ) -> Result<i32, ClientError> {
+        Ok(self.promote_when_ready(Some(topics), within, waiting).await?.groups)
+    }
+
+    /// Works like [`promote`](Self::promote) for every topic that follows, and every topic of the source that the link selects.
+    /// It waits for those that are yet to be created here.
+    ///
+    /// # Errors
+    /// Fails like `promote`, also if a selected topic cannot follow.
+    pub async fn promote_all(
+        &self,
+        within: Duration,
+        waiting: impl FnMut(&str),
+    ) -> Result<Promotion, ClientError> {
+        self.promote_when_ready(None, within, waiting).await
+    }
+
+    /// Whether the source is known to have a selected topic that has not been promoted.
+    pub async fn has_more_topics(&self) -> bool {
+        self.selected_ends(&Settings::new()).await.is_ok_and(|ends| !ends.is_empty())
+    }
+
+    async fn promote_when_ready(
+        &self,
+        only: Option<&[String]>,
+        within: Duration,
+        mut waiting: impl FnMut(&str),
+    ) -> Result<Promotion, ClientError> {
         let env = self.client.env();
-        let (deadline, mut ends) = (env.now() + within.max(2 * QUIET_FOR), Ends::new());
+        let (deadline, mut ends) = (env.now() + within.max(2 * QUIET_FOR), None);
         // The first round only notes the source's end offsets.
         let mut is_first = true;
         let groups = loop {
-            let why = match self.check_ready(topics, &mut ends).await.unwrap_or_else(|e| Err(e.to_string())) {
+            let why = match self.check_ready(only, &mut ends).await.unwrap_or_else(|e| Err(e.to_string())) {
                 Ok(groups) => break groups,
                 Err(why) => why,
             };
@@ -50,23 +94,30 @@ impl<E: Env> Link<E> {
             }
             env.sleep(QUIET_FOR).await;
         };
-        self.promote_now(topics).await?;
+        let ends = ends.unwrap_or_default();
+        let topics = names(ends.keys());
+        // A topic that appears at the last moment must not be left behind, so the link looks on until that is ruled out.
+        self.send_promotion(&topics, &ends, true).await?;
         // The promotion has succeeded, also if the source is shut down right now.
-        match self
-            .source_ends(topics)
-            .await
-            .unwrap_or_default()
-            .into_iter()
-            .find(|(place, end)| ends.get(place) != Some(end))
-        {
-            Some(((topic, index), _)) => Err(ClientError::Broker(
-                ErrorCode::InvalidRequest,
-                format!(
-                    "the topics are promoted, but {topic}-{index} has received more records at the source meanwhile, which may be missing here: stop its producers"
-                ),
-            )),
-            None => Ok(groups),
+        let mut now = self.ends_of(&topics).await.unwrap_or_default();
+        if only.is_none() {
+            now.extend(self.selected_ends(&Settings::new()).await.unwrap_or_default());
         }
+        let why = match now.iter().find(|(place, end)| ends.get(place) != Some(end)) {
+            Some(((topic, _), _)) if !topics.iter().any(|known| **known == **topic) => {
+                format!("{topic} has been created at the source meanwhile: run the promotion again")
+            }
+            Some(((topic, index), _)) => format!(
+                "{topic}-{index} has received more records at the source meanwhile, which may be missing here: stop its producers"
+            ),
+            None => {
+                if only.is_none() {
+                    self.send_promotion(&[], &ends, false).await?;
+                }
+                return Ok(Promotion { topics, groups });
+            }
+        };
+        Err(ClientError::Broker(ErrorCode::InvalidRequest, format!("the topics are promoted, but {why}")))
     }
 
     /// Makes topics writable with the records that they have. Their open transactions are aborted.
@@ -74,62 +125,111 @@ impl<E: Env> Link<E> {
     /// # Errors
     /// A topic does not belong to the link, or there is no controller.
     pub async fn promote_now(&self, topics: &[String]) -> Result<(), ClientError> {
-        let named = topics.iter().map(|name| LinkTopic { name: name.as_str().into(), ..Default::default() });
-        self.send(&AlterLinkRequest { topics: named.collect(), ..Operation::Promote.request(&self.name) })
-            .await
+        let status = self.status().await.unwrap_or_default();
+        let is_known = |state| matches!(state, State::Following | State::Stalled | State::Overtaken);
+        let copied =
+            status.partitions.iter().filter(|(_, p)| 0 <= p.source_end_offset && is_known(State::of(p)));
+        let ends = copied.map(|(place, partition)| (place.clone(), partition.end_offset)).collect();
+        // A selected topic that cannot follow must still be reported afterwards.
+        let hides_problem = status.problems.iter().any(|why| why.contains("--topics"));
+        self.send_promotion(topics, &ends, hides_problem).await
     }
 
-    async fn source_ends(&self, topics: &[String]) -> Result<Ends, ClientError> {
-        let mut ends = Ends::new();
-        for chunk in topics.chunks(TOPICS_AT_ONCE) {
-            for topic in
-                self.source_topics(&Settings::from([(TOPICS.into(), chunk.join(",").into())])).await?
+    /// `ends` has the offsets below which partitions are known to have the source's records.
+    async fn send_promotion(
+        &self,
+        topics: &[String],
+        ends: &Ends,
+        is_partial: bool,
+    ) -> Result<(), ClientError> {
+        let topic = |name: &String| {
+            let mut end_offsets = Vec::new();
+            for ((_, index), end) in ends.range((name.as_str().into(), 0)..=(name.as_str().into(), i32::MAX))
             {
-                ends.extend(
-                    (0..).zip(topic.end_offsets).map(|(index, end)| ((topic.name.clone(), index), end)),
-                );
+                end_offsets.resize(*index as usize, -1);
+                end_offsets.push(*end);
             }
+            LinkTopic { name: name.as_str().into(), end_offsets, ..Default::default() }
+        };
+        let settings = Settings::from_iter(is_partial.then(|| (PARTIAL.into(), "true".into())));
+        let request = self.with_settings(Operation::Promote, &settings);
+        self.send(&AlterLinkRequest { topics: topics.iter().map(topic).collect(), ..request }).await
+    }
+
+    /// The source's end offsets of the topics that the link selects with these settings. Without any, the promoted topics are
+    /// left out.
+    async fn selected_ends(&self, settings: &Settings) -> Result<Ends, ClientError> {
+        let mut ends = Ends::new();
+        for topic in self.source_topics(settings).await? {
+            ends.extend((0..).zip(topic.end_offsets).map(|(index, end)| ((topic.name.clone(), index), end)));
         }
         Ok(ends)
     }
 
+    async fn ends_of(&self, topics: &[String]) -> Result<Ends, ClientError> {
+        let mut ends = Ends::new();
+        for chunk in topics.chunks(TOPICS_AT_ONCE) {
+            ends.extend(
+                self.selected_ends(&Settings::from([(TOPICS.into(), chunk.join(",").into())])).await?,
+            );
+        }
+        Ok(ends)
+    }
+
+    /// The source's end offsets of all topics that a complete promotion covers.
+    async fn all_ends(&self) -> Result<Ends, ClientError> {
+        let (status, mut ends) = (self.status().await?, self.selected_ends(&Settings::new()).await?);
+        ends.retain(|(topic, _), _| !status.promoted.contains_key(&**topic));
+        let unlisted =
+            names(status.partitions.keys().filter(|(topic, _)| !ends.contains_key(&(topic.clone(), 0))));
+        ends.extend(self.ends_of(&unlisted).await?);
+        Ok(ends)
+    }
+
     /// Returns the number of groups, or why a promotion would lose something now.
-    /// `ends` has the source's end offsets at the previous call.
+    /// `known` has the source's end offsets at the previous call.
     async fn check_ready(
         &self,
-        topics: &[String],
-        ends: &mut Ends,
+        only: Option<&[String]>,
+        known: &mut Option<Ends>,
     ) -> Result<Result<i32, String>, ClientError> {
-        let before = std::mem::replace(ends, self.source_ends(topics).await?);
+        let ends = match only {
+            Some(topics) => self.ends_of(topics).await?,
+            None => self.all_ends().await?,
+        };
+        let before = known.replace(ends.clone()).unwrap_or_default();
         if let Some(((topic, index), _)) = ends.iter().find(|(place, end)| before.get(place) != Some(end)) {
             return Ok(Err(format!(
                 "{topic}-{index} still receives records at the source: stop its producers"
             )));
         }
         let status = self.status().await?;
-        for (place @ (topic, index), end) in &*ends {
-            let why = match status.partitions.get(place) {
-                None => "it has not been created here yet".into(),
-                Some(partition) if State::Stalled <= State::of(partition) => partition.problem.to_string(),
-                Some(partition)
-                    if partition.end_offset != *end || State::of(partition) != State::Following =>
-                {
-                    format!("it ends at offset {} here, and at {end} in the source", partition.end_offset)
-                }
-                Some(partition) if 0 <= partition.open_since => {
-                    format!(
-                        "a transaction is open since offset {}: let its producer end it, or wait for its timeout",
-                        partition.open_since
-                    )
-                }
-                Some(_) => continue,
-            };
-            return Ok(Err(format!("{topic}-{index}: {why}")));
+        if let Some(why) = ends.iter().find_map(|(place, end)| obstacle(&status, place, *end)) {
+            return Ok(Err(why));
         }
-        let status = self.describe(true).await?;
+        let status = self.refresh().await?;
         let cause = status.problems.first().map_or("a coordinator is unavailable", String::as_str);
-        Ok(status
-            .copied_groups
-            .ok_or_else(|| format!("the offsets of some groups have not been copied: {cause}")))
+        Ok(status.copied_groups.ok_or_else(|| format!("not all groups and ACLs have been copied: {cause}")))
     }
+}
+
+/// Why a partition cannot be promoted, if its source ends at `end`.
+fn obstacle(status: &LinkStatus, place @ (topic, index): &Place, end: i64) -> Option<String> {
+    let Some(partition) = status.partitions.get(place) else {
+        let names_it = |why: &&String| why.split([' ', ':']).any(|word| word == &**topic);
+        let cause = status.problems.iter().find(names_it).map(|why| why.trim_end_matches('.').to_owned());
+        return cause.or_else(|| Some(format!("{topic}-{index}: it has not been created here yet")));
+    };
+    let why = match State::of(partition) {
+        state if State::Starting < state => partition.problem.to_string(),
+        state if partition.end_offset != end || state != State::Following => {
+            format!("it ends at offset {} here, and at {end} in the source", partition.end_offset)
+        }
+        _ if 0 <= partition.open_since => format!(
+            "a transaction is open since offset {}: let its producer end it, or wait for its timeout",
+            partition.open_since
+        ),
+        _ => return None,
+    };
+    Some(format!("{topic}-{index}: {why}"))
 }

@@ -16,9 +16,15 @@ pub const TOPICS: &str = "topics";
 pub const GROUPS: &str = "groups";
 /// The replication factor of new topics. Default: the cluster's.
 pub const REPLICATION_FACTOR: &str = "replication.factor";
+/// `true` copies the ACLs of the selected topics and groups, and of transactional ids. Default: `false`.
+pub const ACLS: &str = "acls";
+/// `true` copies all quotas. Default: `false`.
+pub const QUOTAS: &str = "quotas";
+/// In a promotion: it covers only some topics, so the link goes on looking for others.
+pub const PARTIAL: &str = "partial";
 
 /// The client's TLS and SASL properties, as one value so that they are replaced together.
-const SECURITY: &str = "security";
+pub const SECURITY: &str = "security";
 /// Marks a property that holds a file in Base64.
 const FILE: &str = "file:";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";

@@ -1,24 +1,28 @@
 //! The state of links, gathered from all brokers.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cmp::Ordering, collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
 use ottla_base::env::{Env, until};
 use ottla_net::messages::{
     ApiKey,
-    generated::describe_links::{
-        DescribeLinksRequest, DescribeLinksResponse,
-        response::{DescribedLink, DescribedLinkPartition},
+    generated::{
+        describe_links::{
+            DescribeLinksRequest, DescribeLinksResponse,
+            response::{DescribedLink, DescribedLinkPartition},
+        },
+        probe_link::ProbeLinkResponse,
     },
 };
 
+use super::inquiry::{Details, Inquiry};
 use crate::{Client, ClientError, batches::Place, check};
 
 /// How long a broker has for its status, unless it copies groups first.
 const STATUS_WITHIN: Duration = Duration::from_secs(5);
 
-/// The state of a linked partition, from best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The state of a linked partition. A worse one is greater, and those above `Stalled` wait for an operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum State {
     /// It copies, or has everything.
@@ -33,13 +37,35 @@ pub enum State {
     Diverged = 4,
     /// The source's topic was deleted and created again. An operator has to decide.
     Recreated = 5,
+    /// It copies, but may have missed a deletion. Its leader compares the keys of both sides once it has caught up.
+    Verifying = 6,
+    /// It copies, but this cluster has deleted records that a group of the source has yet to read. An operator has to decide.
+    Incomplete = 7,
+}
+
+/// From best to worst.
+const STATES: [State; 8] = {
+    use State::*;
+    [Following, Starting, Verifying, Stalled, Incomplete, Overtaken, Diverged, Recreated]
+};
+
+impl Ord for State {
+    fn cmp(&self, other: &State) -> Ordering {
+        let rank = |state: &State| STATES.iter().position(|known| known == state);
+        rank(self).cmp(&rank(other))
+    }
+}
+
+impl PartialOrd for State {
+    fn partial_cmp(&self, other: &State) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl State {
     /// The state of a partition. An unknown number counts as stalled.
     pub fn of(partition: &DescribedLinkPartition) -> State {
-        let known = [State::Following, State::Starting, State::Overtaken, State::Diverged, State::Recreated];
-        known.into_iter().find(|state| *state as i8 == partition.state).unwrap_or(State::Stalled)
+        STATES.into_iter().find(|state| *state as i8 == partition.state).unwrap_or(State::Stalled)
     }
 
     /// Its name in the output of commands.
@@ -47,7 +73,9 @@ impl State {
         match self {
             State::Following => "following",
             State::Starting => "starting",
+            State::Verifying => "verifying",
             State::Stalled => "stalled",
+            State::Incomplete => "incomplete",
             State::Overtaken | State::Diverged | State::Recreated => "stopped",
         }
     }
@@ -67,6 +95,8 @@ pub struct LinkStatus {
     pub promoted: BTreeMap<String, i32>,
     /// Every partition of the topics that follow.
     pub partitions: BTreeMap<Place, DescribedLinkPartition>,
+    /// The age of its groups' offsets, and more. Brokers of 0.2.0 report none.
+    pub details: Details,
     /// How many groups the coordinators have just copied, if those are all that the source shows.
     pub(super) copied_groups: Option<i32>,
 }
@@ -79,7 +109,7 @@ pub fn lag(partition: &DescribedLinkPartition) -> i64 {
 impl LinkStatus {
     /// The gravest problem, or `None` if the link is healthy.
     pub fn problem(&self) -> Option<String> {
-        let ailing = || self.partitions.values().filter(|partition| State::Stalled <= State::of(partition));
+        let ailing = || self.partitions.values().filter(|partition| State::Starting < State::of(partition));
         let worst = ailing().rev().max_by_key(|partition| State::of(partition)).map(|worst| {
             let others = match ailing().count() - 1 {
                 0 => String::new(),
@@ -87,13 +117,24 @@ impl LinkStatus {
             };
             format!("{}-{}{others}: {}", worst.topic, worst.index, worst.problem)
         });
-        worst.or_else(|| self.problems.first().cloned())
+        // A broker that cannot use the link's settings reports no partitions.
+        let is_unreported = ailing().all(|partition| partition.leader_epoch < 0);
+        let own = self.problems.first().cloned();
+        if is_unreported { own.or(worst) } else { worst }
     }
 
-    fn merge(views: Vec<DescribedLink>) -> LinkStatus {
+    fn merge(views: Vec<(DescribedLink, Details)>) -> LinkStatus {
+        let (views, details): (Vec<_>, Vec<_>) = views.into_iter().unzip();
         let mut status = LinkStatus {
             name: views[0].name.to_string(),
             source: views[0].source.to_string(),
+            details: Details {
+                offsets_age: details.iter().filter_map(|one| one.offsets_age).max(),
+                may_be_older: details.iter().any(|one| one.may_be_older),
+                access_differences: details.iter().flat_map(|one| one.access_differences.clone()).collect(),
+                is_encrypted: details.iter().find_map(|one| one.is_encrypted),
+                missing_users: details.into_iter().find_map(|one| one.missing_users),
+            },
             ..Default::default()
         };
         let copied = Some(views.iter().map(|view| view.copied_groups).sum());
@@ -151,10 +192,9 @@ impl<E: Env> Client<E> {
         let within = if request.copies_groups { self.config().request_timeout } else { STATUS_WITHIN };
         let brokers = self.describe_topics(Some(&[])).await?.brokers;
         let ask = |address: String| async move {
-            let call = async { self.connect(&address).await?.call(ApiKey::DescribeLinks, request).await };
-            let response: DescribeLinksResponse =
-                until(self.env().sleep(within), call).await.ok_or(ClientError::Timeout)??;
-            check(response.error_code, None).map(|()| response.links)
+            until(self.env().sleep(within), self.describe_at(&address, request))
+                .await
+                .ok_or(ClientError::Timeout)?
         };
         let asks: Vec<_> =
             brokers.iter().map(|broker| format!("{}:{}", broker.host, broker.port)).map(ask).collect();
@@ -164,8 +204,31 @@ impl<E: Env> Client<E> {
         }
         let mut views: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for view in responses.into_iter().flatten().flatten() {
-            views.entry(view.name.clone()).or_default().push(view);
+            views.entry(view.0.name.clone()).or_default().push(view);
         }
         Ok(views.into_values().map(LinkStatus::merge).collect())
+    }
+
+    async fn describe_at(
+        &self,
+        address: &str,
+        request: &DescribeLinksRequest,
+    ) -> Result<Vec<(DescribedLink, Details)>, ClientError> {
+        let connection = self.connect(address).await?;
+        let response: DescribeLinksResponse = connection.call(ApiKey::DescribeLinks, request).await?;
+        check(response.error_code, None)?;
+        let inquiries: Vec<_> =
+            response.links.iter().map(|link| Inquiry::Details.request(&link.name)).collect();
+        let calls: Vec<_> =
+            inquiries.iter().map(|inquiry| connection.call(ApiKey::ProbeLink, inquiry)).collect();
+        let details = |response: Result<ProbeLinkResponse, ClientError>| {
+            Ok(response?.topics.first().map(Details::of).unwrap_or_default())
+        };
+        response
+            .links
+            .into_iter()
+            .zip(join_all(calls).await)
+            .map(|(link, reply)| Ok((link, details(reply)?)))
+            .collect()
     }
 }

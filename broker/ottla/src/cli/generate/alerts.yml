@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: "link {{ $labels.link }} cannot copy everything"
           description: "`ottla link status` names the cause."
+      - alert: OttlaLinkIsUnverified
+        expr: sum by (link, topic) (ottla_link_partitions_verifying{job="ottla"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "link {{ $labels.link }} may have deleted keys in {{ $labels.topic }}"
+          description: "`ottla link status` says why the keys have not been compared."
       - alert: OttlaLinkIsBehind
         expr: max by (link, topic) (ottla_link_lag_seconds{job="ottla"}) > 300
         for: 5m

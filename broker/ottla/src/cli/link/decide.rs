@@ -7,11 +7,11 @@ use std::{
 
 use ottla_client::{
     Client, Env,
-    link::{Link, LinkStatus, State, lag},
+    link::{Link, LinkStatus, ResyncPlan, State, lag},
 };
 use serde_json::json;
 
-use super::Topics;
+use super::{Topics, show::access_notes};
 use crate::cli::{
     Failure, Output, confirm, counted, printable,
     terminal::{done, note},
@@ -31,6 +31,21 @@ fn note_losses(status: &LinkStatus, is_chosen: impl Fn(&str) -> bool) {
             counted(unsure, "partition")
         ));
     }
+    for partition in partitions().filter(|partition| State::of(partition) == State::Verifying).take(1) {
+        note(format_args!(
+            "{}-{} may have keys that the source has deleted",
+            partition.topic, partition.index
+        ));
+    }
+    if let Some(age) = status.details.offsets_age {
+        note(match (status.details.may_be_older, age.as_secs_f64()) {
+            (false, age) => format!("the offsets of groups were copied {age:.1} s ago"),
+            (true, age) => {
+                format!("the offsets of groups may be much older than the link's last start, {age:.1} s ago")
+            }
+        });
+    }
+    status.problems.iter().for_each(|why| note(printable(why)));
 }
 
 /// Without a timeout, it waits for nothing.
@@ -40,12 +55,17 @@ pub(super) async fn promote(
     timeout: Option<u32>,
     output: Output,
 ) -> Result<(), Failure> {
-    let status = link.status().await?;
+    let mut status = link.status().await?;
     let following = status.partitions.keys().map(|place| &*place.0);
     let mut topics = only.among(&status.name, following.chain(status.promoted.keys().map(String::as_str)))?;
     topics.retain(|topic| !status.promoted.contains_key(topic));
     match timeout {
-        _ if topics.is_empty() => {}
+        _ if topics.is_empty() && (timeout.is_none() || !only.topics.is_empty()) => {}
+        // Nothing is left to do, and the source may be gone.
+        _ if topics.is_empty()
+            && !status.promoted.is_empty()
+            && status.problems.is_empty()
+            && !link.has_more_topics().await => {}
         None => {
             link.promote_now(&topics).await?;
             note_losses(&status, |topic| topics.iter().any(|chosen| chosen == topic));
@@ -59,7 +79,19 @@ pub(super) async fn promote(
                     note(format_args!("waiting: {}", printable(why)));
                 }
             };
-            if link.promote(&topics, Duration::from_secs(seconds.into()), waiting).await? == 0 {
+            let within = Duration::from_secs(seconds.into());
+            // The notes on ACLs and quotas should be current.
+            if status.details.missing_users.is_some() {
+                status = link.refresh().await.unwrap_or(status);
+            }
+            let groups = if only.topics.is_empty() {
+                let promotion = link.promote_all(within, waiting).await?;
+                topics = promotion.topics;
+                promotion.groups
+            } else {
+                link.promote(&topics, within, waiting).await?
+            };
+            if groups == 0 {
                 note(
                     "no offsets were copied: the source has no groups that the link selects and may describe",
                 );
@@ -67,6 +99,7 @@ pub(super) async fn promote(
         }
     }
     link.wait_for(|status| topics.iter().all(|topic| status.promoted.contains_key(topic))).await?;
+    access_notes(&status).into_iter().for_each(note);
     Ok(match output {
         Output::Text => writeln!(
             stdout(),
@@ -107,9 +140,14 @@ pub(super) async fn resync(
         status.partitions.values().filter(|partition| topics.iter().any(|topic| **topic == *partition.topic))
     {
         let name = format!("{}-{}", partition.topic, partition.index);
-        if let state @ (State::Diverged | State::Overtaken) = State::of(partition) {
-            let offset = link.resync_offset(partition).await.map_err(|e| format!("{name}: {e}"))?;
+        if let state @ (State::Diverged | State::Overtaken | State::Incomplete) = State::of(partition) {
+            let ResyncPlan { offset, copies_again, .. } =
+                link.plan_resync(partition).await.map_err(|e| format!("{name}: {e}"))?;
             effects.push(match state {
+                State::Incomplete => format!("{name} deletes all its records, and copies the source's again"),
+                _ if copies_again => format!(
+                    "{name} deletes all its records, and copies the source's again. Those from offset {offset} on may exist only here"
+                ),
                 State::Overtaken => format!(
                     "{name} skips from offset {offset} to the source's start, and deletes its earlier records"
                 ),

@@ -2,17 +2,19 @@
 
 mod decide;
 mod show;
+mod verify;
 
 use std::{
     io::{Write, stdout},
     path::PathBuf,
+    time::Duration,
 };
 
 use clap::{Args, Subcommand};
 use ottla_client::{
-    ClientError, TokioEnv,
+    Client, ClientError, Env, TokioEnv,
     link::{
-        Link, State,
+        Link, LinkStatus, State,
         settings::{self, Settings},
     },
     messages::ApiKey,
@@ -60,7 +62,7 @@ enum LinkCommand {
         #[arg(long)]
         partitions: bool,
     },
-    /// Compares the records of both clusters. Exits with an error if they differ.
+    /// Compares the records of both clusters, and the keys of compacted topics. Exits with an error if they differ.
     Verify {
         /// The link's name.
         name: String,
@@ -82,6 +84,7 @@ enum LinkCommand {
         timeout: u32,
     },
     /// Lets stopped partitions follow again. Deletes the records that the source has lost, and skips those that it has deleted.
+    /// A compacted partition is copied again.
     Resync {
         /// The link's name.
         name: String,
@@ -117,6 +120,12 @@ struct Source {
     /// The number of replicas of new topics (default: the cluster's).
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
+    /// Copies the ACLs of the selected topics and groups, and lists the users that have to be created here.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
+    acls: Option<bool>,
+    /// Copies all quotas.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
+    quotas: Option<bool>,
 }
 
 #[derive(Args)]
@@ -144,11 +153,14 @@ impl Source {
             (settings::TOPICS, self.topics),
             (settings::GROUPS, self.groups),
             (settings::REPLICATION_FACTOR, factor),
+            (settings::ACLS, self.acls.map(|copies| copies.to_string())),
+            (settings::QUOTAS, self.quotas.map(|copies| copies.to_string())),
         ] {
             given.extend(value.map(|value| (name.to_owned(), value.into())));
         }
         if given.is_empty() {
-            Err("nothing to change: give --source, --source-config, --topics or --groups".into())
+            Err("nothing to change: give --source, --source-config, --topics, --groups, --acls or --quotas"
+                .into())
         } else {
             Ok(given)
         }
@@ -173,13 +185,15 @@ impl Topics {
 }
 
 async fn create(link: &Link, name: &str, source: Source, output: Output) -> Result<(), Failure> {
+    let lists_users = source.acls == Some(true) || source.quotas == Some(true);
     let topics = link.create(&source.settings()?).await?;
-    let has_begun = |status: &ottla_client::link::LinkStatus| {
+    let has_begun = |status: &LinkStatus| {
         topics.iter().all(|topic| status.partitions.contains_key(&(topic.as_str().into(), 0)))
             && status
                 .partitions
                 .values()
-                .all(|partition| ![State::Starting, State::Stalled].contains(&State::of(partition)))
+                .all(|partition| !(State::Starting..=State::Stalled).contains(&State::of(partition)))
+            && lists_users == status.details.missing_users.is_some()
     };
     let status = link.wait_for(has_begun).await?;
     match output {
@@ -194,7 +208,29 @@ async fn create(link: &Link, name: &str, source: Source, output: Output) -> Resu
     if topics.is_empty() {
         note("no topic of the source matches yet: those that do later are followed then");
     }
+    show::access_notes(&status).into_iter().for_each(note);
+    note_unencrypted(&status);
     status.problem().inspect(|why| note(super::printable(why)));
+    Ok(())
+}
+
+fn note_unencrypted(status: &LinkStatus) {
+    if status.details.is_encrypted == Some(false) {
+        note("the credentials are stored unencrypted: to change that, give all nodes ottla.link.secret");
+    }
+}
+
+async fn alter(client: &Client, name: &str, source: Source, output: Output) -> Result<(), Failure> {
+    let (link, given) = (Link::new(client.clone(), name), source.settings()?);
+    link.alter(&given).await?;
+    done(output, "altered", name)?;
+    if given.contains_key(settings::SECURITY) {
+        // The brokers need a moment to decrypt the credentials, which one of them may be unable to do.
+        client.env().sleep(Duration::from_secs(1)).await;
+        let status = link.status().await?;
+        note_unencrypted(&status);
+        status.problem().inspect(|why| note(super::printable(why)));
+    }
     Ok(())
 }
 
@@ -204,17 +240,14 @@ pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output
     let result = async {
         match arguments.command {
             LinkCommand::Create { name, source } => create(&link(&name), &name, source, output).await,
-            LinkCommand::Alter { name, source } => {
-                link(&name).alter(&source.settings()?).await?;
-                Ok(done(output, "altered", &name)?)
-            }
+            LinkCommand::Alter { name, source } => alter(&client, &name, source, output).await,
             LinkCommand::Status { name: Some(name), partitions } => {
                 show::status(&[link(&name).status().await?], partitions, output)
             }
             LinkCommand::Status { name: None, partitions } => {
                 show::status(&client.links().await?, partitions, output)
             }
-            LinkCommand::Verify { name, topics } => show::verify(&link(&name), &topics, output).await,
+            LinkCommand::Verify { name, topics } => verify::run(&link(&name), &topics, output).await,
             LinkCommand::Promote { name, topics, force, timeout } => {
                 decide::promote(&link(&name), &topics, (!force).then_some(timeout), output).await
             }

@@ -1,4 +1,4 @@
-//! `ottla link status` and `verify`.
+//! `ottla link status`.
 
 use std::{
     collections::BTreeSet,
@@ -6,13 +6,12 @@ use std::{
 };
 
 use ottla_client::{
-    link::{Link, LinkStatus, State, Verification, lag},
+    link::{LinkStatus, State, lag},
     messages::generated::describe_links::response::DescribedLinkPartition as Partition,
 };
 use serde_json::{Value, json};
 
-use super::Topics;
-use crate::cli::{Failure, Output, counted, printable, table};
+use crate::cli::{Failure, Output, printable, table};
 
 /// The most problems of partitions that are printed. JSON has all.
 const PROBLEMS_MAX: usize = 10;
@@ -73,6 +72,30 @@ fn problems(link: &LinkStatus) -> Vec<String> {
         .collect()
 }
 
+fn offsets_age(link: &LinkStatus) -> Option<f64> {
+    link.details.offsets_age.map(|age| age.as_millis() as f64 / 1e3)
+}
+
+/// Says what an operator has to look at, if the link copies ACLs or quotas.
+pub(super) fn access_notes(link: &LinkStatus) -> Vec<String> {
+    let (details, mut notes) = (&link.details, Vec::new());
+    if let Some(users) = details.missing_users.as_ref().filter(|users| !users.is_empty()) {
+        notes.push(format!(
+            "passwords cannot be copied: create these users with `ottla user create`, unless they log in otherwise: {}",
+            printable(&users.join(", "))
+        ));
+    }
+    if !details.access_differences.is_empty() {
+        let lines: Vec<String> =
+            details.access_differences.iter().map(|one| format!("\n  {}", printable(one))).collect();
+        notes.push(format!(
+            "these ACLs and quotas differ from the source's. Unless that is intended, change them with `ottla acl` or `ottla quota`:{}",
+            lines.concat()
+        ));
+    }
+    notes
+}
+
 fn to_json(link: &LinkStatus) -> Value {
     let topic = |(name, partitions, Summary { state, records, seconds })| json!({ "name": name, "partitions": partitions, "state": state, "lag_records": records, "lag_seconds": seconds });
     let partition = |partition: &Partition| {
@@ -85,6 +108,9 @@ fn to_json(link: &LinkStatus) -> Value {
     };
     json!({
         "name": link.name, "source": link.source, "healthy": link.problem().is_none(), "problems": problems(link),
+        "offsets_age_seconds": offsets_age(link), "offsets_may_be_older": link.details.may_be_older,
+        "missing_users": link.details.missing_users, "access_differences": link.details.access_differences,
+        "credentials_encrypted": link.details.is_encrypted,
         "topics": Value::from_iter(topics(link).into_iter().map(topic)),
         "partitions": Value::from_iter(link.partitions.values().map(partition)),
     })
@@ -128,10 +154,16 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
                     state.into(),
                     cell(records),
                     format!("{seconds:.1}"),
+                    offsets_age(link).filter(|_| state != "promoted").map_or("-".into(), |age| {
+                        format!("{}{age:.1}", if link.details.may_be_older { ">" } else { "" })
+                    }),
                 ]
             })
         });
-        table::print(["LINK", "SOURCE", "TOPIC", "PARTITIONS", "STATE", "LAG", "SECONDS"], rows)?;
+        table::print(
+            ["LINK", "SOURCE", "TOPIC", "PARTITIONS", "STATE", "LAG", "SECONDS", "OFFSETS-AGE"],
+            rows,
+        )?;
     }
     for link in links {
         let all = problems(link);
@@ -141,70 +173,9 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
         if PROBLEMS_MAX < all.len() {
             writeln!(stdout(), "\n{}: {} more, which `-o json` shows", link.name, all.len() - PROBLEMS_MAX)?;
         }
-    }
-    Ok(())
-}
-
-pub(super) async fn verify(link: &Link, only: &Topics, output: Output) -> Result<(), Failure> {
-    let status = link.status().await?;
-    let all = topics(&status);
-    let chosen = only.among(&status.name, all.iter().map(|(name, ..)| &**name))?;
-    let mut results = Vec::new();
-    for (topic, count, _) in all.iter().filter(|(name, ..)| chosen.contains(name)) {
-        for index in 0..*count as i32 {
-            let verified = link.verify(&(topic.as_str().into(), index)).await;
-            results.push((topic, index, verified.map_err(|e| format!("{topic}-{index}: {e}"))?));
+        for note in access_notes(link) {
+            writeln!(stdout(), "\n{}: {note}", link.name)?;
         }
-    }
-    let digest = |result: &Verification, side: usize| format!("{:016x}", result.digests[side]);
-    if output == Output::Json {
-        let row = |(topic, index, result): &(&String, i32, Verification)| {
-            json!({
-                "topic": topic, "partition": index, "first_offset": result.offsets.start, "end_offset": result.offsets.end,
-                "equal": result.records, "compacted": result.uncompared, "source_digest": digest(result, 0),
-                "target_digest": digest(result, 1), "differs_at": result.differs_at,
-            })
-        };
-        writeln!(stdout(), "{}", Value::from_iter(results.iter().map(row)))?;
-    } else {
-        let row = |(topic, index, result): &(&String, i32, Verification)| {
-            let [index, from, to, equal, compacted] = [
-                (*index).into(),
-                result.offsets.start,
-                result.offsets.end,
-                result.records,
-                result.uncompared,
-            ]
-            .map(|n| n.to_string());
-            [(*topic).clone(), index, from, to, equal, compacted, digest(result, 0), digest(result, 1)]
-        };
-        table::print(
-            ["TOPIC", "PARTITION", "FROM", "TO", "EQUAL", "COMPACTED", "SOURCE-DIGEST", "TARGET-DIGEST"],
-            results.iter().map(row),
-        )?;
-    }
-    if let Some((topic, index, offset)) =
-        results.iter().find_map(|(topic, index, result)| Some((topic, index, result.differs_at?)))
-    {
-        return Err(format!(
-            "{topic}-{index} differs from the source at offset {offset}: see `ottla link status {}`",
-            status.name
-        )
-        .into());
-    }
-    // The common offsets can be equal although one side has lost its end.
-    let is_chosen = |partition: &&Partition| chosen.iter().any(|topic| **topic == *partition.topic);
-    if let Some(stopped) =
-        status.partitions.values().filter(is_chosen).find(|partition| State::Stalled < State::of(partition))
-    {
-        return Err(format!("{}-{}: {}", stopped.topic, stopped.index, stopped.problem).into());
-    }
-    if output == Output::Text {
-        writeln!(
-            stdout(),
-            "{} equal",
-            counted(results.len(), "partition") + if results.len() == 1 { " is" } else { " are" }
-        )?;
     }
     Ok(())
 }

@@ -1,0 +1,145 @@
+//! Copies the source's ACLs and quotas, and finds the users that this cluster lacks.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use ottla_client::{ClientError, link::Operation};
+use ottla_core::{
+    acl::{ANONYMOUS, EVERYONE},
+    config::BrokerConfig,
+    controller::link_access::{SourceAccess, changes, differences, is_copied},
+    env::Env,
+    errors::ErrorCode,
+    quota::Selector,
+    types::Uuid,
+};
+use ottla_net::messages::generated::alter_link::{AlterLinkRequest, request::LinkSetting};
+
+use super::{commands::submit, link::Link, source::Source};
+
+const COPY_EVERY: Duration = Duration::from_secs(10);
+const CHANGES_AT_ONCE: usize = 200;
+const DIFFERENCES_MAX: usize = 100;
+
+pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
+    if !link.source.as_ref().is_ok_and(|source| source.copies_acls || source.copies_quotas) {
+        return;
+    }
+    let own = link.clone();
+    link.spawn("link-access", async move {
+        loop {
+            copy(&own).await;
+            own.common.env.next_tick(COPY_EVERY).await;
+        }
+    });
+}
+
+/// Refuses to copy ACLs that nothing would enforce.
+pub(crate) fn check_authorizer<E: Env>(config: &BrokerConfig, source: &Source<E>) -> Result<(), String> {
+    if source.copies_acls && config.get("authorizer.class.name").is_none_or(str::is_empty) {
+        return Err("this cluster would not enforce ACLs: set authorizer.class.name on all nodes, or give --acls=false".into());
+    }
+    Ok(())
+}
+
+/// Copies now, if this broker is in charge and a topic has yet to be promoted. Returns whether nothing has failed.
+pub(super) async fn copy<E: Env>(link: &Link<E>) -> bool {
+    let image = link.common.replicas.image();
+    let is_due = |source: &&Source<E>| source.copies_acls || source.copies_quotas;
+    let copied = match link.source.as_ref().ok().filter(is_due) {
+        Some(source) if link.is_in_charge(&image) && !image.links().is_promoted(&link.name) => {
+            copy_from(link, source).await
+        }
+        _ => Ok(()),
+    };
+    let is_copied = copied.is_ok();
+    link.report("access", Vec::from_iter(copied.err()));
+    is_copied
+}
+
+async fn copy_from<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), String> {
+    check_authorizer(&link.common.settings.latest().config, source)?;
+    let access = source.access().await?;
+    check_same_cluster(link, source).await?;
+    let (image, selections) = (link.common.replicas.image(), [&source.topics, &source.groups]);
+    let changes = changes(&image, &link.name, selections, &access);
+    let remaining = differences(&image, &link.name, selections, &access);
+    *link.access_differences.lock() =
+        remaining.into_iter().take(DIFFERENCES_MAX).map(|one| format!("{one:.500}")).collect();
+    for some in changes.chunks(CHANGES_AT_ONCE) {
+        let setting = |(key, value): &(String, Option<String>)| LinkSetting {
+            name: key.as_str().into(),
+            value: value.as_ref().map(|value| Bytes::from(format!("={value}"))).unwrap_or_default(),
+        };
+        let request = AlterLinkRequest {
+            settings: some.iter().map(setting).collect(),
+            ..Operation::CopyAccess.request(&link.name)
+        };
+        submit(&link.common, &request)
+            .await
+            .map_err(|why| format!("ACLs or quotas cannot be stored here: {why}"))?;
+    }
+    let users = users(link, source, &access)
+        .await
+        .map_err(|e| format!("users cannot be listed: {}", source.explain(&e)))?;
+    *link.source_users.lock() = Some(users);
+    Ok(())
+}
+
+/// Refuses a source that has none of the link's topics any more. One that has lost its disks has no ACLs or quotas either.
+async fn check_same_cluster<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), String> {
+    let image = link.common.replicas.image();
+    let ids: BTreeMap<&str, Uuid> =
+        link.following(&image).map(|(topic, entry)| (topic.name.as_str(), entry.source_id())).collect();
+    if ids.is_empty() {
+        return Ok(());
+    }
+    let listed = source.client.describe_topics(Some(&Vec::from_iter(ids.keys().copied()))).await;
+    let listed = listed.map_err(|e| format!("ACLs and quotas are not copied: {}", source.explain(&e)))?;
+    let is_same = listed.topics.iter().filter(|topic| !topic.partitions.is_empty()).any(|topic| {
+        topic
+            .name
+            .as_deref()
+            .and_then(|name| ids.get(name))
+            .is_some_and(|id| [Uuid::ZERO, topic.topic_id].contains(id))
+    });
+    if is_same {
+        Ok(())
+    } else {
+        Err("ACLs and quotas are left as they are, because the source shows none of the topics that follow"
+            .into())
+    }
+}
+
+/// The source's SCRAM users, and the users that the copied ACLs and quotas name. A distinguished name needs no password.
+async fn users<E: Env>(
+    link: &Link<E>,
+    source: &Source<E>,
+    access: &SourceAccess,
+) -> Result<BTreeSet<String>, ClientError> {
+    let mut users: BTreeSet<String> = match source.client.list_users().await {
+        Err(ClientError::Unsupported(_) | ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _)) => {
+            BTreeSet::new()
+        }
+        listed => listed?.into_keys().collect(),
+    };
+    let image = link.common.replicas.image();
+    let acls = access
+        .acls
+        .iter()
+        .flatten()
+        .filter(|acl| is_copied(&image, &link.name, [&source.topics, &source.groups], acl));
+    let principals =
+        acls.map(|acl| &*acl.principal).filter(|principal| ![EVERYONE, ANONYMOUS].contains(principal));
+    let limited = access.quotas.iter().flatten().filter_map(|(entity, _)| match &entity.user {
+        Selector::Named(user) => Some(&**user),
+        _ => None,
+    });
+    let named = principals.filter_map(|principal| principal.strip_prefix("User:")).chain(limited);
+    users.extend(named.filter(|user| !user.contains('=')).map(str::to_owned));
+    Ok(users)
+}

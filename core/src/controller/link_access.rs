@@ -1,0 +1,204 @@
+//! The ACLs and quotas that a link copies.
+//!
+//! Each is known by a key, which is made of the fields of its metadata record. The link remembers the keys that it has copied,
+//! so that it removes what the source has removed, and nothing else.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    Image, Refusal,
+    access::{ACL, QUOTA, acl_record, join, parse_acl, parse_entity, quota_record, split},
+    access_changes::{alter_quotas, create_acl},
+    links::access_record,
+    records::{Config, Record},
+    refuse,
+};
+use crate::{
+    acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD},
+    errors::ErrorCode,
+    link::Selection,
+    quota::{Entity, QuotaKind},
+};
+
+/// What applications do on the cluster itself.
+const OF_APPLICATIONS: [Operation; 4] =
+    [Operation::Create, Operation::Describe, Operation::DescribeConfigs, Operation::IdempotentWrite];
+
+/// What a link's source has. A kind that the link does not copy is `None`.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct SourceAccess {
+    /// All its ACLs.
+    pub acls: Option<Vec<Acl>>,
+    /// All its quotas.
+    pub quotas: Option<BTreeMap<Entity, BTreeMap<QuotaKind, f64>>>,
+}
+
+enum Entry {
+    Acl(Acl),
+    Quota(Entity, QuotaKind),
+}
+
+impl Entry {
+    fn key(&self) -> String {
+        let record = match self {
+            Entry::Acl(acl) => acl_record(acl, true),
+            Entry::Quota(entity, kind) => quota_record(entity, *kind, None),
+        };
+        let Record::Config(Config { resource_type, resource, name, .. }) = record else {
+            unreachable!("ACLs and quotas are configuration records")
+        };
+        join([&resource_type.to_string(), &resource, &name])
+    }
+
+    fn of(key: &str) -> Option<Entry> {
+        let [resource_type, resource, name] = split(key)?;
+        match resource_type.parse().ok()? {
+            ACL => parse_acl(&Config { resource: resource.into(), name: name.into(), ..Default::default() })
+                .map(Entry::Acl),
+            QUOTA => Some(Entry::Quota(parse_entity(resource)?, QuotaKind::from_key(name)?)),
+            _ => None,
+        }
+    }
+}
+
+/// Whether a link copies an ACL: it concerns the link's topics or groups, a transactional id, or what applications do on the
+/// cluster. The rights of administrators and of nodes belong to each cluster.
+pub fn is_copied(image: &Image, link: &str, [topics, groups]: [&Selection; 2], acl: &Acl) -> bool {
+    let is_prefix = acl.pattern_type == PatternType::Prefixed;
+    let concerns = |selection: &Selection| {
+        acl.name == WILDCARD || selection.has(&acl.name) || selection.names().any(|name| acl.covers(name))
+    };
+    match acl.resource_type {
+        ResourceType::Topic if is_prefix => {
+            concerns(topics) || image.links().topics_of(link).any(|(name, _)| acl.covers(name))
+        }
+        ResourceType::Topic => {
+            concerns(topics) || image.links().named(&acl.name).is_some_and(|entry| entry.link() == Some(link))
+        }
+        ResourceType::Group => concerns(groups) || is_prefix && groups.has_patterns(),
+        ResourceType::TransactionalId => true,
+        ResourceType::Cluster => OF_APPLICATIONS.contains(&acl.operation),
+        _ => false,
+    }
+}
+
+/// An ACL that denies everything on the cluster must hold for the operations whose permissions are copied.
+fn split_denial(acl: &Acl) -> Vec<Acl> {
+    match (acl.resource_type, acl.operation, acl.permission) {
+        (ResourceType::Cluster, Operation::All, Permission::Deny) => {
+            OF_APPLICATIONS.map(|operation| Acl { operation, ..acl.clone() }).into()
+        }
+        _ => vec![acl.clone()],
+    }
+}
+
+/// The changes that give this cluster the source's ACLs and quotas: keys with their values, or without one to remove them.
+/// `selections` are the link's topics and groups.
+///
+/// The clients of a promoted topic have moved here, and are locked out of the source. So from then on, ACLs are removed and
+/// denials added only for topics that still follow, and no quota is changed.
+pub fn changes(
+    image: &Image,
+    link: &str,
+    selections: [&Selection; 2],
+    source: &SourceAccess,
+) -> Vec<(String, Option<String>)> {
+    let (access, mut copied) = (image.access(), BTreeSet::from_iter(image.links().copied_access(link)));
+    let only_adds = image.links().topics_of(link).any(|(_, entry)| !entry.is_following());
+    let mut changes = Vec::new();
+    let concerns_moved = |acl: &Acl| {
+        let mut promoted = image.links().topics_of(link).filter(|(_, entry)| !entry.is_following());
+        promoted.any(|(name, _)| acl.resource_type != ResourceType::Topic || acl.covers(name))
+    };
+    let may_lock_out = |acl: &Acl| acl.permission == Permission::Deny && concerns_moved(acl);
+    let acls: BTreeMap<String, Acl> = source
+        .acls
+        .iter()
+        .flatten()
+        .flat_map(split_denial)
+        .map(|acl| (Entry::Acl(acl.clone()).key(), acl))
+        .collect();
+    for (key, acl) in acls {
+        let is_current = copied.remove(&*key) && (only_adds || access.acls().contains(&acl));
+        if !is_current && is_copied(image, link, selections, &acl) && !may_lock_out(&acl) {
+            changes.push((key, Some(String::new())));
+        }
+    }
+    for (entity, rates) in source.quotas.iter().flatten() {
+        for (kind, rate) in rates {
+            let key = Entry::Quota(entity.clone(), *kind).key();
+            let present = access.quotas().entities().get(entity).and_then(|rates| rates.get(kind));
+            let was_copied = copied.remove(&*key);
+            let is_current =
+                if only_adds { was_copied || present.is_some() } else { was_copied && present == Some(rate) };
+            if !is_current {
+                changes.push((key, Some(rate.to_string())));
+            }
+        }
+    }
+    let is_removed = |key: &&str| match Entry::of(key) {
+        Some(Entry::Acl(acl)) => source.acls.is_some() && !concerns_moved(&acl),
+        Some(Entry::Quota(..)) => source.quotas.is_some() && !only_adds,
+        None => false,
+    };
+    changes.extend(copied.into_iter().filter(is_removed).map(|key| (key.into(), None)));
+    changes
+}
+
+/// Describes the ACLs and quotas that still differ from the source's once the [`changes`] are applied.
+pub fn differences(
+    image: &Image,
+    link: &str,
+    selections: [&Selection; 2],
+    source: &SourceAccess,
+) -> Vec<String> {
+    let changed: BTreeSet<String> =
+        changes(image, link, selections, source).into_iter().map(|(key, _)| key).collect();
+    let (access, mut found) = (image.access(), Vec::new());
+    if let Some(acls) = &source.acls {
+        let by_key = |acl: Acl| (Entry::Acl(acl.clone()).key(), acl);
+        let theirs: BTreeMap<String, Acl> = acls.iter().flat_map(split_denial).map(by_key).collect();
+        let ours: BTreeMap<String, Acl> = access.acls().iter().flat_map(split_denial).map(by_key).collect();
+        for (one, other, side) in [(&ours, &theirs, "only here"), (&theirs, &ours, "only in the source")] {
+            let differs = |(key, acl): &(&String, &Acl)| {
+                !other.contains_key(*key)
+                    && !changed.contains(*key)
+                    && is_copied(image, link, selections, acl)
+            };
+            found.extend(one.iter().filter(differs).map(|(_, acl)| format!("{side}: {acl}")));
+        }
+    }
+    let Some(theirs) = &source.quotas else { return found };
+    for (entity, rates) in access.quotas().entities() {
+        for (kind, rate) in rates {
+            let other = theirs.get(entity).and_then(|rates| rates.get(kind));
+            if other != Some(rate) && !changed.contains(&Entry::Quota(entity.clone(), *kind).key()) {
+                let other = other.map_or("unlimited".into(), f64::to_string);
+                found.push(format!("{} of {entity} is {rate} here, and {other} in the source", kind.key()));
+            }
+        }
+    }
+    found
+}
+
+/// The records of one change.
+pub(super) fn apply(
+    image: &Image,
+    link: &str,
+    key: &str,
+    value: Option<&str>,
+) -> Result<Vec<Record>, Refusal> {
+    let mut records = match (Entry::of(key), value) {
+        (Some(Entry::Acl(acl)), Some(_)) => create_acl(image, &acl)?,
+        (Some(Entry::Acl(acl)), None) => {
+            Vec::from_iter(image.access().acls().contains(&acl).then(|| acl_record(&acl, false)))
+        }
+        (Some(Entry::Quota(entity, kind)), rate) => {
+            alter_quotas(image, entity, &[(kind.key(), rate.map(|rate| rate.parse().unwrap_or(f64::NAN)))])?
+        }
+        (None, _) => return refuse(ErrorCode::InvalidRequest, "That is neither an ACL nor a quota."),
+    };
+    records.push(access_record(link, key, value.is_some()));
+    Ok(records)
+}

@@ -1,0 +1,247 @@
+//! Further questions to a broker about links, and their responses.
+//!
+//! They travel in `ProbeLink`, as a setting named `inquiry`. A new API or field would break programs that match on `ApiKey` or
+//! build the messages. The request names the topic `""`, so that a broker of 0.2.0 refuses it without contacting the source.
+
+use std::{ops::Range, str::FromStr, time::Duration};
+
+use bytes::Bytes;
+use ottla_base::{env::Env, errors::ErrorCode, types::Uuid};
+use ottla_net::messages::{
+    ApiKey,
+    generated::probe_link::{
+        ProbeLinkRequest, ProbeLinkResponse,
+        request::ProbeSetting,
+        response::{ProbedConfig, ProbedTopic},
+    },
+};
+
+use crate::{Client, ClientError, Str, batches::Place, check};
+
+const INQUIRY: &str = "inquiry";
+
+/// A question to a broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Inquiry {
+    /// The [`Details`] of a link.
+    Details,
+    /// A [`KeyReport`] of a partition, from its leader. The caller repeats the request, with the same random number, until the
+    /// report is complete.
+    Keys(Place, i64),
+    /// The [`Origin`] of a topic.
+    Origin(Str),
+}
+
+impl Inquiry {
+    /// The inquiry in a request, if it has one.
+    pub fn of(request: &ProbeLinkRequest) -> Option<Inquiry> {
+        let setting = request.settings.iter().find(|setting| setting.name == INQUIRY)?;
+        match str::from_utf8(&setting.value).ok()?.split_once(' ')? {
+            ("details", _) => Some(Inquiry::Details),
+            ("keys", topic) => Some(Inquiry::Keys((topic.into(), request.index), request.offset)),
+            ("origin", topic) => Some(Inquiry::Origin(topic.into())),
+            _ => None,
+        }
+    }
+
+    pub(super) fn request(&self, link: &str) -> ProbeLinkRequest {
+        let (text, index, offset) = match self {
+            Inquiry::Details => ("details ".into(), 0, 0),
+            Inquiry::Keys((topic, index), number) => (format!("keys {topic}"), *index, *number),
+            Inquiry::Origin(topic) => (format!("origin {topic}"), 0, 0),
+        };
+        let settings = vec![ProbeSetting { name: INQUIRY.into(), value: Bytes::from(text) }];
+        ProbeLinkRequest { link: link.into(), settings, topic: Some(Str::new()), index, offset, max_bytes: 0 }
+    }
+}
+
+fn respond(topic: Option<ProbedTopic>) -> ProbeLinkResponse {
+    ProbeLinkResponse { topics: Vec::from_iter(topic), error_message: None, ..Default::default() }
+}
+
+fn field(name: &str, value: impl ToString) -> ProbedConfig {
+    ProbedConfig { name: name.into(), value: value.to_string().into() }
+}
+
+fn values<'a, T: FromStr>(fields: &'a ProbedTopic, name: &'a str) -> impl Iterator<Item = T> {
+    fields.configs.iter().filter(move |field| field.name == name).filter_map(|field| field.value.parse().ok())
+}
+
+/// What one broker knows of a link, beside the state of its partitions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Details {
+    /// The time since the offsets of all its groups were last read from the source and stored here.
+    pub offsets_age: Option<Duration>,
+    /// The offsets have not been copied since a broker restarted or the link was altered, and their age counts from then.
+    pub may_be_older: bool,
+    /// If the link copies ACLs or quotas: the users of the source that this cluster lacks.
+    pub missing_users: Option<Vec<String>>,
+    /// If the link copies ACLs or quotas: up to 100 of them that differ from the source's, and that it leaves alone.
+    pub access_differences: Vec<String>,
+    /// Whether its credentials are stored encrypted, if it has any.
+    pub is_encrypted: Option<bool>,
+}
+
+impl Details {
+    /// Writes the response.
+    pub fn response(&self) -> ProbeLinkResponse {
+        let mut configs =
+            Vec::from_iter(self.offsets_age.map(|age| field("offsets.age.ms", age.as_millis())));
+        configs.push(field("may.be.older", self.may_be_older));
+        configs.extend(self.is_encrypted.map(|is_encrypted| field("encrypted", is_encrypted)));
+        configs.extend(self.missing_users.as_ref().map(|users| field("missing.users", users.len())));
+        configs.extend(self.missing_users.iter().flatten().map(|user| field("missing.user", user)));
+        configs.extend(self.access_differences.iter().map(|one| field("access.difference", one)));
+        respond(Some(ProbedTopic { configs, ..Default::default() }))
+    }
+
+    pub(super) fn of(fields: &ProbedTopic) -> Details {
+        let has_users = values::<usize>(fields, "missing.users").next().is_some();
+        Details {
+            offsets_age: values(fields, "offsets.age.ms").next().map(Duration::from_millis),
+            may_be_older: values(fields, "may.be.older").next() == Some(true),
+            missing_users: has_users.then(|| values(fields, "missing.user").collect()),
+            access_differences: values(fields, "access.difference").collect(),
+            is_encrypted: values(fields, "encrypted").next(),
+        }
+    }
+}
+
+/// How the table that a consumer builds from a linked partition compares with the source's.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyReport {
+    /// The offsets that the source has.
+    pub source: Range<i64>,
+    /// The offsets that the target has.
+    pub target: Range<i64>,
+    /// The partition is compacted, or may have been. Otherwise no keys were compared.
+    pub is_compacted: bool,
+    /// The number of keys that have the same latest record on both sides, or are deleted on both.
+    pub equal: i64,
+    /// The number of keys whose latest record is later than what was copied.
+    pub skipped: i64,
+    /// The number of keys that have a value only in the source.
+    pub only_in_source: i64,
+    /// The number of keys that have a value only in the target.
+    pub only_in_target: i64,
+    /// The number of keys whose latest records differ.
+    pub changed: i64,
+    /// The lowest offset of a record that makes a difference, and its key, shortened and escaped.
+    pub first_difference: Option<(i64, String)>,
+}
+
+impl KeyReport {
+    /// Writes the response. Without a report, it says that the comparison is still running.
+    pub fn response(report: Option<&KeyReport>) -> ProbeLinkResponse {
+        respond(report.map(|report| {
+            let KeyReport { source, target, first_difference: first, .. } = report;
+            let mut configs = vec![
+                field("compacted", report.is_compacted),
+                field("equal", report.equal),
+                field("skipped", report.skipped),
+                field("only.in.source", report.only_in_source),
+                field("only.in.target", report.only_in_target),
+                field("changed", report.changed),
+            ];
+            configs
+                .extend(first.iter().flat_map(|(offset, key)| [field("offset", offset), field("key", key)]));
+            let end_offsets = vec![source.start, source.end, target.start, target.end];
+            ProbedTopic { configs, end_offsets, ..Default::default() }
+        }))
+    }
+
+    pub(super) fn of(fields: &ProbedTopic) -> Option<KeyReport> {
+        let (count, offsets) = (|name| values(fields, name).next(), fields.end_offsets.first_chunk::<4>()?);
+        Some(KeyReport {
+            source: offsets[0]..offsets[1],
+            target: offsets[2]..offsets[3],
+            is_compacted: values(fields, "compacted").next()?,
+            equal: count("equal")?,
+            skipped: count("skipped")?,
+            only_in_source: count("only.in.source")?,
+            only_in_target: count("only.in.target")?,
+            changed: count("changed")?,
+            first_difference: count("offset").zip(values(fields, "key").next()),
+        })
+    }
+
+    /// Describes the differences, if there are any.
+    pub fn differences(&self) -> Option<String> {
+        let (offset, key) = self.first_difference.as_ref()?;
+        let counts = [
+            (self.only_in_source, "only in the source"),
+            (self.only_in_target, "only here"),
+            (self.changed, "with another latest record"),
+        ];
+        let counts =
+            counts.into_iter().filter(|(count, _)| 0 < *count).map(|(count, how)| format!("{count} {how}"));
+        Some(format!(
+            "keys differ: {}, such as \"{key}\" at offset {offset}",
+            Vec::from_iter(counts).join(", ")
+        ))
+    }
+}
+
+/// Where a promoted topic was copied from.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Origin {
+    /// The id that the topic has in the link's source.
+    pub source_id: Uuid,
+    /// For each partition, the offset below which it had the source's records at the promotion, or -1 if that is unknown.
+    pub copied_ends: Vec<i64>,
+}
+
+impl Origin {
+    /// Writes the response, from the values of the fields. A topic that never followed a link has none.
+    pub fn response(origin: Option<(Uuid, Vec<i64>)>) -> ProbeLinkResponse {
+        respond(origin.map(|(id, end_offsets)| ProbedTopic { id, end_offsets, ..Default::default() }))
+    }
+
+    /// The offset below which a partition is known to have been copied from the topic with this id.
+    pub fn copied_end(&self, topic_id: Uuid, index: i32) -> Option<i64> {
+        let end = self.copied_ends.get(usize::try_from(index).ok()?)?;
+        (topic_id != Uuid::ZERO && topic_id == self.source_id && 0 <= *end).then_some(*end)
+    }
+}
+
+impl<E: Env> Client<E> {
+    /// Whether the cluster is Ottla 0.2.0, whose responses to fetches can leave out the markers of transactions.
+    ///
+    /// # Errors
+    /// The cluster is unavailable.
+    pub async fn may_omit_markers(&self, topic: &str) -> Result<bool, ClientError> {
+        match self.call(ApiKey::ProbeLink, &Inquiry::Origin(topic.into()).request("")).await {
+            Err(ClientError::Unsupported(_)) => Ok(false),
+            response => response.map(|response: ProbeLinkResponse| response.error_code != 0),
+        }
+    }
+
+    /// Returns where a topic was copied from, if it was promoted from a link of Ottla 0.3.0 or later.
+    ///
+    /// # Errors
+    /// The cluster is unavailable.
+    pub async fn topic_origin(&self, topic: &str) -> Result<Option<Origin>, ClientError> {
+        let response: ProbeLinkResponse =
+            match self.call(ApiKey::ProbeLink, &Inquiry::Origin(topic.into()).request("")).await {
+                Err(ClientError::Unsupported(_)) => return Ok(None),
+                response => response?,
+            };
+        match check(response.error_code, None) {
+            // The refusals of 0.2.0.
+            Err(ClientError::Broker(ErrorCode::InvalidConfig | ErrorCode::ClusterAuthorizationFailed, _)) => {
+                Ok(None)
+            }
+            checked => checked.map(|()| {
+                response
+                    .topics
+                    .into_iter()
+                    .next()
+                    .map(|topic| Origin { source_id: topic.id, copied_ends: topic.end_offsets })
+            }),
+        }
+    }
+}
