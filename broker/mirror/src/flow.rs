@@ -8,16 +8,17 @@ use std::{
 
 use ottla_base::{env::Env, types::Mono};
 use ottla_client::{
-    Client, ClientError, ErrorCode, Str,
+    Client, ClientError, ErrorCode, Str, Uuid,
     batches::Place,
     producer::{Producer, ProducerConfig, ProducerRecord},
     table::NewTopic,
 };
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use crate::{
     config::{Cluster, Config, FlowConfig},
-    formats::{OffsetSync, Pair},
+    formats::{Lineage, OffsetSync, Pair},
     translation::Syncs,
 };
 
@@ -35,6 +36,10 @@ pub(crate) struct Topic {
     pub(crate) partitions: i32,
     /// The copy's `max.message.bytes`.
     pub(crate) batch_max_bytes: usize,
+    /// The copy's id when it was last listed.
+    pub(crate) target_id: Uuid,
+    /// The source's `delete.retention.ms` if it is compacted, or zero if that is unknown.
+    pub(crate) tombstones_last: Option<Duration>,
 }
 
 /// The topics by their names in the source, once they have been listed.
@@ -47,6 +52,8 @@ type TaskProblems = (Mono, Vec<(String, bool)>);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
     pub(crate) at: Mono,
+    /// It has heard from the source about each of them. Until then a lag of zero means nothing.
+    pub(crate) is_known: bool,
     pub(crate) partitions: usize,
     pub(crate) lag_records: i64,
     pub(crate) lag: Duration,
@@ -67,6 +74,14 @@ pub(crate) struct Flow<E: Env> {
     /// The records and bytes that this instance has committed.
     pub(crate) copied: Mutex<(u64, u64)>,
     pub(crate) syncs: Mutex<BTreeMap<Place, Syncs>>,
+    /// When the offsets of all groups were last translated, if this instance has ever tried.
+    pub(crate) translated_at: Mutex<Option<Mono>>,
+    /// The id of the source cluster, once it has responded.
+    pub(crate) source_cluster: Mutex<Option<String>>,
+    /// Has the topics listed at once.
+    pub(crate) relist: Notify,
+    /// Held while the keys of a partition are compared, which takes much memory.
+    pub(crate) comparing: tokio::sync::Mutex<()>,
     problems: Mutex<BTreeMap<&'static str, TaskProblems>>,
     /// The topics with state whose retention could not be checked. Each is warned of once.
     unchecked_topics: Mutex<BTreeSet<String>>,
@@ -81,7 +96,24 @@ impl<E: Env> Flow<E> {
         let (source, target) =
             (client_of(env, &all.flows[index].source), client_of(env, &all.flows[index].target));
         let (leads, lanes, copied, syncs, problems, unchecked_topics) = Default::default();
-        Flow { all, index, source, target, catalogs, leads, lanes, copied, syncs, problems, unchecked_topics }
+        let (translated_at, source_cluster, relist, comparing) = Default::default();
+        Flow {
+            all,
+            index,
+            source,
+            target,
+            catalogs,
+            leads,
+            lanes,
+            copied,
+            syncs,
+            translated_at,
+            source_cluster,
+            relist,
+            comparing,
+            problems,
+            unchecked_topics,
+        }
     }
 
     pub(crate) fn config(&self) -> &FlowConfig {
@@ -106,6 +138,22 @@ impl<E: Env> Flow<E> {
                 && other.copy_of(topic) == copy
                 && self.catalogs[*at].lock().as_ref().is_none_or(|topics| topics.contains_key(topic))
         })
+    }
+
+    /// The selected groups of the source: those with offsets, and share groups.
+    pub(crate) async fn groups(&self) -> Result<(Vec<String>, Vec<String>), ClientError> {
+        let (mut names, mut shared) = (Vec::new(), Vec::new());
+        for group in self
+            .source
+            .list_groups()
+            .await?
+            .iter()
+            .filter(|group| self.config().copies_group(&group.group_id))
+        {
+            let list = if group.protocol_type == "share" { &mut shared } else { &mut names };
+            list.push(group.group_id.to_string());
+        }
+        Ok((names, shared))
     }
 
     /// Creates a topic for the flow's state if it is missing, and refuses one whose records would expire. The mirror needs no
@@ -137,9 +185,9 @@ impl<E: Env> Flow<E> {
         }
     }
 
-    pub(crate) fn queue_sync(&self, place: &Place, sync: OffsetSync) {
+    pub(crate) fn queue_sync(&self, place: &Place, lineage: Lineage, sync: OffsetSync) {
         if self.config().emits_syncs {
-            self.syncs.lock().entry(place.clone()).or_default().add(sync);
+            self.syncs.lock().entry(place.clone()).or_default().add_of(lineage, sync);
         }
     }
 
@@ -193,6 +241,9 @@ pub(crate) fn explain(cluster: &Cluster, error: &ClientError) -> String {
                 "cluster {alias} refuses the login ({error}): correct {alias}.sasl.jaas.config and {alias}.sasl.mechanism"
             )
         }
+        ClientError::Broker(ErrorCode::InvalidTimestamp, _) => format!(
+            "cluster {alias}: {error}: raise message.timestamp.after.max.ms or message.timestamp.before.max.ms on the copy"
+        ),
         other => format!("cluster {alias}: {other}"),
     }
 }
@@ -207,22 +258,50 @@ pub(crate) fn producer<E: Env>(client: &Client<E>) -> Producer<E> {
     Producer::create(client.clone(), config).expect("the configuration is valid")
 }
 
+/// The present ids of those of the topics that exist.
+pub(crate) async fn topic_ids<E: Env>(
+    client: &Client<E>,
+    names: &[&str],
+) -> Result<BTreeMap<Str, Uuid>, ClientError> {
+    let topics =
+        if names.is_empty() { Vec::new() } else { client.describe_topics(Some(names)).await?.topics };
+    Ok(topics
+        .into_iter()
+        .filter(|topic| !topic.partitions.is_empty())
+        .filter_map(|topic| Some((topic.name?, topic.topic_id)))
+        .collect())
+}
+
+pub(crate) fn record(
+    topic: &str,
+    partition: i32,
+    (key, value): Pair,
+    lineage: Option<Lineage>,
+) -> ProducerRecord {
+    let headers = Vec::from_iter(lineage.map(|lineage| lineage.header()));
+    ProducerRecord { partition: Some(partition), headers, ..ProducerRecord::new(topic, value).with_key(key) }
+}
+
 /// Writes records to partitions of a topic, and waits for all of them.
 pub(crate) async fn deliver<E: Env>(
     producer: &Producer<E>,
     topic: &str,
     records: Vec<(i32, Pair)>,
 ) -> Result<(), ClientError> {
+    deliver_records(
+        producer,
+        records.into_iter().map(|(partition, pair)| record(topic, partition, pair, None)).collect(),
+    )
+    .await
+}
+
+pub(crate) async fn deliver_records<E: Env>(
+    producer: &Producer<E>,
+    records: Vec<ProducerRecord>,
+) -> Result<(), ClientError> {
     let mut receipts = Vec::new();
-    for (partition, (key, value)) in records {
-        receipts.push(
-            producer
-                .post(ProducerRecord {
-                    partition: Some(partition),
-                    ..ProducerRecord::new(topic, value).with_key(key)
-                })
-                .await,
-        );
+    for record in records {
+        receipts.push(producer.post(record).await);
     }
     for receipt in receipts {
         receipt.await?;

@@ -17,10 +17,13 @@ mod formats;
 mod heartbeats;
 mod http;
 mod lane;
+mod loops;
 mod membership;
 mod mirror;
 mod report;
+mod selection;
 mod settings_sync;
+mod syncs;
 mod topics;
 mod translation;
 

@@ -17,7 +17,7 @@ use crate::{
     membership,
     report::{self, FlowStatus, own_status},
     settings_sync::{copy_acls, copy_configs, while_leading},
-    topics,
+    syncs, topics,
 };
 
 /// How often an instance checks that MirrorMaker has not been started beside it.
@@ -33,11 +33,19 @@ impl<E: Env> Mirror<E> {
     ///
     /// # Errors
     /// No flow leads into one of the clusters.
-    pub fn new(env: &E, config: Config, targets: &[String]) -> Result<Mirror<E>, String> {
+    pub fn new(env: &E, mut config: Config, targets: &[String]) -> Result<Mirror<E>, String> {
         if let Some(name) =
             targets.iter().find(|name| config.flows.iter().all(|flow| flow.target.alias != **name))
         {
             return Err(format!("no enabled flow leads into a cluster named {name}"));
+        }
+        // An instance writes heartbeats only to the clusters that it runs for.
+        for flow in config
+            .flows
+            .iter_mut()
+            .filter(|flow| !targets.is_empty() && !targets.contains(&flow.source.alias))
+        {
+            flow.source_heartbeats = None;
         }
         let catalogs: Arc<[Catalog]> = config.flows.iter().map(|_| Catalog::default()).collect();
         let config = Arc::new(config);
@@ -110,12 +118,12 @@ async fn side_tasks<E: Env>(flow: &Flow<E>) {
         }),
         positions::watch(flow),
     );
-    let offsets = join(checkpoints::write_syncs(flow), checkpoints::run(flow));
+    let offsets = join(syncs::run(flow), checkpoints::run(flow));
     join4(
         settings,
         offsets,
         join(heartbeats::run(flow, false), heartbeats::run(flow, true)),
-        report::run(flow),
+        join(report::run(flow), report::watch(flow)),
     )
     .await;
 }

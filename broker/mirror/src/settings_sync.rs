@@ -6,17 +6,24 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::env::Env;
+use ottla_base::{env::Env, topic_settings::is_local};
 use ottla_client::{
     ClientError, ErrorCode,
     acl::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType},
     messages::generated::describe_configs::response::DescribeConfigsResourceResult as Setting,
 };
 
-use crate::{config::FlowConfig, flow::Flow};
+use crate::{
+    config::{FlowConfig, Start},
+    flow::Flow,
+    lane::positions::{Stored, is_of_earlier_topic},
+};
 
 /// The most topics whose configuration one request asks for.
 pub(crate) const CONFIGS_AT_ONCE: usize = 200;
+/// The settings by which a copy can refuse records that its source has accepted.
+const LIMITS: [&str; 3] =
+    ["max.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms"];
 /// The source of a setting that a topic has itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
@@ -48,6 +55,8 @@ fn settings(flow: &FlowConfig, all: &[Setting], with_defaults: bool) -> BTreeMap
     let is_copied = |setting: &&Setting| {
         (with_defaults || setting.config_source == DYNAMIC_TOPIC_CONFIG)
             && !setting.read_only
+            // A link has left these alone, so the way back from it does too.
+            && !(flow.start == Start::TargetEnd && is_local(&setting.name))
             && !flow.excluded_configs.matches(&setting.name)
     };
     all.iter()
@@ -66,6 +75,7 @@ pub(crate) async fn copy_configs<E: Env>(flow: &Flow<E>) -> Vec<String> {
     // Of several flows into one topic, only the first configures it.
     let own: Vec<_> =
         topics.iter().filter(|(name, _)| flow.others_into(name).all(|other| flow.index < other)).collect();
+    let mut stored = None;
     for chunk in own.chunks(CONFIGS_AT_ONCE) {
         let (names, copies): (Vec<&str>, Vec<&str>) =
             chunk.iter().map(|(name, topic)| (&***name, &*topic.target)).unzip();
@@ -76,10 +86,12 @@ pub(crate) async fn copy_configs<E: Env>(flow: &Flow<E>) -> Vec<String> {
                 (Err(e), _) => return vec![flow.at_source(&e)],
                 (_, Err(e)) => return vec![flow.at_target(&e)],
             };
-        for (copy, (source, target)) in copies.into_iter().zip(sources.into_iter().zip(targets)) {
+        for ((name, copy), (source, target)) in
+            names.into_iter().zip(copies).zip(sources.into_iter().zip(targets))
+        {
             let copied = match (source, target) {
                 (Ok(source), Ok(target)) => {
-                    copy_config(flow, copy, &source, &target).await.map_err(|e| flow.at_target(&e))
+                    copy_config(flow, [name, copy], &source, &target, &mut stored).await
                 }
                 (Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)), _) => Ok(()),
                 (Err(e), _) => Err(flow.at_source(&e)),
@@ -95,24 +107,50 @@ pub(crate) async fn copy_configs<E: Env>(flow: &Flow<E>) -> Vec<String> {
 
 async fn copy_config<E: Env>(
     flow: &Flow<E>,
-    copy: &str,
+    [topic, copy]: [&str; 2],
     source: &[Setting],
     target: &[Setting],
-) -> Result<(), ClientError> {
+    stored: &mut Option<Stored<E>>,
+) -> Result<(), String> {
     let (wanted, present) = (copied_configs(flow.config(), source), settings(flow.config(), target, false));
+    // A link has set values that the target's topic only inherits.
+    let is_way_back = flow.config().start == Start::TargetEnd;
+    let has = |all: &[Setting], name: &str, value: &str| {
+        is_way_back
+            && all.iter().any(|setting| setting.name == name && setting.value.as_deref() == Some(value))
+    };
     let set = wanted
         .iter()
-        .filter(|(name, value)| present.get(*name) != Some(value))
+        .filter(|(name, value)| present.get(*name) != Some(value) && !has(target, name, value))
         .map(|(name, value)| (&**name, Some(&**value)));
-    // A setting that the source does not know is the target's own affair. So is a raised size limit, because the source may
-    // inherit a higher one.
+    // A setting that the source does not know is the target's own affair. So is a raised limit, because the source may inherit
+    // a higher one.
     let is_reset = |name: &&String| {
-        *name != "max.message.bytes"
+        !LIMITS.contains(&name.as_str())
+            && !has(source, name, &present[*name])
             && !wanted.contains_key(*name)
             && source.iter().any(|setting| *setting.name == ***name)
     };
     let changes: Vec<_> = set.chain(present.keys().filter(is_reset).map(|name| (&**name, None))).collect();
-    if changes.is_empty() { Ok(()) } else { flow.target.alter_topic_configs(copy, &changes).await }
+    // The copy of a topic that was created again may be the last replica of the old records. Its lanes report it.
+    let may_delete = changes.iter().any(|(name, _)| name.contains("retention") || *name == "cleanup.policy");
+    if changes.is_empty() || may_delete && Box::pin(is_of_earlier_topic(flow, stored, topic)).await? {
+        return Ok(());
+    }
+    flow.target.alter_topic_configs(copy, &changes).await.map_err(|e| flow.at_target(&e))?;
+    let compacts = |all: &[Setting]| {
+        all.iter().any(|one| {
+            one.name == "cleanup.policy"
+                && one.value.as_ref().is_some_and(|policy| policy.contains("compact"))
+        })
+    };
+    if compacts(target) && !compacts(source) && changes.iter().any(|(name, _)| *name == "cleanup.policy") {
+        tracing::warn!(
+            "{}: {copy} was compacted for longer than its source, and may lack records since that changed. To copy it again, delete it",
+            flow.config().name()
+        );
+    }
+    Ok(())
 }
 
 /// As in MirrorMaker, write permissions are not copied, and no ACL is ever removed from the target.

@@ -1,14 +1,19 @@
 //! Finds the topics to copy, and creates their copies and partitions. Every instance does so for itself.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use ottla_base::env::Env;
+use ottla_base::env::{Env, until};
 use ottla_client::{
-    Client, ClientError, Str, check, messages::generated::metadata::MetadataResponse, table::NewTopic,
+    Client, ClientError, Str, Uuid, check, messages::generated::metadata::MetadataResponse, table::NewTopic,
 };
 
 use crate::{
     flow::{Flow, Topic},
+    loops::Loops,
     settings_sync::{CONFIGS_AT_ONCE, copied_configs},
 };
 
@@ -21,6 +26,7 @@ const LIMITS_EVERY: Duration = Duration::from_secs(30);
 /// Keeps the flow's catalog current. Returns only if the flow must not run, with the reason.
 pub(crate) async fn run<E: Env>(flow: &Flow<E>) -> String {
     let (env, mut limits_at, mut failures) = (flow.env(), flow.env().now(), 0);
+    let mut fixed: Option<BTreeSet<Str>> = None;
     loop {
         let listed = async {
             let source = flow.source.describe_topics(None).await.map_err(|e| flow.at_source(&e))?;
@@ -37,22 +43,32 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>) -> String {
                 );
             }
             Ok((source, target)) => {
+                *flow.source_cluster.lock() = Some(source.cluster_id.as_deref().unwrap_or_default().into());
                 let rereads_limits = limits_at <= env.now();
                 if rereads_limits {
                     limits_at = env.now() + LIMITS_EVERY;
                 }
-                refresh(flow, &source, &target, rereads_limits).await
+                refresh(flow, &source, &target, rereads_limits, fixed.as_ref()).await
             }
             Err(why) => vec![why],
         };
         failures = if problems.is_empty() { 0 } else { failures + 1 };
+        if problems.is_empty() && flow.config().refresh_topics.is_none() {
+            fixed.get_or_insert_with(|| flow.topics().unwrap_or_default().keys().cloned().collect());
+        }
         flow.report("topics", problems);
-        match flow.config().refresh_topics {
+        let pause = match flow.config().refresh_topics {
             period if 0 < failures => {
-                env.sleep((RETRY_AFTER * failures.min(10)).min(period.unwrap_or(Duration::MAX))).await
+                Some((RETRY_AFTER * failures.min(10)).min(period.unwrap_or(Duration::MAX)))
             }
-            Some(period) => env.sleep(period).await,
-            None => std::future::pending().await,
+            period => period,
+        };
+        env.sleep(RETRY_AFTER).await;
+        match pause {
+            Some(pause) => {
+                _ = until(env.sleep(pause.saturating_sub(RETRY_AFTER)), flow.relist.notified()).await
+            }
+            None => flow.relist.notified().await,
         }
     }
 }
@@ -72,18 +88,29 @@ fn partition_counts(metadata: &MetadataResponse) -> BTreeMap<&Str, i32> {
     listed.filter_map(|topic| Some((topic.name.as_ref()?, topic.partitions.len() as i32))).collect()
 }
 
-/// Returns the problems of single topics.
+/// Returns the problems of single topics. If the names are `fixed`, no other topic is added.
 async fn refresh<E: Env>(
     flow: &Flow<E>,
     source: &MetadataResponse,
     target: &MetadataResponse,
     rereads_limits: bool,
+    fixed: Option<&BTreeSet<Str>>,
 ) -> Vec<String> {
     let (known, existing) = (flow.topics().unwrap_or_default(), partition_counts(target));
     let (mut topics, mut problems) = (BTreeMap::new(), Vec::new());
+    let loops = Loops::find(flow, source, target).await;
+    if let Some(why) = &loops.failure {
+        problems.push(why.clone());
+        if flow.topics().is_none() {
+            return problems;
+        }
+    }
+    let ids: BTreeMap<&Str, Uuid> =
+        target.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?, topic.topic_id))).collect();
     for (name, partitions) in partition_counts(source) {
         let copy = match known.get(name) {
             Some(topic) => topic.target.clone(),
+            None if loops.failure.is_some() || fixed.is_some_and(|names| !names.contains(name)) => continue,
             None => {
                 let Some(copy) = flow.config().copy_of(name) else { continue };
                 if let Some(why) = flow.all.circle(flow.config(), name) {
@@ -93,26 +120,29 @@ async fn refresh<E: Env>(
                 copy.into()
             }
         };
+        if let Some(why) = loops.check(flow, name) {
+            problems.extend((!problems.contains(&why)).then_some(why));
+            continue;
+        }
         let present = existing.get(&copy).copied().unwrap_or(0);
         if present == 0 && known.contains_key(name) {
-            tracing::warn!(
-                "{}: {copy} is gone: it is created again, without the records that were copied before",
-                flow.config().name()
-            );
+            tracing::warn!("{}: {copy} is gone: it is created and copied again", flow.config().name());
         }
         let prepared = prepare(flow, name, &copy, present, partitions).await;
         problems.extend(
             prepared.as_ref().err().map(|why| format!("{copy} cannot be created or extended: {why}")),
         );
         let partitions = if prepared.is_ok() { partitions } else { partitions.min(present) };
-        let batch_max_bytes = known.get(name).map_or(0, |topic| topic.batch_max_bytes);
-        topics.extend(
-            (0 < partitions).then(|| (name.clone(), Topic { target: copy, partitions, batch_max_bytes })),
-        );
+        let (batch_max_bytes, tombstones_last) =
+            known.get(name).map_or((0, None), |topic| (topic.batch_max_bytes, topic.tombstones_last));
+        let target_id = ids.get(&copy).copied().unwrap_or_default();
+        let topic = Topic { target: copy, partitions, batch_max_bytes, target_id, tombstones_last };
+        topics.extend((0 < partitions).then(|| (name.clone(), topic)));
     }
-    let mut unread: Vec<&mut Topic> =
-        topics.values_mut().filter(|topic| rereads_limits || topic.batch_max_bytes == 0).collect();
+    let mut unread: Vec<(&Str, &mut Topic)> =
+        topics.iter_mut().filter(|(_, topic)| rereads_limits || topic.batch_max_bytes == 0).collect();
     for chunk in unread.chunks_mut(CONFIGS_AT_ONCE) {
+        read_compaction(&flow.source, chunk).await;
         problems.extend(
             read_limits(&flow.target, chunk)
                 .await
@@ -161,10 +191,28 @@ async fn prepare<E: Env>(
     prepared.map_err(|e| flow.at_target(&e))
 }
 
-async fn read_limits<E: Env>(target: &Client<E>, topics: &mut [&mut Topic]) -> Result<(), ClientError> {
-    let names: Vec<&str> = topics.iter().map(|topic| &*topic.target).collect();
+async fn read_compaction<E: Env>(source: &Client<E>, topics: &mut [(&Str, &mut Topic)]) {
+    let names: Vec<&str> = topics.iter().map(|(name, _)| &***name).collect();
+    let mut results = source.configs_of_topics(&names).await.unwrap_or_default().into_iter();
+    for (_, topic) in topics {
+        let configs = results.next().and_then(Result::ok).unwrap_or_default();
+        let get = |name: &str| {
+            configs.iter().find(|config| config.name == name).and_then(|config| config.value.as_deref())
+        };
+        let lasts =
+            Duration::from_millis(get("delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(0));
+        topic.tombstones_last =
+            get("cleanup.policy").is_none_or(|policy| policy.contains("compact")).then_some(lasts);
+    }
+}
+
+async fn read_limits<E: Env>(
+    target: &Client<E>,
+    topics: &mut [(&Str, &mut Topic)],
+) -> Result<(), ClientError> {
+    let names: Vec<&str> = topics.iter().map(|(_, topic)| &*topic.target).collect();
     let (results, mut outcome) = (target.configs_of_topics(&names).await?, Ok(()));
-    for (topic, result) in topics.iter_mut().zip(results) {
+    for ((_, topic), result) in topics.iter_mut().zip(results) {
         match result {
             Ok(configs) => {
                 let limit = configs

@@ -20,6 +20,12 @@ pub(super) struct Scope<'a> {
     prefixes: Vec<String>,
 }
 
+/// The value without its trailing comment, if it has one. Java's properties have no such comments.
+fn before_comment(value: &str) -> Option<&str> {
+    let (before, _) = value.split_once('#')?;
+    before.ends_with([' ', '\t']).then(|| before.trim_end())
+}
+
 impl<'a> File<'a> {
     pub(super) fn new(entries: &'a BTreeMap<String, String>) -> File<'a> {
         File { entries, used: RefCell::default() }
@@ -46,6 +52,11 @@ impl<'a> Scope<'a> {
         found.first().map(|(key, value)| (key.as_str(), value.trim()))
     }
 
+    /// The same for a value that cannot contain a comment, which is left out.
+    fn plain_entry(&self, name: &str) -> Option<(&'a str, &'a str)> {
+        self.entry(name).map(|(key, value)| (key, before_comment(value).unwrap_or(value)))
+    }
+
     pub(super) fn get(&self, name: &str) -> Option<&'a str> {
         self.entry(name).map(|(_, value)| value)
     }
@@ -63,12 +74,12 @@ impl<'a> Scope<'a> {
         let parse = |(key, value): (&str, &str)| {
             value.parse().map_err(|_| format!("{key}: '{value}' is not a whole number in range"))
         };
-        self.entry(name).map(parse).transpose()
+        self.plain_entry(name).map(parse).transpose()
     }
 
     /// The position of the value among `choices`. The first one is the default.
     pub(super) fn choice(&self, name: &str, choices: &[&str]) -> Result<usize, String> {
-        let Some((key, value)) = self.entry(name) else { return Ok(0) };
+        let Some((key, value)) = self.plain_entry(name) else { return Ok(0) };
         // A class may be given with or without its package.
         let is_meant = |choice: &&str| {
             value.eq_ignore_ascii_case(choice) || value.ends_with(&format!(".mirror.{choice}"))
@@ -96,6 +107,11 @@ impl<'a> Scope<'a> {
             .entry(name)
             .or(self.entry(&name.replace(".exclude", ".blacklist")))
             .unwrap_or((name, default));
+        if before_comment(list).is_some() {
+            return Err(format!(
+                "{key}: a trailing comment becomes part of the last expression: put it on its own line"
+            ));
+        }
         Filter::new(list).map_err(|why| format!("{key}: {why}"))
     }
 }

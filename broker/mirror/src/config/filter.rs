@@ -7,7 +7,7 @@ use fancy_regex::{Regex, RegexBuilder};
 pub(crate) struct Filter(Vec<(String, Regex)>);
 
 impl Filter {
-    pub(super) fn new(list: &str) -> Result<Filter, String> {
+    pub(crate) fn new(list: &str) -> Result<Filter, String> {
         let compile = |text: &str| {
             let built = RegexBuilder::new(text)
                 .build()
@@ -26,6 +26,13 @@ impl Filter {
 
     pub(crate) fn matches(&self, name: &str) -> bool {
         self.0.iter().any(|(_, regex)| regex.is_match(name).unwrap_or(false))
+    }
+
+    /// The list in a form that does not depend on its order or spaces.
+    pub(crate) fn text(&self) -> String {
+        let mut items: Vec<&str> = self.0.iter().map(|(text, _)| &**text).collect();
+        items.sort_unstable();
+        items.join(",")
     }
 
     /// Names that the expressions probably match.

@@ -11,7 +11,7 @@ use super::{
     policy::Policy,
 };
 
-const EXCLUDED_CONFIGS: &str = r"follower\.replication\.throttled\.replicas, leader\.replication\.throttled\.replicas, message\.timestamp\..*, unclean\.leader\.election\.enable, min\.insync\.replicas";
+const EXCLUDED_CONFIGS: &str = r"follower\.replication\.throttled\.replicas, leader\.replication\.throttled\.replicas, message\.timestamp\.difference\.max\.ms, message\.timestamp\.type, unclean\.leader\.election\.enable, min\.insync\.replicas";
 
 /// A cluster of the file.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ pub struct FlowConfig {
     pub(crate) source: Cluster,
     pub(crate) target: Cluster,
     pub(crate) policy: Policy,
-    pub(super) topics: [Filter; 2],
+    pub(crate) topics: [Filter; 2],
     groups: [Filter; 2],
     pub(crate) excluded_configs: Filter,
     pub(crate) copies_defaults: bool,
@@ -60,6 +60,8 @@ pub struct FlowConfig {
     pub(crate) start: Start,
     /// The topics whose stopped partitions may go on, although records were lost.
     pub(crate) resumed: BTreeSet<String>,
+    /// The topics whose copies may lose the keys that the source lacks.
+    pub(crate) repaired: BTreeSet<String>,
     pub(crate) session_timeout: Duration,
     pub(crate) refresh_topics: Option<Duration>,
     pub(crate) sync_configs: Option<Duration>,
@@ -110,6 +112,7 @@ fn policy(scope: &Scope<'_>) -> Result<Policy, String> {
             == 1,
         internal_separator: if is_used_inside { separator.clone() } else { ".".into() },
         separator,
+        aliases: Vec::new(),
     })
 }
 
@@ -150,6 +153,9 @@ impl FlowConfig {
             _ if is_latest => Start::Latest,
             _ => Start::Earliest,
         };
+        let names = |setting| {
+            flow.get(setting).unwrap_or_default().split(',').map(|name| name.trim().to_owned()).collect()
+        };
         let has_way_back = file.scope([&format!("{target}->{source}.")]).flag("enabled", false)?;
         Ok(Some(FlowConfig {
             source: Cluster::read(file, source, files)?,
@@ -183,12 +189,8 @@ impl FlowConfig {
                 != 2,
             read_committed: consumer.choice("isolation.level", &["read_committed", "read_uncommitted"])? == 0,
             start,
-            resumed: flow
-                .get("ottla.resume.topics")
-                .unwrap_or_default()
-                .split(',')
-                .map(|name| name.trim().to_owned())
-                .collect(),
+            resumed: names("ottla.resume.topics"),
+            repaired: names("ottla.repair.topics"),
             session_timeout: Duration::from_millis(
                 worker.number::<u32>("session.timeout.ms")?.unwrap_or(10_000).into(),
             ),
@@ -220,6 +222,12 @@ impl FlowConfig {
 
     pub(crate) fn copies_group(&self, group: &str) -> bool {
         self.groups[0].matches(group) && !self.groups[1].matches(group)
+    }
+
+    /// The settings that all instances must share, because each copies only its share of what they select.
+    pub(crate) fn selection(&self) -> String {
+        let filters = Vec::from_iter(self.topics.iter().chain(&self.groups).map(Filter::text)).join("\n");
+        format!("{filters}\n{}\n{}", self.policy.target_name(&self.source.alias, ""), self.positions_topic)
     }
 
     pub(crate) fn syncs_topic(&self) -> String {

@@ -1,9 +1,10 @@
 //! MirrorMaker's properties file.
 
 mod file;
-mod filter;
+pub(crate) mod filter;
 mod flow;
 pub(crate) mod policy;
+mod unsupported;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,11 +61,13 @@ impl Config {
         {
             flows.extend(FlowConfig::read(&file, source, target, files)?);
         }
-        let ignored = file
-            .unused()
-            .into_iter()
-            .filter(|key| !WITHOUT_MEANING.iter().any(|part| key.contains(part)))
-            .collect();
+        for flow in &mut flows {
+            flow.policy.aliases = aliases.iter().map(|alias| (*alias).to_owned()).collect();
+        }
+        let unused = file.unused();
+        unused.iter().try_for_each(|key| unsupported::check(key, &entries[key], &aliases, &flows))?;
+        let ignored =
+            unused.into_iter().filter(|key| !WITHOUT_MEANING.iter().any(|part| key.contains(part))).collect();
         let config = Config { flows, ignored };
         config.check_flows().map(|()| config)
     }
@@ -161,6 +164,26 @@ mod tests {
     }
 
     #[test]
+    fn comments_and_settings_that_change_nothing_are_accepted() {
+        let lines = "A->B.enabled = true # to B\nB->A.enabled = false # later\nsource.cluster.alias=A\noffset.lag.max=5 # few\n\
+                     key.converter=org.apache.kafka.connect.converters.ByteArrayConverter";
+        let [flow] = &read(lines).unwrap().flows[..] else { panic!("one flow is enabled") };
+        assert_eq!((flow.name(), flow.offset_lag_max), ("A->B".into(), 5));
+    }
+
+    #[test]
+    fn a_copy_is_not_copied_back_although_the_names_of_clusters_contain_the_separator() {
+        let lines = "clusters=us-east,us-west,eu\nus-east.bootstrap.servers=e\nus-west.bootstrap.servers=w\n\
+                     us-west->us-east.enabled=true\nreplication.policy.separator=-";
+        let copies = ["us-east-t", "eu-us-east-t", "us-eastern", "logs-us-east-1"]
+            .map(|topic| read(lines).unwrap().flows[0].copy_of(topic));
+        assert_eq!(
+            copies,
+            [None, None, Some("us-west-us-eastern".into()), Some("us-west-logs-us-east-1".into())]
+        );
+    }
+
+    #[test]
     fn loops_and_mistakes_are_refused() {
         for (lines, why) in [
             (&*format!("A->B.enabled=true\nB->A.enabled=true\n{IDENTITY}"), "in a loop"),
@@ -179,6 +202,14 @@ mod tests {
             ("A->B.enabled=true\nreplication.policy.class=com.example.Own", "is not supported"),
             ("A->B.enabled=true\nB.sasl.jaas.config=x", "cluster B: security.protocol"),
             ("", "no flow is enabled"),
+            ("A->B.enabled=true\nsource.cluster.alias=x", "rename A to x"),
+            ("A->B.enabled=true\nA->B.target.cluster.alias=x", "rename B to x"),
+            ("A->B.enabled=true\nA.alias=x", "rename A to x"),
+            ("A->B.enabled=true\nenabled=true", "every direction"),
+            ("A->B.enabled=true\ntopics=a, b # the others", "on its own line"),
+            ("A->B.enabled=true\nA->B.source.cluster.bootstrap.servers=d", "give the addresses"),
+            ("A->B.enabled=true\nB.value.converter=org.apache.kafka.connect.json.JsonConverter", "unchanged"),
+            ("A->B.enabled=true\nreplication.policy.prefix=x", "two replication policies"),
         ] {
             let refusal = read(lines).unwrap_err();
             assert!(refusal.contains(why), "{lines}: {refusal}");

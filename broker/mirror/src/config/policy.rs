@@ -4,10 +4,12 @@
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Policy {
     /// Names stay as they are, except those of heartbeats.
-    pub(super) is_identity: bool,
+    pub(crate) is_identity: bool,
     pub(super) separator: String,
     /// The separator in the names of MirrorMaker's own topics.
     pub(super) internal_separator: String,
+    /// The clusters of the file.
+    pub(super) aliases: Vec<String>,
 }
 
 pub(crate) const HEARTBEATS: &str = "heartbeats";
@@ -17,7 +19,7 @@ impl Policy {
         topic.rsplit(&self.separator).next() == Some(HEARTBEATS)
     }
 
-    fn renames(&self, topic: &str) -> bool {
+    pub(crate) fn renames(&self, topic: &str) -> bool {
         !self.is_identity || self.is_heartbeats(topic)
     }
 
@@ -27,9 +29,17 @@ impl Policy {
 
     /// Whether a topic's name shows that it has passed through a cluster.
     pub(super) fn came_from(&self, cluster: &str, topic: &str) -> bool {
-        let prefixes =
-            topic.rsplit_once(&self.separator).map(|(prefixes, _)| prefixes.split(&self.separator));
-        self.renames(topic) && prefixes.is_some_and(|mut prefixes| prefixes.any(|prefix| prefix == cluster))
+        // A name that contains the separator, such as us-east, may also be part of an ordinary topic's name.
+        let may_be_inside = !cluster.contains(&self.separator)
+            || self.aliases.iter().any(|alias| self.without_prefix(alias, topic).is_some());
+        let inner = format!("{0}{cluster}{0}", self.separator);
+        self.without_prefix(cluster, topic).is_some()
+            || may_be_inside && self.renames(topic) && topic.contains(&inner)
+    }
+
+    /// The name that a topic has in a cluster, if it is named like a copy from there.
+    pub(crate) fn without_prefix<'a>(&self, cluster: &str, topic: &'a str) -> Option<&'a str> {
+        topic.strip_prefix(cluster)?.strip_prefix(&self.separator).filter(|_| self.renames(topic))
     }
 
     /// Whether a topic belongs to Kafka or to a mirror.

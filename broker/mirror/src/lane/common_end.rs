@@ -2,67 +2,101 @@
 
 use ottla_base::{
     env::Env,
-    record::{batch::batches, retain::delete_horizon},
+    record::{
+        BatchView,
+        batch::{batches, records},
+        retain::{delete_horizon, plain},
+    },
 };
 use ottla_client::{
-    Client, ClientError,
-    batches::{BatchReader, Event, Place, ReaderConfig},
+    Client, ClientError, Uuid,
+    batches::{Chunk, Place, Scan, Scanner},
 };
 
-/// What a partition has at an offset.
+/// How the two sides compare at an offset.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Found {
-    /// A batch that is as its producer wrote it: its first offset and its checksum.
-    Batch(i64, u32),
-    /// Retention or compaction has removed or changed the batch.
+    /// They have the same batch, which ends before this offset.
+    Same(i64),
+    /// Retention or compaction has removed what could tell.
     Unknown,
-    /// The partition ends earlier.
-    Nothing,
+    Different,
 }
 
-async fn find<E: Env>(client: &Client<E>, place: &Place, offset: i64) -> Result<Found, ClientError> {
-    let mut config = ReaderConfig::default();
-    (config.uses_sessions, config.max_bytes, config.partition_max_bytes) = (false, 1, 1);
-    let mut reader = BatchReader::new(client.clone(), config);
-    reader.assign(place, offset);
-    loop {
-        let fetched = match reader.poll().await.pop().map(|(_, event)| event) {
-            Some(Event::Fetched(fetched)) => fetched,
-            Some(Event::OutOfRange { start, .. }) => {
-                return Ok(if offset < start { Found::Unknown } else { Found::Nothing });
-            }
-            Some(Event::Failed(e)) => return Err(e),
-            None => continue,
-        };
-        let Some((_, batch)) = batches(&fetched.records).next() else { return Ok(Found::Nothing) };
-        let is_whole =
-            batch.record_count() - 1 == batch.last_offset_delta() && delete_horizon(&batch).is_none();
-        return Ok(if is_whole && batch.base_offset().0 <= offset {
-            Found::Batch(batch.base_offset().0, batch.crc())
-        } else {
-            Found::Unknown
-        });
+fn covering(chunk: &Chunk, offset: i64) -> Option<BatchView<'_>> {
+    let (_, batch) = batches(&chunk.records).next()?;
+    (0 < batch.record_count() && (batch.base_offset().0..=batch.last_offset().0).contains(&offset))
+        .then_some(batch)
+}
+
+/// Whether both have the same record at some offset, as two differently compacted forms of one batch may.
+fn share_a_record([a, b]: [&BatchView<'_>; 2]) -> bool {
+    let (Ok(first), Ok(second)) = (plain(a), plain(b)) else { return false };
+    let mut theirs = records(&second).peekable();
+    records(&first).any(|ours| {
+        while theirs.next_if(|next| next.offset_delta < ours.offset_delta).is_some() {}
+        theirs.peek().is_some_and(|next| {
+            let is_simultaneous = a.base_timestamp().wrapping_add(ours.timestamp_delta)
+                == b.base_timestamp().wrapping_add(next.timestamp_delta);
+            is_simultaneous
+                && (ours.offset_delta, ours.key, ours.value) == (next.offset_delta, next.key, next.value)
+        })
+    })
+}
+
+fn compare(source: &Chunk, target: &Chunk, offset: i64) -> Found {
+    let (Some(a), Some(b)) = (covering(source, offset), covering(target, offset)) else {
+        return if source.offsets.end <= offset { Found::Different } else { Found::Unknown };
+    };
+    let header = |batch: &BatchView<'_>| {
+        (batch.base_offset(), batch.last_offset(), batch.producer_id(), batch.base_sequence())
+    };
+    let is_whole = |batch: &BatchView<'_>| {
+        batch.last_offset_delta() < batch.record_count() && delete_horizon(batch).is_none()
+    };
+    match is_whole(&a) && is_whole(&b) {
+        _ if header(&a) != header(&b) => Found::Different,
+        _ if a.crc() == b.crc() => Found::Same(a.last_offset().0 + 1),
+        true => Found::Different,
+        false if share_a_record([&a, &b]) => Found::Same(a.last_offset().0 + 1),
+        false => Found::Unknown,
     }
 }
 
-/// The offset below which the target has the source's batches. That is the target's `end`, unless it has received records of
-/// its own since the two were linked.
+/// An offset below which the target is known to have the source's batches. That is the target's `end`, unless it has received
+/// records of its own since the two were linked, or its last ones cannot be compared.
+///
+/// `copied_end` is the offset up to which the source says that it has copied the target.
 pub(super) async fn common_end<E: Env>(
     source: (&Client<E>, &Place),
     target: (&Client<E>, &Place),
     end: i64,
+    copied_end: Option<i64>,
 ) -> Result<i64, ClientError> {
-    let (mut equal_below, mut differs_from, mut offset) = (0, end, end.saturating_sub(1));
-    while equal_below < differs_from {
-        match (find(source.0, source.1, offset).await?, find(target.0, target.1, offset).await?) {
-            (Found::Batch(first, crc), Found::Batch(theirs, their_crc))
-                if (first, crc) != (theirs, their_crc) =>
-            {
-                differs_from = first.max(equal_below);
-            }
-            (Found::Nothing, _) => differs_from = offset,
-            _ => equal_below = offset + 1,
+    if end == 0 {
+        return Ok(0);
+    }
+    let [mut source, mut target] =
+        [source, target].map(|(client, place)| Scanner::new(client.clone(), place.clone(), Uuid::ZERO, 1));
+    let (last, own_last) = (source.read(end - 1).await?, target.read(end - 1).await?);
+    let found = compare(&last, &own_last, end - 1);
+    match found {
+        Found::Same(_) => return Ok(end),
+        // The source has deleted exactly what the target has, so nothing earlier could be copied.
+        Found::Unknown if copied_end == Some(end) || copied_end.is_none() && last.offsets.start == end => {
+            return Ok(end);
         }
-        offset = equal_below + (differs_from - equal_below) / 2;
+        _ => {}
+    }
+    // An equal batch vouches for all before it. Any other result only narrows the search.
+    let mut equal_below = copied_end.filter(|copied| *copied < end).unwrap_or(0);
+    let (mut low, mut high) = (equal_below.max(last.offsets.start).max(own_last.offsets.start), end - 1);
+    while low < high {
+        let offset = low + (high - low) / 2;
+        match compare(&source.read(offset).await?, &target.read(offset).await?, offset) {
+            Found::Same(next) => (equal_below, low) = (next, next),
+            Found::Unknown | Found::Different => high = offset,
+        }
     }
     Ok(equal_below)
 }

@@ -5,12 +5,17 @@
 
 mod common_end;
 mod copier;
+mod key_check;
 mod partition;
 pub(crate) mod positions;
 mod problems;
 mod rebatch;
+mod starts;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use ottla_base::env::Env;
 use ottla_client::{ClientError, ErrorCode, batches::Place, partitioner::murmur2};
@@ -45,6 +50,12 @@ struct Lane<E: Env> {
     problems: Problems,
     /// The partitions of `--resume` that have gone on. The operator has not accepted a further loss.
     resumed: BTreeSet<Place>,
+    /// The partitions whose keys may be wrong.
+    unverified: Problems,
+    /// The partitions whose copies have turned out to lack records, and have not begun again yet.
+    shortened: BTreeSet<Place>,
+    /// The source's end offsets of the partitions whose records the target has refused, for their lag.
+    refused: BTreeMap<Place, i64>,
 }
 
 /// Copies until `stopping` is cancelled, and then commits what it has.
@@ -60,6 +71,9 @@ pub(crate) async fn run<E: Env>(
         stopping: stopping.clone(),
         problems: Problems::default(),
         resumed: BTreeSet::new(),
+        unverified: Problems::default(),
+        shortened: BTreeSet::new(),
+        refused: BTreeMap::new(),
     };
     let env = lane.flow.env().clone();
     while !stopping.is_cancelled() {
@@ -74,7 +88,8 @@ pub(crate) async fn run<E: Env>(
                 Err(why) => lane.problems.note(None, why, false, env.now()),
             },
             Some(false) => {
-                lane.problems = Problems::default();
+                (lane.problems, lane.unverified) = Default::default();
+                lane.publish(|progress| *progress = Progress { is_known: true, ..Default::default() });
                 env.now() + copier::LOOK_EVERY
             }
             None => lane.problems.note(None, "the topics have not been listed yet".into(), false, env.now()),
@@ -90,7 +105,8 @@ impl<E: Env> Lane<E> {
     /// Updates what the flow reports about this lane, and logs new problems.
     fn publish(&self, update: impl FnOnce(&mut Progress)) {
         let now = self.flow.env().now();
-        let (problems, mut lanes) = (self.problems.lasting(now), self.flow.lanes.lock());
+        let (problems, mut lanes) =
+            ([self.problems.lasting(now), self.unverified.lasting(now)].concat(), self.flow.lanes.lock());
         for why in problems.iter().filter(|why| lanes.values().all(|lane| !lane.problems.contains(why))) {
             tracing::warn!("{}: {why}", self.flow.config().name());
         }

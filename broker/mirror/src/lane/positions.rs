@@ -16,8 +16,8 @@ use ottla_client::{
 };
 
 use crate::{
-    flow::Flow,
-    formats::{BARRIER_KEY, Position},
+    flow::{Flow, topic_ids},
+    formats::{BARRIER_KEY, Position, may_be_same},
 };
 
 const BATCH_MAX_BYTES: usize = 256 << 10;
@@ -44,6 +44,22 @@ impl<E: Env> Stored<E> {
             view: SourcePositions { alias: config.source.alias.clone(), positions: BTreeMap::new() },
         }
     }
+}
+
+/// Whether a topic's copy has the records of an earlier topic with that name. `stored` is created when it is first needed.
+pub(crate) async fn is_of_earlier_topic<E: Env>(
+    flow: &Flow<E>,
+    stored: &mut Option<Stored<E>>,
+    topic: &str,
+) -> Result<bool, String> {
+    let ids = topic_ids(&flow.source, &[topic]).await.map_err(|e| flow.at_source(&e))?;
+    ensure_topic(flow).await.map_err(|e| flow.at_target(&e))?;
+    let Stored { reader, view } = stored.get_or_insert_with(|| Stored::new(flow));
+    reader.refresh(view).await.map_err(|e| flow.at_target(&e))?;
+    let position = view.positions.get(&(topic.into(), 0)).copied().flatten();
+    Ok(position.is_some_and(|position| {
+        ids.get(topic).is_none_or(|id| !may_be_same(*id, position.lineage.source_id))
+    }))
 }
 
 impl Replay for SourcePositions {

@@ -18,6 +18,12 @@ struct Problem {
     is_waited_for: bool,
 }
 
+impl Problem {
+    fn is_lasting(&self, now: Mono) -> bool {
+        !self.is_waited_for || GRACE <= now.since(self.since)
+    }
+}
+
 /// By partition; `None` is the lane as a whole.
 #[derive(Default)]
 pub(super) struct Problems(BTreeMap<Option<Place>, Problem>);
@@ -38,6 +44,11 @@ impl Problems {
         }
     }
 
+    /// Whether a partition has a problem that is reported.
+    pub(super) fn is_lasting(&self, place: &Place, now: Mono) -> bool {
+        self.0.get(&Some(place.clone())).is_some_and(|problem| problem.is_lasting(now))
+    }
+
     pub(super) fn retry_at(&self, place: &Place) -> Option<Mono> {
         self.0.get(&Some(place.clone())).map(|problem| problem.retry_at)
     }
@@ -45,9 +56,7 @@ impl Problems {
     /// The problems that are not just a change of leader. Those of many partitions are summed up.
     pub(super) fn lasting(&self, now: Mono) -> Vec<String> {
         let mut by_cause: Vec<(&Option<Place>, &str, usize)> = Vec::new();
-        for (place, problem) in
-            self.0.iter().filter(|(_, problem)| !problem.is_waited_for || GRACE <= now.since(problem.since))
-        {
+        for (place, problem) in self.0.iter().filter(|(_, problem)| problem.is_lasting(now)) {
             match by_cause.iter().position(|(_, why, _)| *why == problem.why) {
                 Some(at) => by_cause[at].2 += 1,
                 None if by_cause.len() < PROBLEMS_MAX => by_cause.push((place, &problem.why, 0)),

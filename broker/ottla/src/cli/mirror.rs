@@ -41,6 +41,9 @@ pub(super) struct MirrorArguments {
     /// Lets the stopped partitions of a source topic go on, although the source has lost, deleted or replaced records.
     #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
     resume: Vec<String>,
+    /// Deletes the keys that the copy of a compacted source topic has and the source lacks, where the status names such keys.
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
+    repair: Vec<String>,
     /// Checks the file and lists its flows, without connecting.
     #[arg(long)]
     check: bool,
@@ -56,8 +59,10 @@ impl MirrorArguments {
             let (name, value) = setting.split_once('=').ok_or("--set: write NAME=VALUE")?;
             entries.insert(name.trim().into(), value.into());
         }
-        if !self.resume.is_empty() {
-            entries.insert("ottla.resume.topics".into(), self.resume.join(","));
+        for (name, topics) in [("ottla.resume.topics", &self.resume), ("ottla.repair.topics", &self.repair)] {
+            if !topics.is_empty() {
+                entries.insert(name.into(), topics.join(","));
+            }
         }
         let variables: BTreeMap<_, _> = env::vars_os()
             .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
@@ -82,12 +87,14 @@ fn show(flows: &[FlowStatus], output: Output) -> Result<(), Failure> {
             flow.partitions.to_string(),
             flow.lag_records.to_string(),
             format!("{:.1}", flow.lag_seconds),
+            flow.offsets_age_seconds.map_or("-".into(), |age| format!("{age:.1}")),
         ]
     };
     match output {
-        Output::Text => {
-            table::print(["FLOW", "STATE", "PARTITIONS", "LAG", "SECONDS"], flows.iter().map(row))?
-        }
+        Output::Text => table::print(
+            ["FLOW", "STATE", "PARTITIONS", "LAG", "SECONDS", "OFFSETS-AGE"],
+            flows.iter().map(row),
+        )?,
         Output::Json => writeln!(stdout(), "{}", json!(flows))?,
     }
     let problems: Vec<_> = flows

@@ -1,5 +1,10 @@
 //! The copying of a lane, for as long as one writer lasts.
 
+mod keys;
+mod losses;
+mod other_writers;
+mod topics;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem::take,
@@ -15,19 +20,18 @@ use ottla_base::{
 use ottla_client::{
     ClientError, Str,
     batches::{BatchReader, BatchWriter, Event, Place, ReaderConfig},
-    offsets::{EARLIEST, LATEST},
 };
 
 use super::{
     Lane,
-    common_end::common_end,
+    key_check::KeyCheck,
     lane_of, mirror_maker,
     partition::{Loss, Partition},
     positions::{Positions, Stored},
+    problems::Problems,
     rebatch::{Obstacle, Prepared},
 };
 use crate::{
-    config::Start,
     flow::{Flow, Topic, client_of},
     formats::{OffsetSync, Position},
 };
@@ -36,10 +40,10 @@ use crate::{
 const COMMIT_AFTER: Duration = Duration::from_millis(100);
 /// How often a lane looks for new topics and reports its progress.
 pub(super) const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often a lane checks that its copies have not lost records.
+const ENDS_EVERY: Duration = Duration::from_secs(15);
 /// A lane with nothing to commit has recovered from a failure once its writer has lasted this long.
 const RECOVERED_AFTER: Duration = Duration::from_secs(2);
-/// How long a new writer copies only the healthy partitions. Another refusal would abort their transaction again.
-const HEAD_START: Duration = Duration::from_secs(1);
 /// A transaction of the source that holds a partition up for this long is reported.
 const BLOCKED_MAX: Duration = Duration::from_secs(120);
 /// A lane holds two responses of each broker: one that it writes, and the next.
@@ -50,6 +54,8 @@ const FETCH_MAX_BYTES: i32 = 1 << 20;
 struct Uncommitted {
     since: Option<Mono>,
     moved: BTreeSet<Place>,
+    /// The partitions whose copies get a marker.
+    written: BTreeSet<Place>,
     syncs: Vec<(Place, OffsetSync)>,
     records: u64,
     bytes: u64,
@@ -67,7 +73,13 @@ pub(super) struct Copier<'a, E: Env> {
     partitions: BTreeMap<Place, Partition>,
     /// The partitions that wait for their next attempt, by its time.
     waiting: BTreeSet<(Mono, Place)>,
+    /// The partitions whose copies the target has not listed.
+    unlisted: BTreeSet<Place>,
+    /// The partitions whose copies lacked their last records when they were last looked at.
+    short: BTreeSet<Place>,
     uncommitted: Uncommitted,
+    /// The partition that is paused while its keys are compared.
+    key_check: Option<KeyCheck>,
 }
 
 impl<'a, E: Env> Copier<'a, E> {
@@ -82,6 +94,7 @@ impl<'a, E: Env> Copier<'a, E> {
         };
         let (mut copier, env) = (opened.map_err(|e| flow.at_target(&e))??, flow.env());
         let (mut look_at, recovered_at) = (env.now(), env.now() + RECOVERED_AFTER);
+        let mut ends_at = env.now();
         while !stopping.is_cancelled() {
             if look_at <= env.now() {
                 copier.commit().await?;
@@ -89,6 +102,11 @@ impl<'a, E: Env> Copier<'a, E> {
                 if recovered_at <= env.now() {
                     copier.lane.problems.clear(None);
                 }
+                if ends_at <= env.now() {
+                    copier.check_ends().await?;
+                    ends_at = env.now() + if copier.short.is_empty() { ENDS_EVERY } else { LOOK_EVERY };
+                }
+                copier.check_keys().await?;
                 copier.report();
                 look_at = env.now() + LOOK_EVERY;
             }
@@ -96,6 +114,7 @@ impl<'a, E: Env> Copier<'a, E> {
                 copier
                     .partitions
                     .get(&place)
+                    .filter(|_| copier.key_check.as_ref().is_none_or(|check| check.place != place))
                     .inspect(|partition| copier.reader.assign(&place, partition.first_offset()));
             }
             let commit_at = copier.uncommitted.since.map(|since| since + COMMIT_AFTER);
@@ -153,89 +172,17 @@ impl<'a, E: Env> Copier<'a, E> {
             partitions,
             waiting,
             uncommitted,
+            unlisted: BTreeSet::new(),
+            short: BTreeSet::new(),
+            key_check: None,
         }))
-    }
-
-    /// Adds and removes partitions to match the flow's catalog. Nothing is uncommitted.
-    async fn follow_topics(&mut self) -> Result<(), String> {
-        let Some(topics) = self.flow.topics().filter(|topics| !Arc::ptr_eq(topics, &self.topics)) else {
-            return Ok(());
-        };
-        let now = self.flow.env().now();
-        for (place, gone) in self
-            .partitions
-            .extract_if(.., |place, _| topics.get(&place.0).is_none_or(|topic| topic.partitions <= place.1))
-        {
-            self.reader.unassign(&place);
-            self.lane.problems.clear(Some(&place));
-            self.stored.extend((!gone.is_new).then_some((place, Some(gone.position))));
-        }
-        let mut new = Vec::new();
-        for (name, topic) in &*topics {
-            for place in (0..topic.partitions)
-                .map(|index| (name.clone(), index))
-                .filter(|place| lane_of(place) == self.lane.index)
-            {
-                if let Some(partition) = self.partitions.get_mut(&place) {
-                    partition.topic = topic.clone();
-                } else if self.stored.get(&place) == Some(&None) {
-                    let why = format!(
-                        "its position in {} cannot be read: correct or delete that record",
-                        self.flow.config().positions_topic
-                    );
-                    self.lane.problems.note(Some(&place), why, true, now);
-                } else {
-                    let stored = self.stored.remove(&place).flatten();
-                    new.extend(stored.is_none().then(|| place.clone()));
-                    let retry_at = self.lane.problems.retry_at(&place).map(|at| at.max(now + HEAD_START));
-                    self.waiting.insert((retry_at.unwrap_or(now), place.clone()));
-                    self.partitions.insert(place, Partition::new(topic.clone(), stored, now));
-                }
-            }
-        }
-        self.topics = topics;
-        self.choose_starts(&new).await
-    }
-
-    /// Gives new partitions a position, unless they begin with the source's first record.
-    async fn choose_starts(&mut self, new: &[Place]) -> Result<(), String> {
-        let (flow, start) = (self.flow.clone(), self.flow.config().start);
-        let (client, asked) = match start {
-            _ if new.is_empty() => return Ok(()),
-            Start::Earliest => return Ok(()),
-            Start::Latest => (&flow.source, new.to_vec()),
-            Start::TargetEnd => (
-                &flow.target,
-                new.iter().map(|place| (self.partitions[place].topic.target.clone(), place.1)).collect(),
-            ),
-        };
-        let ends = client.list_offsets(&asked, LATEST).await;
-        let ends =
-            ends.map_err(|e| if start == Start::Latest { flow.at_source(&e) } else { flow.at_target(&e) })?;
-        for (place, copy) in new.iter().zip(&asked) {
-            let mut next = ends[copy];
-            if start == Start::TargetEnd {
-                let common = common_end((&flow.source, place), (&flow.target, copy), next).await;
-                next = common
-                    .map_err(|e| format!("{}-{} cannot be compared with its copy: {e}", place.0, place.1))?;
-                if next < ends[copy] {
-                    let (name, (topic, index)) = (flow.config().name(), copy);
-                    tracing::warn!(
-                        "{name}: {topic}-{index} has records of its own from offset {next} on: the source's from there on follow them"
-                    );
-                }
-            }
-            // Offset 0 is stored too, because an aborted transaction would move the target's end.
-            let last = (start == Start::TargetEnd && 0 < next)
-                .then_some(OffsetSync { source: next - 1, target: next - 1 });
-            self.jump(place, Position { next, last, ..Default::default() });
-        }
-        self.commit().await
     }
 
     fn jump(&mut self, place: &Place, position: Position) {
         if let Some(partition) = self.partitions.get_mut(place) {
-            *partition = Partition::new(partition.topic.clone(), Some(position), self.flow.env().now());
+            let copy_id = partition.position.lineage.target_id;
+            *partition =
+                Partition::new(partition.topic.clone(), Some(position), copy_id, self.flow.env().now());
             self.moved(place);
         }
     }
@@ -247,6 +194,8 @@ impl<'a, E: Env> Copier<'a, E> {
 
     fn pause(&mut self, place: &Place, why: String, is_lasting: bool) {
         self.reader.unassign(place);
+        // Another replica of the source may have compacted more.
+        self.partitions.entry(place.clone()).and_modify(|partition| partition.complete_at = None);
         self.waiting.insert((
             self.lane.problems.note(Some(place), why, is_lasting, self.flow.env().now()),
             place.clone(),
@@ -254,12 +203,12 @@ impl<'a, E: Env> Copier<'a, E> {
     }
 
     async fn copy(&mut self, events: Vec<(Place, Event)>) -> Result<(), String> {
-        let mut writes = Vec::new();
+        let (mut writes, mut consumed) = (Vec::new(), None);
         for (place, event) in events {
             match self.handle(&place, event) {
                 Ok(prepared) if prepared.is_empty() => {}
                 Ok(prepared) => writes.push((place, prepared)),
-                Err(loss) => self.stop_or_resume(&place, loss).await,
+                Err(loss) => self.handle_loss(&place, loss, &mut consumed).await,
             }
         }
         self.reader.send();
@@ -279,7 +228,8 @@ impl<'a, E: Env> Copier<'a, E> {
                 return Ok(Vec::new());
             }
         };
-        let (before, was_new) = (partition.position.next, partition.is_new);
+        let (before, was_new, lineage) =
+            (partition.position.next, partition.is_new, partition.position.lineage);
         let (prepared, obstacle) = partition.receive(&fetched, self.flow.config(), self.flow.env().now())?;
         let (next, Topic { target, batch_max_bytes, .. }) = (partition.position.next, &partition.topic);
         match obstacle {
@@ -303,52 +253,10 @@ impl<'a, E: Env> Copier<'a, E> {
                 }
             }
         }
-        if before < next || was_new {
+        if before < next || was_new || lineage != self.partitions[place].position.lineage {
             self.moved(place);
         }
         Ok(prepared)
-    }
-
-    /// Stops a partition that has lost records, unless the operator has accepted that for its topic.
-    async fn stop_or_resume(&mut self, place: &Place, loss: Loss) {
-        let (position, topic) = (self.partitions[place].position, &place.0);
-        if !self.flow.config().resumed.contains(&**topic) || self.lane.resumed.contains(place) {
-            // A new leader's high watermark is briefly lower than the old one's.
-            let is_lasting = !matches!(loss, Loss::Truncated(end) if end < position.next);
-            return self.pause(
-                place,
-                format!("{}, restart the mirror once with --resume {topic}", loss.describe(position.next)),
-                is_lasting,
-            );
-        }
-        let next = match (loss, position.epoch) {
-            (Loss::Recreated, _) => self.flow.source.list_offset(topic, place.1, EARLIEST).await,
-            (Loss::Overtaken(start), _) => Ok(start),
-            (Loss::Truncated(end), Some(epoch)) => match self.flow.source.end_of_epoch(place, epoch).await {
-                // The source was restored from a backup that is older than the epoch.
-                Err(ClientError::Broker(ottla_client::ErrorCode::UnknownLeaderEpoch, _)) => {
-                    Ok(end.min(position.next))
-                }
-                found => found.map(|end| end.min(position.next)),
-            },
-            (Loss::Truncated(end), None) => Ok(end),
-        };
-        match next {
-            Ok(next) if next == position.next && matches!(loss, Loss::Truncated(_)) => {
-                self.pause(place, "the source is behind the copy".into(), false)
-            }
-            Ok(next) => {
-                tracing::warn!(
-                    "{}: {topic}-{} goes on at offset {next} instead of {}, by --resume",
-                    self.flow.config().name(),
-                    place.1,
-                    position.next
-                );
-                self.jump(place, Position { next, ..Default::default() });
-                self.pause(place, "it is being resumed".into(), false);
-            }
-            Err(e) => self.pause(place, self.flow.at_source(&e), false),
-        }
     }
 
     async fn write(&mut self, mut writes: Vec<(Place, Vec<Prepared>)>) -> Result<(), String> {
@@ -371,12 +279,33 @@ impl<'a, E: Env> Copier<'a, E> {
                             !failure.error.is_retriable() && !is_fenced(&failure.error),
                             now,
                         );
+                        self.lane
+                            .refused
+                            .extend(self.partitions[place].source_end.map(|end| (place.clone(), end)));
                     }
+                }
+                if !failure.places.is_empty() {
+                    // A copy may have been deleted.
+                    self.flow.relist.notify_one();
                 }
                 return Err(why);
             }
         };
         for ((place, prepared), bases) in writes.into_iter().zip(offsets) {
+            if self.partitions[&place]
+                .position
+                .last
+                .zip(bases.first())
+                .is_some_and(|(last, base)| *base <= last.target)
+            {
+                self.lane.shortened.insert(place.clone());
+                return Err(format!("the copy of {}-{} was replaced, or has lost records", place.0, place.1));
+            }
+            if let Some(base) = bases.first() {
+                self.notice_other_writers(&place, *base).await.map_err(|e| self.flow.at_target(&e))?;
+            }
+            self.uncommitted.written.insert(place.clone());
+            self.lane.refused.remove(&place);
             if self.reader.heard_at(&place).is_some() {
                 self.lane.problems.clear(Some(&place));
             }
@@ -391,7 +320,7 @@ impl<'a, E: Env> Copier<'a, E> {
     }
 
     async fn commit(&mut self) -> Result<(), String> {
-        let (flow, Uncommitted { moved, syncs, records, bytes, .. }) =
+        let (flow, Uncommitted { moved, written, syncs, records, bytes, .. }) =
             (&self.flow, take(&mut self.uncommitted));
         if moved.is_empty() {
             return Ok(());
@@ -401,7 +330,17 @@ impl<'a, E: Env> Copier<'a, E> {
             self.positions.batches(flow, moved.iter().map(|place| (place, self.partitions[place].position)));
         self.writer.write(batches).await.map_err(|failure| flow.at_target(&failure.error))?;
         self.writer.commit().await.map_err(|e| flow.at_target(&e))?;
-        syncs.into_iter().for_each(|(place, sync)| flow.queue_sync(&place, sync));
+        syncs.into_iter().for_each(|(place, sync)| {
+            flow.queue_sync(&place, self.partitions[&place].position.lineage, sync)
+        });
+        for place in written.iter().filter(|_| self.writer.producer_id().is_some()) {
+            self.partitions
+                .get_mut(place)
+                .and_then(|partition| partition.copy_end.as_mut())
+                .into_iter()
+                .for_each(|end| *end += 1);
+        }
+        self.lane.shortened.retain(|place| !moved.contains(place));
         let mut copied = flow.copied.lock();
         *copied = (copied.0 + records, copied.1 + bytes);
         self.lane.problems.clear(None);
@@ -412,8 +351,18 @@ impl<'a, E: Env> Copier<'a, E> {
     /// Publishes the progress, and queues a sync for each partition's last record. Nothing is uncommitted.
     fn report(&mut self) {
         let (now, mut records, mut time) = (self.flow.env().now(), 0, Duration::ZERO);
+        let (mut is_known, mut unverified) = (
+            self.flow.topics().is_some_and(|topics| Arc::ptr_eq(&topics, &self.topics)),
+            Problems::default(),
+        );
         for (place, partition) in &mut self.partitions {
-            partition.unsynced().inspect(|sync| self.flow.queue_sync(place, *sync));
+            partition
+                .unsynced()
+                .inspect(|sync| self.flow.queue_sync(place, partition.position.lineage, *sync));
+            is_known &= partition.source_end.is_some() || self.lane.problems.is_lasting(place, now);
+            if let Some(why) = partition.key_problem() {
+                unverified.note(Some(place), why, true, now);
+            }
             let lag = partition.lag(self.reader.heard_at(place), now);
             (records, time) = (records + lag.0, time.max(lag.1));
             if partition.is_blocked && BLOCKED_MAX < lag.1 {
@@ -424,8 +373,11 @@ impl<'a, E: Env> Copier<'a, E> {
                 self.lane.problems.note(Some(place), why, true, now);
             }
         }
+        self.lane.unverified = unverified;
         self.lane.publish(|progress| {
-            (progress.partitions, progress.lag_records, progress.lag) = (self.partitions.len(), records, time)
+            progress.lag_records = if is_known { records } else { records.max(progress.lag_records) };
+            (progress.partitions, progress.lag) = (self.partitions.len(), time);
+            progress.is_known |= is_known;
         });
     }
 }

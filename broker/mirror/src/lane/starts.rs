@@ -1,0 +1,114 @@
+//! Decides where the partitions that a lane takes on begin.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_base::env::Env;
+use ottla_client::{Str, Uuid, batches::Place, offsets::LATEST};
+
+use super::common_end::common_end;
+use crate::{
+    config::Start,
+    flow::Flow,
+    formats::{Fork, Lineage, OffsetSync, Position, may_be_same},
+};
+
+/// A partition of the source, with its copy.
+pub(super) struct Newcomer {
+    pub(super) place: Place,
+    pub(super) copy: Place,
+    pub(super) copy_id: Uuid,
+    /// `None` if it begins with the source's first record.
+    pub(super) position: Option<Position>,
+    /// It begins with the source's first record although its copy is not empty.
+    pub(super) has_records: bool,
+}
+
+/// Discards the positions that belong to earlier copies, and chooses those of new partitions. `shortened` has the partitions
+/// whose copies have been seen to lack records.
+pub(super) async fn choose<E: Env>(
+    flow: &Flow<E>,
+    all: &mut [Newcomer],
+    shortened: &BTreeSet<Place>,
+) -> Result<(), String> {
+    let start = flow.config().start;
+    let needs_end = |one: &&Newcomer| {
+        let is_known =
+            |position: Position| position.lineage.target_id == one.copy_id && one.copy_id != Uuid::ZERO;
+        shortened.contains(&one.place) || !one.position.is_some_and(is_known)
+    };
+    let copies: Vec<Place> = all.iter().filter(needs_end).map(|one| one.copy.clone()).collect();
+    let copy_ends =
+        if copies.is_empty() { Ok(BTreeMap::new()) } else { flow.target.list_offsets(&copies, LATEST).await };
+    let (copy_ends, mut origins) = (copy_ends.map_err(|e| flow.at_target(&e))?, BTreeMap::<Str, _>::new());
+    let new: Vec<Place> =
+        all.iter().filter(|one| one.position.is_none()).map(|one| one.place.clone()).collect();
+    let source_ends = match start == Start::Latest && !new.is_empty() {
+        true => flow.source.list_offsets(&new, LATEST).await.map_err(|e| flow.at_source(&e))?,
+        false => BTreeMap::new(),
+    };
+    for one in all {
+        let (end, (topic, index)) = (copy_ends.get(&one.copy).copied(), &one.place);
+        if let Some(position) = one.position {
+            if !shortened.contains(&one.place) && !is_replaced(&position, one.copy_id, end, start) {
+                continue;
+            }
+            ottla_base::planted!("mirror/inherits-positions", continue;);
+            let name = flow.config().name();
+            tracing::warn!(
+                "{name}: the copy of {topic}-{index} was replaced or has lost records, and is copied again"
+            );
+        }
+        one.position = source_ends.get(&one.place).map(|end| Position { next: *end, ..Default::default() });
+        if start == Start::TargetEnd {
+            if !origins.contains_key(topic) {
+                origins.insert(
+                    topic.clone(),
+                    flow.source.topic_origin(topic).await.map_err(|e| flow.at_source(&e))?,
+                );
+            }
+            let copied_end =
+                origins[topic].as_ref().and_then(|origin| origin.copied_end(one.copy_id, *index));
+            one.position = Some(fork(flow, one, end.unwrap_or(0), copied_end).await?);
+        }
+        one.has_records = one.position.is_none() && end != Some(0);
+    }
+    Ok(())
+}
+
+/// MirrorMaker and 0.2.0 store no id of the copy, and old brokers have none. Then only the copy's `end` can tell.
+fn is_replaced(position: &Position, copy_id: Uuid, end: Option<i64>, start: Start) -> bool {
+    let is_short = |end| match position.last {
+        Some(last) => end <= last.target,
+        None => {
+            end == 0
+                && 0 < position.next
+                && position.lineage.source_id == Uuid::ZERO
+                && start == Start::Earliest
+        }
+    };
+    !may_be_same(position.lineage.target_id, copy_id) || end.is_some_and(is_short)
+}
+
+/// The position after the records that the copy, which ends at `own_end`, has in common with the source.
+async fn fork<E: Env>(
+    flow: &Flow<E>,
+    one: &Newcomer,
+    own_end: i64,
+    copied_end: Option<i64>,
+) -> Result<Position, String> {
+    let (topic, index) = &one.place;
+    let common = common_end((&flow.source, &one.place), (&flow.target, &one.copy), own_end, copied_end).await;
+    let next = common.map_err(|e| format!("{topic}-{index} cannot be compared with its copy: {e}"))?;
+    if next < own_end {
+        tracing::warn!(
+            "{}: {}-{index} may have records of its own from offset {next} on. The source's from there on follow them, and groups \
+             that have not read them resume there",
+            flow.config().name(),
+            one.copy.0
+        );
+    }
+    // Offset 0 is stored too, because an aborted transaction would move the target's end.
+    let last = (0 < next).then_some(OffsetSync { source: next - 1, target: next - 1 });
+    let lineage = Lineage { fork: Fork { common_end: next, own_end }, ..Default::default() };
+    Ok(Position { next, last, lineage, ..Default::default() })
+}
