@@ -45,7 +45,13 @@ pub(crate) fn broker_config(prefix: &str, id: usize, more: &[(&str, &str)]) -> B
 
 /// A client of the cluster whose nodes begin with `prefix`.
 pub(crate) fn client(env: &SimEnv, prefix: &str, security: Security) -> Client<SimEnv> {
-    let config = ClientConfig::new(&format!("{prefix}1:9092,{prefix}2:9092,{prefix}3:9092"));
+    client_of_nodes(env, prefix, 3, security)
+}
+
+/// The same for a cluster of `size` nodes.
+pub(crate) fn client_of_nodes(env: &SimEnv, prefix: &str, size: usize, security: Security) -> Client<SimEnv> {
+    let config =
+        ClientConfig::new(&Vec::from_iter((1..=size).map(|id| format!("{prefix}{id}:9092"))).join(","));
     Client::secured(env.clone(), ClientConfig { request_timeout: Duration::from_secs(3), ..config }, security)
 }
 

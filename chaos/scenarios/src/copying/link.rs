@@ -1,5 +1,7 @@
 //! A link follows a topic while both clusters crash and are cut off. In two of three runs the source also loses the end of a
 //! log in an unclean election, and in the others its topic may be compacted. Then the link is resynced and promoted.
+//!
+//! That is the workload of one seed in three. The others have an [`operator`].
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,7 +13,7 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::{Crash, SimEnv, World};
 
-use super::{Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC, producers};
+use super::{Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC, operator, producers};
 use crate::{
     Counts, Scenario,
     cluster::insist,
@@ -20,8 +22,8 @@ use crate::{
 
 pub(crate) const SCENARIO: Scenario = Scenario {
     name: "link",
-    about: "a linked topic is a prefix of its source, or the link has stopped and says why, also after an unclean election",
-    bugs: &["link/trusts-the-source", "link/keeps-foreign-producers"],
+    about: "a linked topic is a prefix of its source, or the link has stopped and says why, whatever an operator does",
+    bugs: &["link/trusts-the-source", "link/keeps-foreign-producers", "link/misses-tombstones"],
     main: |world| Box::pin(main(world)),
 };
 
@@ -40,6 +42,9 @@ struct Run {
 }
 
 async fn main(world: World) -> Result<Counts, String> {
+    if 0 < world.draws("workload").below(3) {
+        return operator::link::main(world).await;
+    }
     let mut draws = world.draws("link");
     let (is_unclean, is_compacted, is_forced) =
         (0 < draws.below(3), draws.below(2) == 0, draws.below(3) == 0);

@@ -1,14 +1,15 @@
 //! Two instances of a mirror copy a topic and a group, while they and both clusters crash and are cut off.
+//!
+//! That is the workload of one seed in three. The others have an [`operator`].
 
 use std::collections::BTreeMap;
 
 use futures_util::future::join;
 use ottla_core::env::Env;
-use ottla_mirror::{Config, Mirror, flows_into};
-use ottla_sim::{SimEnv, World};
-use tokio_util::sync::CancellationToken;
+use ottla_mirror::flows_into;
+use ottla_sim::World;
 
-use super::{Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC, producers};
+use super::{Clusters, FAULTS_LAST, GROUP, PARTITIONS, TOPIC, instance, operator, producers};
 use crate::{
     Counts, Scenario,
     cluster::insist,
@@ -17,37 +18,29 @@ use crate::{
 
 pub(crate) const SCENARIO: Scenario = Scenario {
     name: "mirror",
-    about: "each committed record is mirrored once and in order, and a group that fails over skips none",
-    bugs: &["mirror/commits-positions-apart", "mirror/reads-stale-positions"],
+    about: "each committed record is mirrored once and in order, and a group that fails over skips none, whatever an operator does",
+    bugs: &[
+        "mirror/commits-positions-apart",
+        "mirror/reads-stale-positions",
+        "mirror/misses-tombstones",
+        "mirror/inherits-positions",
+        "mirror/passes-own-records",
+    ],
     main: |world| Box::pin(main(world)),
 };
 
 const COPY: &str = "A.orders";
-const FILE: [(&str, &str); 11] = [
-    ("clusters", "A,B"),
-    ("A.bootstrap.servers", "s1,s2,s3"),
-    ("B.bootstrap.servers", "t1,t2,t3"),
-    ("A->B.enabled", "true"),
-    ("topics", TOPIC),
-    ("replication.factor", "3"),
-    ("sync.group.offsets.enabled", "true"),
-    ("emit.heartbeats.enabled", "false"),
-    ("offset.lag.max", "2"),
-    ("session.timeout.ms", "2000"),
-    ("request.timeout.ms", "3000"),
-];
-
-async fn instance(env: SimEnv) {
-    let entries = BTreeMap::from(FILE.map(|(name, value)| (name.into(), value.into())));
-    let config = Config::read(&entries, &|_| Ok(Vec::new())).expect("the file is valid");
-    let mirror = Mirror::new(&env, config, &[]).expect("all flows run");
-    mirror.run(&CancellationToken::new()).await.expect("the clusters differ");
-}
 
 async fn main(world: World) -> Result<Counts, String> {
+    if 0 < world.draws("workload").below(3) {
+        return operator::mirror::main(world).await;
+    }
     let mut clusters = Clusters::start(&world, 3, &[]).await?;
-    (1..=2).for_each(|id| clusters.processes.start(format!("m{id}"), instance));
-    let Clusters { env, processes, source, target } = &clusters;
+    for id in 1..=2 {
+        let file = instance::file(&clusters.source, &clusters.target, TOPIC);
+        clusters.processes.start(format!("m{id}"), move |env| instance::run(env, file.clone()));
+    }
+    let Clusters { env, processes, source, target, .. } = &clusters;
     let (faults, ()) =
         join(processes.disturb(2 * FAULTS_LAST), producers::run(source, env.now() + 2 * FAULTS_LAST)).await;
     insist(env, "ending the last transaction", || producers::begin(source)).await?;

@@ -2,7 +2,7 @@
 
 use super::Broker;
 
-fn linked(topics: &str, prepare: impl FnOnce(&Broker)) -> (Broker, Broker) {
+pub(super) fn linked(topics: &str, prepare: impl FnOnce(&Broker)) -> (Broker, Broker) {
     let (source, target) = (Broker::start(), Broker::start());
     prepare(&source);
     target.run(&format!("link create old --source {} --topics {topics}", source.address()));

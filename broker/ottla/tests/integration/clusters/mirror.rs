@@ -6,14 +6,14 @@ use ottla_harness::{Node, get, port, program, refused};
 
 use super::Broker;
 
-struct Mirrored {
-    a: Broker,
-    b: Broker,
-    file: tempfile::NamedTempFile,
+pub(super) struct Mirrored {
+    pub(super) a: Broker,
+    pub(super) b: Broker,
+    pub(super) file: tempfile::NamedTempFile,
 }
 
 impl Mirrored {
-    fn new(more: &str) -> Mirrored {
+    pub(super) fn new(more: &str) -> Mirrored {
         let (a, b, file) = (Broker::start(), Broker::start(), tempfile::NamedTempFile::new().unwrap());
         let text = format!(
             "clusters = A, B\nA.bootstrap.servers = {}\nB.bootstrap.servers = {}\nA->B.enabled = true\n\
@@ -25,13 +25,13 @@ impl Mirrored {
         Mirrored { a, b, file }
     }
 
-    fn command(&self, arguments: &[&str]) -> std::process::Command {
+    pub(super) fn command(&self, arguments: &[&str]) -> std::process::Command {
         let mut command = std::process::Command::new(program());
         command.arg("mirror").arg(self.file.path()).args(arguments);
         command
     }
 
-    fn start(&self, arguments: &[&str]) -> Node {
+    pub(super) fn start(&self, arguments: &[&str]) -> Node {
         Node::of(self.command(arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
     }
 }

@@ -1,7 +1,16 @@
 //! Links and mirrors between two real brokers. Faults are the simulator's part, and real Kafka that of `.ci/clusters`.
 
+mod groups;
 mod link;
+mod link_failback;
+mod link_outage;
+mod link_promotion;
 mod mirror;
+mod mirror_files;
+mod mirror_operator;
+mod mirror_way_back;
+mod restored;
+mod tables;
 
 use std::{process::Command, time::Duration};
 
@@ -40,6 +49,7 @@ impl Broker {
             "offsets.topic.num.partitions=1".into(),
             "transaction.state.log.num.partitions=1".into(),
             "group.initial.rebalance.delay.ms=0".into(),
+            "log.cleaner.backoff.ms=50".into(),
         ];
         self.node.insert(Node::start(&settings)).serves();
     }

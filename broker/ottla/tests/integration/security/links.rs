@@ -7,7 +7,7 @@ use ottla_harness::{Node, wait_for};
 use super::node::{Secured, command};
 
 /// The source has a topic `t`, and a user `copier` that may read it.
-fn source() -> Secured {
+pub(super) fn source() -> Secured {
     let source = Secured::start(&["offsets.topic.num.partitions=1"]);
     fs::write(source.path("password"), "very-secret").unwrap();
     fs::write(source.path("input"), "a\n").unwrap();
@@ -18,7 +18,7 @@ fn source() -> Secured {
     source
 }
 
-fn says(secured: &Secured, line: &str, text: &str) -> String {
+pub(super) fn says(secured: &Secured, line: &str, text: &str) -> String {
     wait_for(text, || {
         let output = command(secured.dir.path(), line).output().unwrap();
         Some(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())

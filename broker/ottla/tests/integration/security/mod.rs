@@ -6,6 +6,8 @@ mod configuration;
 mod connect;
 mod console;
 mod http;
+mod link_access;
+mod link_secret;
 mod links;
 mod migration;
 mod node;

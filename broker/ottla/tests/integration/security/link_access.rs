@@ -1,0 +1,73 @@
+//! A link that copies ACLs and quotas.
+
+use std::fs;
+
+use super::{
+    links::{says, source},
+    node::Secured,
+};
+
+#[test]
+fn a_link_copies_acls_and_quotas_on_request_and_lists_the_missing_users() {
+    let (source, target) = (source(), Secured::start(&["offsets.topic.num.partitions=1"]));
+    source.add_user("alice");
+    source.run("acl allow alice --operation read --operation write --topic t");
+    source.run("acl allow alice --operation read --topic unselected");
+    source.run("quota set --user bob producer_byte_rate=123456");
+    let credentials = source.path("copier.properties");
+    target.run(&format!("link create old --topics t --source-config {}", credentials.display()));
+    says(&target, "consume t", "a\n");
+    assert!(!target.run("acl list").contains("alice"));
+
+    source.run("acl allow copier --operation describe --operation describe-configs --cluster");
+    target.run("link alter old --acls --quotas");
+    says(&target, "link status", "unless they log in otherwise: alice, bob, copier\n");
+    let acls = says(&target, "acl list", "alice");
+    assert!(!acls.contains("unselected"), "{acls}");
+    let quotas = says(&target, "quota list -o json", "bob");
+    assert_eq!(quotas, source.run("quota list -o json"));
+    target.add_user("alice");
+    says(&target, "link status -o json", r#""missing_users":["bob","copier"]"#);
+    assert_eq!(target.run("consume t --command-config alice.properties"), "a\n");
+
+    // The promotion copies what has changed since the last round.
+    source.run("acl allow carol --operation read --topic t");
+    target.run("link promote old");
+    assert!(target.run("acl list").contains("carol"));
+    fs::write(target.path("input"), "b\n").unwrap();
+    target.run("produce t input --command-config alice.properties");
+    assert_eq!(target.run("consume t"), "a\nb\n");
+}
+
+#[test]
+fn denials_are_copied_and_remaining_differences_are_listed() {
+    let (source, target) = (source(), Secured::start(&["offsets.topic.num.partitions=1"]));
+    source.run("acl allow copier --operation describe --operation describe-configs --cluster");
+    source.run("acl allow intern --operation create --cluster");
+    source.run("acl deny intern --operation all --cluster");
+    target.run("acl allow revoked --operation read --topic t");
+    let credentials = source.path("copier.properties");
+    target.run(&format!("link create old --topics t --acls --source-config {}", credentials.display()));
+    says(&target, "link status", "only here: Allow User:revoked to Read Topic t");
+    let acls = says(&target, "acl list", "Deny");
+    assert!(
+        acls.lines().any(|acl| ["Deny", "intern", "Create"].iter().all(|word| acl.contains(word))),
+        "{acls}"
+    );
+}
+
+#[test]
+fn a_source_that_has_lost_its_topics_takes_no_acl_away() {
+    let (source, target) = (source(), Secured::start(&["offsets.topic.num.partitions=1"]));
+    source.run("acl allow copier --operation describe --cluster");
+    source.run("acl allow alice --operation read --topic t");
+    let credentials = source.path("copier.properties");
+    target.run(&format!("link create old --topics t --acls --source-config {}", credentials.display()));
+    says(&target, "acl list", "alice");
+    source.run("topic delete t --yes");
+    source.run("acl delete alice --yes");
+    // A link that is altered copies at once.
+    target.run("link alter old --topics t.*");
+    says(&target, "link status", "ACLs and quotas are left as they are");
+    assert!(target.run("acl list").contains("alice"));
+}
