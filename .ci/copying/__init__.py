@@ -1,1 +1,1 @@
-"""The checks of links and mirrors, their clients, and the benchmark's parts."""
+"""The checks of links and mirrors, their clients, and the parts of .ci/mirror-benchmark and .ci/failover."""

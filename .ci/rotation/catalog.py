@@ -125,7 +125,7 @@ SUITES = [
 
 # The files that only the steps of .ci/run check, by step.
 STEPS = {
-    # Benchmarks give figures and no verdict, so they are only compiled or type-checked.
-    "lints": ".ci/run .ci/checkout .ci/scripts .ci/suites .ci/rotation .ci/*-benchmark */benches/* net/beside",
+    # Benchmarks give figures and no verdict, so they are only compiled or type-checked. .ci/failover is too slow for CI.
+    "lints": ".ci/run .ci/checkout .ci/scripts .ci/suites .ci/rotation .ci/*-benchmark .ci/failover */benches/* net/beside",
     "tests": "*/tests/* docs broker/harness chaos/src chaos/examples chaos/build.rs",
 }

@@ -43,10 +43,11 @@ def asserted(what: str) -> Iterator[None]:
 
 
 class Admin:
-    def __init__(self, bootstrap: str, processes: Processes) -> None:
+    def __init__(self, bootstrap: str, processes: Processes, security: Mapping[str, object] | None = None) -> None:
         self.processes = processes
         # The client would log every broker that a check kills.
         self.settings: dict[str, Any] = {"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 500, "log_level": 0}
+        self.settings.update(security or {})
         self.client = AdminClient(self.settings)
 
     def partition_counts(self) -> dict[str, int]:

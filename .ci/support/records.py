@@ -6,12 +6,15 @@ import collections
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
+# Stands for a null value.
+TOMBSTONE = "<null>"
+
 
 class Record(NamedTuple):
     partition: int
     offset: int
     timestamp: int
-    # The name of the writer, a colon and a number.
+    # The name of the writer, a colon and a number. Or TOMBSTONE.
     value: str
     key: bytes | None = None
     headers: tuple[tuple[str, bytes], ...] = ()
@@ -19,7 +22,8 @@ class Record(NamedTuple):
     @staticmethod
     def of(message: Any) -> Record:
         place = (message.partition(), message.offset(), message.timestamp()[1])
-        return Record(*place, message.value().decode(), message.key(), tuple(message.headers() or ()))
+        value = TOMBSTONE if message.value() is None else message.value().decode()
+        return Record(*place, value, message.key(), tuple(message.headers() or ()))
 
 
 def journalled(records: Iterable[Record]) -> list[Record]:
