@@ -81,12 +81,13 @@ impl<E: Env> LogDirApis<'_, E> {
                 ..offline(&dir.path)
             };
         };
+        // In this order, a replica that arrives meanwhile is in at least one of the lists.
+        let coming = self.replicas.incoming(dir);
         let held =
             self.replicas.filter_map(|partition| dir.holds(partition).then(|| (partition.clone(), false)));
-        let coming = self.replicas.pending_moves().into_iter().filter(|(_, to)| *to == dir.id);
         let mut topics: BTreeMap<String, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
         for (partition, is_future_key) in
-            held.into_iter().chain(coming.map(|(partition, _)| (partition, true)))
+            held.into_iter().chain(coming.into_iter().map(|partition| (partition, true)))
         {
             let size_and_lag = match is_future_key {
                 false => partition.size_and_lag(),

@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use ottla_admin::{log_dirs, nodes::Nodes};
+use ottla_client::{Client, ClientConfig, TokioEnv};
 use ottla_harness::{Node, ottla, port, refused, tool, wait_for};
 use serde_json::Value;
 
@@ -98,6 +100,32 @@ fn a_disk_is_added_drained_and_removed() {
     node.stop();
     let node = machine.serve(&["a"], &[]);
     ["old", "new"].into_iter().for_each(|topic| machine.assert_whole(topic));
+    node.stop();
+}
+
+#[test]
+fn a_moving_replica_is_always_listed_in_its_target() {
+    let machine = Machine::new();
+    let node = machine.serve(&["a", "b"], &[]);
+    machine.fill("t");
+    let address = format!("127.0.0.1:{}", machine.port);
+    TokioEnv::run(1, async |env| {
+        let nodes = Nodes::new(&Client::new(env, ClientConfig::new(&address)));
+        for target in ["a", "b", "a", "b"].map(|dir| machine.path(dir)) {
+            let moves = Vec::from_iter((0..6).map(|index| (("t".to_owned(), index), target.clone())));
+            let outcomes = log_dirs::move_replicas(&nodes, &address, &moves).await.unwrap();
+            assert!(outcomes.iter().all(|(_, outcome)| outcome.is_ok()), "{outcomes:?}");
+            loop {
+                let dirs = log_dirs::describe(&nodes, &address).await.unwrap();
+                let dir = dirs.iter().find(|dir| dir.path == target).unwrap();
+                let is_listed = |place| dir.replicas.contains_key(place) || dir.incoming.contains_key(place);
+                assert!(moves.iter().all(|(place, _)| is_listed(place)), "{dir:?}");
+                if dir.incoming.is_empty() {
+                    break;
+                }
+            }
+        }
+    });
     node.stop();
 }
 

@@ -142,6 +142,19 @@ impl<E: Env> ReplicaManager<E> {
         self.placer.placement().places().filter_map(pending).collect()
     }
 
+    /// The replicas that are on their way to `dir`. A move is committed before the replica serves from its target, so this
+    /// includes those that are between these two steps.
+    pub(crate) fn incoming(&self, dir: &LogDir<E>) -> Vec<Arc<Partition<E>>> {
+        let incoming = |(id, place): (PartitionId, Place)| {
+            let target = match place.moves? {
+                Move::To(to) => to,
+                Move::From(_) => place.dir,
+            };
+            (target == dir.id).then(|| self.find_by_id(id.topic, id.index))?.filter(|found| !dir.holds(found))
+        };
+        self.placer.placement().places().filter_map(incoming).collect()
+    }
+
     /// The segment bytes and the end offset of a replica's copy.
     pub(crate) fn move_progress(&self, partition: PartitionId) -> (u64, Offset) {
         let progress = *self.moves.progress.lock().expect(NO_PANIC);
