@@ -15,7 +15,7 @@ use crate::{
     compare::{Difference, compare, error_codes},
     connection::Answer,
     differences::explain,
-    dump, generate,
+    dump, generate, groups,
     report::Report,
     run::{Apis, Pace, Target, apis},
     shrink::shrink,
@@ -171,6 +171,29 @@ impl<'a> Session<'a> {
         Ok(Asked { reference, ottla, differences })
     }
 
+    /// A classic group drops a member that has not synced within the rebalance timeout. If that expires while a step is under
+    /// way, one broker may respond before it and the other after it. So differences that begin in a group's response after a
+    /// JoinGroup count only if a second run has one too.
+    fn ask_despite_timers(&mut self, case: &Case) -> Result<Asked, String> {
+        let first_unexplained = |asked: &Asked| {
+            asked.differences.iter().filter(|d| explain(d).is_none()).min_by_key(|d| d.step).cloned()
+        };
+        let asked = self.ask(case)?;
+        let Some(first) = first_unexplained(&asked) else { return Ok(asked) };
+        let has_joined = case.steps[..first.step]
+            .iter()
+            .any(|step| matches!(&step.action, Action::Ask { api, .. } if api == "JoinGroup"));
+        if case.is_kept || !has_joined || !groups::APIS.contains(&&*first.api) || self.dead(&asked).is_some()
+        {
+            return Ok(asked);
+        }
+        let again = self.ask(case)?;
+        if first_unexplained(&again).is_none() {
+            eprintln!("NOT REPEATED in a second run: {}", signature(&first));
+        }
+        Ok(again)
+    }
+
     /// Lets a program with `ottla-client` use both, and compares what it sees.
     ///
     /// # Errors
@@ -272,7 +295,7 @@ impl<'a> Session<'a> {
         report: &mut Report,
         known: &mut BTreeSet<String>,
     ) -> Result<u64, String> {
-        let asked = self.ask(case).and_then(|asked| match self.dead(&asked) {
+        let asked = self.ask_despite_timers(case).and_then(|asked| match self.dead(&asked) {
             Some(who) => Err(format!("{who} has died")),
             None => Ok(asked),
         });
