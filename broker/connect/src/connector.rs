@@ -5,9 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use futures_util::{FutureExt, TryFutureExt, future::BoxFuture};
 use ottla_client::{Bytes, producer::ProducerRecord};
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 
-use crate::{Config, Result, Setting, data::Record};
+use crate::{Command, Config, Outcome, Result, Setting, command::Handler, data::Record};
 
 /// A task that reads from another system.
 ///
@@ -65,7 +66,8 @@ pub trait Sink: Send {
 
     /// Is called before the first records of a partition that was assigned to this task. A sink that stores
     /// [`SinkBatch::ends`] atomically with the records returns the stored offset, and so gets each record exactly once. It must
-    /// also refuse a batch if another task has changed that offset since.
+    /// also refuse a batch if another task has changed that offset since, and should store the [id](Context::topic) of the
+    /// topic, because names are reused.
     async fn resume(&mut self, _partition: &Partition) -> Result<Option<i64>> {
         Ok(None)
     }
@@ -95,6 +97,18 @@ pub trait Rejections: Send {
 
 pub(crate) type Warn = Arc<dyn Fn(&str, Option<String>) + Send + Sync>;
 
+/// A topic that a sink reads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TopicInfo {
+    /// It differs for a topic that was deleted and created again. Brokers before Kafka 2.8 have none.
+    pub id: Option<String>,
+    /// The number of its partitions.
+    pub partitions: usize,
+}
+
+pub(crate) type Topics = Arc<Mutex<BTreeMap<String, TopicInfo>>>;
+
 /// What a task is started with.
 #[derive(Clone)]
 #[non_exhaustive]
@@ -107,7 +121,11 @@ pub struct Context {
     pub task: usize,
     /// How many tasks the connector has.
     pub tasks: usize,
+    /// This source has written to topics before, even if its offsets were reset since. It is false if the worker does not
+    /// track topics.
+    pub has_published: bool,
     pub(crate) offsets: BTreeMap<String, Json>,
+    pub(crate) topics: Topics,
     pub(crate) warn: Warn,
 }
 
@@ -115,6 +133,16 @@ impl Context {
     /// The committed offset of a part of the source.
     pub fn offset(&self, partition: &Json) -> Option<&Json> {
         self.offsets.get(&partition.to_string())
+    }
+
+    /// All parts of the source that have a committed offset, with that offset.
+    pub fn offsets(&self) -> impl Iterator<Item = (Json, &Json)> {
+        self.offsets.iter().filter_map(|(partition, offset)| Some((partition.parse().ok()?, offset)))
+    }
+
+    /// A topic of which this sink has been assigned a partition.
+    pub fn topic(&self, name: &str) -> Option<TopicInfo> {
+        self.topics.lock().get(name).cloned()
     }
 
     /// Shows a warning in the task's status. It replaces an earlier one about the same subject, and `None` removes that.
@@ -142,6 +170,7 @@ pub struct Connector {
     pub(crate) transaction_timeout: Option<Duration>,
     pub(crate) defines_transactions: bool,
     pub(crate) offsets_setting: Option<&'static str>,
+    pub(crate) commands: BTreeMap<&'static str, Handler>,
 }
 
 impl Connector {
@@ -177,6 +206,7 @@ impl Connector {
             transaction_timeout: None,
             defines_transactions: false,
             offsets_setting: None,
+            commands: BTreeMap::new(),
         }
     }
 
@@ -207,6 +237,17 @@ impl Connector {
     /// Names the setting with which a sink stores its own offsets. While it has a value, the REST API refuses to change them.
     pub fn with_own_offsets(self, setting: &'static str) -> Connector {
         Connector { offsets_setting: Some(setting), ..self }
+    }
+
+    /// Adds the handler of `POST /connectors/NAME/snapshot` or `verify`, if `name` is one of these two. It has to return within
+    /// a minute.
+    pub fn with_command<F: Future<Output = Result<Outcome>> + Send + 'static>(
+        mut self,
+        name: &'static str,
+        run: impl Fn(Command) -> F + Send + Sync + 'static,
+    ) -> Connector {
+        self.commands.insert(name, Box::new(move |command| run(command).boxed()));
+        self
     }
 
     pub(crate) fn is_source(&self) -> bool {

@@ -11,6 +11,8 @@
 
 #![forbid(unsafe_code)]
 
+mod command;
+mod common_settings;
 mod connector;
 pub mod connectors;
 pub mod converters;
@@ -24,11 +26,15 @@ mod settings;
 mod store;
 mod tasks;
 pub mod transforms;
+mod unknown_settings;
 mod validation;
 mod worker;
 
 pub use async_trait::async_trait;
-pub use connector::{Connector, Context, Partition, Rejections, Sink, SinkBatch, Source, SourceBatch};
+pub use command::{Command, Instance, Outcome};
+pub use connector::{
+    Connector, Context, Partition, Rejections, Sink, SinkBatch, Source, SourceBatch, TopicInfo,
+};
 pub use error::{Error, Result};
 pub use plugins::Plugins;
 pub use settings::{Config, Setting, Type};

@@ -22,13 +22,19 @@ type Make<T> = dyn Fn(&Config) -> Result<T> + Send + Sync;
 pub(crate) struct Classes<T>(pub(crate) BTreeMap<String, T>);
 
 impl<T> Classes<T> {
-    /// A class may be named without its package, and without a final `Connector` or `Converter`.
+    /// A class may be named without its package, and without a final `Connector` or `Converter`, unless two classes differ only
+    /// in their packages.
     pub(crate) fn find(&self, name: &str) -> Option<(&str, &T)> {
         let is_alias = |class: &str| {
             let short = class.rsplit('.').next().unwrap_or(class);
             short.strip_prefix(name).is_some_and(|rest| ["", "Connector", "Converter"].contains(&rest))
         };
-        let found = self.0.get_key_value(name).or_else(|| self.0.iter().find(|(class, _)| is_alias(class)));
+        let by_alias = || {
+            let mut all = self.0.iter().filter(|(class, _)| is_alias(class));
+            let first = all.next()?;
+            all.all(|(other, _)| other.rsplit('.').next() != first.0.rsplit('.').next()).then_some(first)
+        };
+        let found = self.0.get_key_value(name).or_else(by_alias);
         found.map(|(class, plugin)| (&**class, plugin))
     }
 

@@ -97,6 +97,9 @@ impl Resolver {
             }
             *value = providers.resolve(value).map_err(|why| (name.clone(), why))?;
         }
+        // A message may quote an invalid value.
+        let literal = config.iter().filter(|(_, value)| has_credentials(value));
+        secrets.extend(literal.map(|(_, value)| (value.trim().to_owned(), HIDDEN.to_owned())));
         secrets.sort_by_key(|(secret, _)| std::cmp::Reverse(secret.len()));
         Ok((resolved, Secrets(secrets)))
     }
@@ -110,11 +113,40 @@ pub(crate) fn is_reference(value: &str) -> bool {
         .is_some_and(|inside| inside.contains(':') && !inside.contains('}'))
 }
 
+/// Whether a value has a private key, or a URL with a login or with a credential in its query.
+fn has_credentials(value: &str) -> bool {
+    const PARAMETERS: [&str; 11] = [
+        "key",
+        "sig",
+        "signature",
+        "auth",
+        "code",
+        "pwd",
+        "pass",
+        "password",
+        "secret",
+        "token",
+        "credential",
+    ];
+    let is_credential = |parameter: &str| {
+        let name = parameter.split_once('=').map_or("", |(name, _)| name).to_lowercase();
+        // This one is the path of a file.
+        name != "sslkey" && PARAMETERS.iter().any(|word| name.ends_with(word))
+    };
+    let in_url = |rest: &str| {
+        let is_login = |login: &str| login.contains(':') || value.starts_with("http") && !login.contains('/');
+        rest.split_once('@').is_some_and(|(login, _)| is_login(login))
+            || rest.split(['?', '&', ';']).skip(1).any(is_credential)
+    };
+    value.contains("PRIVATE KEY") || value.split("://").skip(1).any(in_url)
+}
+
 /// Whether a response must not show a value. A bare reference reveals nothing.
 pub(crate) fn is_secret(name: &str, value: &str, settings: &[Setting]) -> bool {
-    const WORDS: [&str; 9] = [
+    const WORDS: [&str; 14] = [
         "password",
         "passwd",
+        "passphrase",
         "secret",
         "token",
         "jaas.config",
@@ -122,15 +154,15 @@ pub(crate) fn is_secret(name: &str, value: &str, settings: &[Setting]) -> bool {
         "authorization",
         "keystore.key",
         "api.key",
+        "apikey",
+        "private.key",
+        "privatekey",
+        "access.key",
     ];
-    let has_login = value
-        .split("://")
-        .skip(1)
-        .any(|rest| rest.split_once('@').is_some_and(|(login, _)| login.contains(':')));
-    let (lower_name, lower_value) = (name.to_lowercase(), value.to_lowercase());
+    let (lower_name, lower_value) = (name.to_lowercase().replace(['_', '-'], "."), value.to_lowercase());
     !is_reference(value)
         && !value.is_empty()
-        && (has_login
+        && (has_credentials(value)
             || WORDS
                 .iter()
                 .any(|word| lower_name.contains(word) || lower_value.contains(&format!("{word}=")))
@@ -174,10 +206,19 @@ mod tests {
             ("url", "postgres://u:p@h/db"),
             ("url", "http://h/?Token=1"),
             ("a.password", "${f:a}b${f:c}"),
+            ("url", "https://token@h/"),
+            ("url", "https://h/hook?a=1&api_key=2"),
+            ("url", "https://h/hook?X-Amz-Signature=2"),
+            ("database.sslkey", "-----BEGIN EC PRIVATE KEY-----"),
+            ("snowflake.private_key", "MIIE"),
         ] {
             assert!(is_secret(name, value, &[]), "{name}={value}");
         }
-        for (name, value) in [("database.password", "${f:/a:b}"), ("url", "http://h:80/a")] {
+        for (name, value) in [
+            ("database.password", "${f:/a:b}"),
+            ("url", "http://h:80/a"),
+            ("url", "postgresql://u@h/db?sslkey=/k.pem"),
+        ] {
             assert!(!is_secret(name, value, &[]), "{name}={value}");
         }
     }

@@ -93,6 +93,11 @@ impl Setting {
         Setting { default: Some(value), ..self }
     }
 
+    /// Removes the default of a choice, so that a plugin can tell whether it was given.
+    pub fn without_default(self) -> Setting {
+        Setting { default: None, ..self }
+    }
+
     /// Gives a number its minimum.
     pub fn at_least(self, minimum: i64) -> Setting {
         Setting { rule: Rule::AtLeast(minimum), ..self }

@@ -1,6 +1,9 @@
 //! `HttpSink`: sends the values of records to a URL, in batches.
 
-use std::{ops::Range, time::Duration};
+use std::{
+    ops::Range,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use async_trait::async_trait;
 use ottla_base::env::Env;
@@ -19,6 +22,7 @@ use crate::{
 
 const URL: &str = "http.api.url";
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// The connector `HttpSink`.
 pub fn http_sink<E: Env>(env: &E) -> Connector {
@@ -178,16 +182,26 @@ impl<E: Env> HttpSink<E> {
                 }
                 Err(why) => format!("a request to {host} has failed: {why}: check the service and {URL}"),
             };
-            retries = retries.checked_sub(1).ok_or_else(|| why.clone())?;
-            self.context.warn("retry", Some(why));
-            self.env.sleep(response.ok().and_then(retry_after).unwrap_or(pause).min(PAUSE_MAX)).await;
+            let now = Duration::from_millis(self.env.wall().0.max(0) as u64);
+            let asked = response.ok().and_then(|response| retry_after(&response, now));
+            // A task that fails starts again, so it first waits as long as it was asked to.
+            if let Some(wait) = asked.or((0 < retries).then_some(pause.min(PAUSE_MAX))) {
+                let note = asked.map(|wait| format!(". It has asked for a pause of {} s", wait.as_secs()));
+                self.context.warn("retry", Some(format!("{why}{}", note.unwrap_or_default())));
+                self.env.sleep(wait).await;
+            }
+            retries = retries.checked_sub(1).ok_or(why)?;
             pause = PAUSE_MAX.min(2 * pause);
         }
     }
 }
 
-fn retry_after(response: Response) -> Option<Duration> {
-    response.headers().get(header::RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
+/// The header has seconds or a date (RFC 9110, 10.2.3). `now` is the time since 1970.
+fn retry_after(response: &Response, now: Duration) -> Option<Duration> {
+    let text = response.headers().get(header::RETRY_AFTER)?.to_str().ok()?.trim();
+    let until_date =
+        || Some(httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?.saturating_sub(now));
+    Some(text.parse().ok().map(Duration::from_secs).or_else(until_date)?.min(RETRY_AFTER_MAX))
 }
 
 #[async_trait]
@@ -221,5 +235,26 @@ impl<E: Env> Sink for HttpSink<E> {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_has_seconds_or_a_date() {
+        let now = Duration::from_secs(784_111_657);
+        for (text, seconds) in [
+            ("120", Some(120)),
+            ("Sun, 06 Nov 1994 08:49:37 GMT", Some(120)),
+            ("Sunday, 06-Nov-94 08:49:37 GMT", Some(120)),
+            ("Sat, 05 Nov 1994 08:49:37 GMT", Some(0)),
+            ("soon", None),
+        ] {
+            let mut response = Response::default();
+            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static(text));
+            assert_eq!(retry_after(&response, now), seconds.map(Duration::from_secs), "{text}");
+        }
     }
 }

@@ -6,7 +6,7 @@ use base64::prelude::*;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
 
-use super::{Decimals, Dialect};
+use super::{Decimals, Dialect, numbers};
 use crate::{
     Error, Result,
     data::{Kind, Schema, Value},
@@ -92,8 +92,15 @@ impl Reader {
 
     fn read(&self, schema: Option<&Schema>, text: &str) -> Result<Value> {
         let Some(schema) = schema else {
-            return serde_json::from_str(text)
-                .map_err(|e| Error::record(format_args!("it is not valid JSON ({e})")));
+            let value = serde_json::from_str(text)
+                .map_err(|e| Error::record(format_args!("it is not valid JSON ({e})")))?;
+            return match numbers::has_float(&value).then(|| numbers::first_rounded(text)).flatten() {
+                Some(number) => Err(Error::record(format_args!(
+                    "the number {} would be rounded, because without a schema it is read as a double: write it as a string, or give it a decimal schema",
+                    shown(number)
+                ))),
+                None => Ok(value),
+            };
         };
         let text = text.trim();
         let misfit =

@@ -76,6 +76,10 @@ impl<E: Env> Api<E> {
         self.store(call, name, &call.body()?, if is_patch { Mode::Patch } else { Mode::Replace }).await
     }
 
+    pub(super) async fn patch(&self, name: &str, settings: &Settings, call: &Call<'_>) -> Reply {
+        self.store(call, name, settings, Mode::Patch).await
+    }
+
     /// The configuration that a request asks for, if it is valid.
     fn merged(
         &self,

@@ -55,7 +55,7 @@ impl Given {
     }
 }
 
-fn scrub(value: &mut Json, secrets: &Secrets) {
+pub(super) fn scrub(value: &mut Json, secrets: &Secrets) {
     match value {
         Json::String(text) => *text = secrets.scrub(text),
         Json::Array(items) => items.iter_mut().for_each(|item| scrub(item, secrets)),
@@ -81,7 +81,7 @@ impl<E: Env> Api<E> {
         }
     }
 
-    async fn source_offsets(&self, name: &str, config: &Config) -> crate::Result<Offsets> {
+    pub(super) async fn source_offsets(&self, name: &str, config: &Config) -> crate::Result<Offsets> {
         let mut offsets = Offsets::new();
         for store in self.worker.offset_stores(config).await? {
             offsets.extend(store.read(name).await?);

@@ -11,8 +11,9 @@ use super::{
 };
 use crate::{
     Config, Connector, Setting, VERSION,
+    common_settings::{CLASS, common_settings, converter_of},
     secrets::{HIDDEN, is_secret},
-    validation::{CLASS, Verdict, common_settings, converter_of},
+    validation::Verdict,
 };
 
 impl<E: Env> Api<E> {

@@ -1,5 +1,6 @@
 //! Runs one task, and starts it again after each failure.
 
+mod continuity;
 mod pipeline;
 mod report;
 mod sink;
@@ -19,10 +20,11 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::{report::Report, sink::group_of, source::producer_client};
 use crate::{
     Config, Context, Error, Result, Worker, WorkerConfig,
-    connector::Role,
+    common_settings::{CLASS, common_settings},
+    connector::{Role, Topics},
     secrets::is_reference,
     store::{configs::Target, offsets::Offsets},
-    validation::{CLASS, common_settings, unknown_settings},
+    unknown_settings::Unknown,
 };
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -49,14 +51,18 @@ struct Attempt<'a, E: Env> {
 }
 
 impl<E: Env> Attempt<'_, E> {
-    fn context(&self, offsets: Offsets) -> Context {
+    fn context(&self, offsets: Offsets, topics: Topics) -> Context {
         let (report, Spec { name, task, tasks, .. }) = (self.report.clone(), self.spec);
+        let has_published =
+            self.worker.statuses.last.lock().topics.iter().any(|(connector, _)| connector == name);
         Context {
             name: name.clone(),
             config: self.config.clone(),
             task: *task,
             tasks: *tasks,
+            has_published,
             offsets,
+            topics,
             warn: Arc::new(move |subject, warning| report.warn(subject, warning)),
         }
     }
@@ -96,9 +102,11 @@ async fn attempt<E: Env>(
     report.begin(secrets);
     let config = config.checked(&common_settings(connector.is_source()))?.checked(&connector.settings)?;
     (connector.check)(&config).map_err(|(name, why)| format!("{name}: {why}"))?;
-    let ignored = [unknown_settings(connector, &spec.config), worker.config.ignored_overrides(&config)]
-        .concat()
-        .join(", ");
+    let unknown = Unknown::of(&worker.plugins, &worker.config, connector, &spec.config);
+    if let Some((_, why)) = unknown.refused.first() {
+        return Err(Error::task(why));
+    }
+    let ignored = [unknown.ignored, worker.config.ignored_overrides(&config)].concat().join(", ");
     report.warn(
         "overrides",
         (!ignored.is_empty()).then(|| format!("these settings have no effect: {ignored}")),

@@ -1,15 +1,17 @@
 //! The converters and transforms between a connector and its topics.
 
+use std::sync::Arc;
+
 use ottla_base::env::Env;
 use ottla_client::{consumer::ConsumerRecord, producer::ProducerRecord};
 
-use super::Attempt;
+use super::{Attempt, Report};
 use crate::{
     Error, Result,
+    common_settings::converter_of,
     converters::{AnyConverter, Converter, Part},
     data::{Data, Record, Str},
     transforms::Chain,
-    validation::converter_of,
 };
 
 /// An error, and where it has occurred in the terms of Kafka Connect's dead letters.
@@ -26,6 +28,7 @@ pub(super) struct Pipeline {
     /// Those of the three converters.
     classes: [String; 3],
     chain: Chain,
+    report: Arc<Report>,
 }
 
 const KEY: usize = 0;
@@ -56,11 +59,22 @@ impl Pipeline {
             header: plugins.converter(&header.0, &header.1)?,
             classes: [key.0, value.0, header.0],
             chain: Chain::new(plugins, &attempt.config)?,
+            report: attempt.report.clone(),
         })
     }
 
     pub(super) fn transform(&mut self, record: Record) -> Result<Option<Record>, Fault> {
-        self.chain.apply(record).map_err(|error| Fault {
+        let is_truncate = !self.chain.is_empty()
+            && record.value.name().ends_with("Envelope")
+            && record.value.field("op").is_some_and(|op| op.value.as_str() == Some("t"));
+        let truncated = is_truncate.then(|| record.topic.clone());
+        let outcome = self.chain.apply(record);
+        if let (Some(topic), Ok(None)) = (truncated, &outcome) {
+            let warning =
+                format!("a transform has dropped a truncate event of {topic}, so copies keep its old rows");
+            self.report.warn(&format!("truncate {topic}"), Some(warning));
+        }
+        outcome.map_err(|error| Fault {
             stage: "TRANSFORMATION",
             class: self.chain.failed_class().into(),
             error,

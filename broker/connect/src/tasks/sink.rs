@@ -23,13 +23,17 @@ use ottla_client::{
 use parking_lot::Mutex;
 
 use super::{
-    Attempt, grace,
+    Attempt,
+    continuity::Continuity,
+    grace,
     pipeline::{Fault, Pipeline},
     producer_client,
 };
 use crate::{
-    Config, Error, Partition, Rejections, Result, Sink, SinkBatch, Worker, connector::Start,
-    settings::whole_match, validation::CLASS,
+    Config, Error, Partition, Rejections, Result, Sink, SinkBatch, Worker,
+    common_settings::CLASS,
+    connector::{Start, Topics},
+    settings::whole_match,
 };
 
 const COMMIT_EVERY: Duration = Duration::from_secs(1);
@@ -83,9 +87,11 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
     let (worker, spec, config) = (attempt.worker, attempt.spec, &attempt.config);
     let (client, settings, group) = group_of(worker, &spec.name, spec.task, config)?;
     let (letters, _) = producer_client(worker, &spec.name, spec.task, config)?;
+    let topics = Topics::default();
+    let continuity = Continuity::new(&client, &group, attempt.report, topics.clone());
     let prepare = async {
         attempt.create_dead_letter_topic(&letters).await?;
-        start(attempt.context(BTreeMap::new())).await
+        start(attempt.context(BTreeMap::new(), topics)).await
     };
     let Some(sink) = attempt.stop.run_until_cancelled(Box::pin(prepare)).await.transpose()? else {
         return Ok(());
@@ -121,6 +127,7 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         pattern: config.get("topics.regex").map(whole_match).transpose()?,
         subscribed: Vec::new(),
         stored: Commits::new(),
+        continuity,
     };
     attempt.report.started();
     let outcome = reader.copy(settings.optional("max.poll.records")?.unwrap_or(2_000).max(1)).await;
@@ -141,6 +148,7 @@ struct Reader<'a, E: Env> {
     subscribed: Vec<String>,
     /// Up to where the sink has stored each partition since it was assigned.
     stored: Commits,
+    continuity: Continuity<E>,
 }
 
 impl<E: Env> Reader<'_, E> {
@@ -171,10 +179,18 @@ impl<E: Env> Reader<'_, E> {
             }
             attempt.report.warn("consumer", problem.filter(|_| GRACE <= env.now().since(healthy_at)));
             self.resume(&mut records).await?;
+            for topic in self.continuity.check(&self.continued(&records), !records.is_empty()).await? {
+                self.begin_again(&topic).await?;
+            }
             if self.consumer.is_in() {
                 ready_at = ready_at.min(env.now());
             }
             self.put(&records).await?;
+            for (partition, _) in self.continued(&records) {
+                let Some(position) = self.consumer.position(&partition.0, partition.1) else { continue };
+                self.continuity.reached(&partition, position);
+                self.stored.insert(partition, position);
+            }
             attempt.succeeded(records.len(), ready_at);
         }
     }
@@ -205,6 +221,32 @@ impl<E: Env> Reader<'_, E> {
         Ok(())
     }
 
+    /// The first offset of each partition in a poll. After a poll without records, the position of each.
+    fn continued(&self, records: &[ConsumerRecord]) -> Vec<(Partition, i64)> {
+        let mut firsts = BTreeMap::new();
+        for run in records.chunk_by(|a, b| (&a.topic, a.partition) == (&b.topic, b.partition)) {
+            firsts.entry((run[0].topic.to_string(), run[0].partition)).or_insert(run[0].offset);
+        }
+        let waiting = self.assigned.lock();
+        for (topic, indexes) in self.consumer.assignment().iter().filter(|_| records.is_empty()) {
+            let position =
+                |index: &i32| Some(((topic.clone(), *index), self.consumer.position(topic, *index)?));
+            firsts.extend(
+                indexes.iter().filter_map(position).filter(|(partition, _)| !waiting.contains(partition)),
+            );
+        }
+        Vec::from_iter(firsts)
+    }
+
+    /// The consumer reads a recreated topic from its start by itself, whatever offsets the sink has stored.
+    async fn begin_again(&mut self, topic: &str) -> Result<()> {
+        self.stored.retain(|partition, _| partition.0 != topic);
+        for index in self.consumer.assignment().get(topic).cloned().unwrap_or_default() {
+            self.sink.resume(&(topic.into(), index)).await?;
+        }
+        Ok(())
+    }
+
     /// Continues newly assigned partitions where the sink says that it has stopped.
     async fn resume(&mut self, records: &mut Vec<ConsumerRecord>) -> Result<()> {
         let new: Vec<_> = {
@@ -215,11 +257,19 @@ impl<E: Env> Reader<'_, E> {
                 .extract_if(.., |(topic, index)| self.consumer.position(topic, *index).is_some())
                 .collect()
         };
+        if new.is_empty() {
+            return Ok(());
+        }
+        for topic in self.continuity.identify(&new).await? {
+            self.stored.retain(|partition, _| partition.0 != topic);
+        }
+        self.continuity.assign(&new).await?;
         for partition in new {
             let stored = self.sink.resume(&partition).await?;
             planted!("connect/sink-ignores-its-offsets": stored = None);
             if let Some(offset) = stored {
                 records.retain(|record| (&*record.topic, record.partition) != (&partition.0, partition.1));
+                self.continuity.seek(&partition, offset).await?;
                 self.consumer.seek(&partition.0, partition.1, Position::Offset(offset)).await?;
             }
         }
@@ -278,6 +328,11 @@ impl<E: Env> Reader<'_, E> {
             !assigned.contains(partition)
                 && assignment.get(&partition.0).is_some_and(|own| own.contains(&partition.1))
         });
+        // Offsets are committed by name, and must not pass to a new topic of that name.
+        match self.continuity.identify(&Vec::from_iter(self.stored.keys().cloned())).await {
+            Ok(recreated) => self.stored.retain(|(topic, _), _| !recreated.contains(topic)),
+            Err(_) => self.stored.clear(),
+        }
         // If these fail, the next task repeats some records, or starts later.
         _ = self.consumer.commit_offsets(&self.stored).await;
         _ = self.consumer.leave_uncommitted().await;

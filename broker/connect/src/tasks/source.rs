@@ -20,6 +20,7 @@ use super::{
 };
 use crate::{
     Config, Error, Result, Source, SourceBatch, Worker,
+    common_settings::CLASS,
     connector::Start,
     data::{Bytes, Data, Record},
     json::Dialect,
@@ -27,12 +28,14 @@ use crate::{
         configs::{Target, fencing_change},
         offsets::{OffsetStore, Offsets},
     },
-    validation::CLASS,
 };
 
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a transaction takes further batches from a source that is behind.
 const CATCHING_UP: Duration = Duration::from_millis(250);
+
+/// A smaller value fits any topic in practice.
+const SIZE_CHECKED_FROM: usize = 64 << 10;
 
 /// The client of a source's producer, and its settings.
 pub(crate) fn producer_client<E: Env>(
@@ -150,6 +153,7 @@ pub(super) async fn run<E: Env>(
                 store,
                 pipeline,
                 topics: KnownTopics::default(),
+                is_compressed: settings.get("compression.type").is_some_and(|codec| codec != "none"),
                 opened_at: None,
                 largest: Default::default(),
             },
@@ -158,7 +162,9 @@ pub(super) async fn run<E: Env>(
     };
     // This is not cancelled at once, because it would leave a transaction open in the offsets topic.
     let (mut writer, offsets) = Box::pin(prepare).await?;
-    let Some(source) = attempt.stop.run_until_cancelled(start(attempt.context(offsets))).await else {
+    let Some(source) =
+        attempt.stop.run_until_cancelled(start(attempt.context(offsets, Default::default()))).await
+    else {
         return Ok(());
     };
     let mut source = source?;
@@ -180,6 +186,7 @@ struct Writer<'a, E: Env> {
     store: Arc<OffsetStore<E>>,
     pipeline: Pipeline,
     topics: KnownTopics,
+    is_compressed: bool,
     /// When the open transaction began.
     opened_at: Option<Mono>,
     /// The size and the topic of its largest value.
@@ -249,7 +256,24 @@ impl<E: Env> Writer<'_, E> {
             Ok(encoded) => encoded,
             Err(fault) => self.attempt.tolerate(fault, as_dead_letter(&original), None)?,
         };
-        let Some(encoded) = encoded else { return Ok(()) };
+        let Some(mut encoded) = encoded else { return Ok(()) };
+        let size = encoded.value.as_ref().map_or(0, Bytes::len);
+        // The broker would refuse the whole transaction.
+        if SIZE_CHECKED_FROM < size
+            && self.attempt.tolerates()
+            && !self.is_compressed
+            && let Some(limit) =
+                Box::pin(self.topics.exceeded_limit(&self.client, &encoded.topic, size)).await
+        {
+            let why = format!("its value has {size} bytes, and the topic's max.message.bytes is {limit}");
+            let fault = Fault { stage: "KAFKA_PRODUCE", class: String::new(), error: Error::Record(why) };
+            let Some(letter) =
+                self.attempt.tolerate(fault, ProducerRecord { value: None, ..encoded }, None)?
+            else {
+                return Ok(());
+            };
+            encoded = letter;
+        }
         if let Some(value) = encoded.value.as_ref().filter(|value| self.largest.0 < value.len()) {
             self.largest = (value.len(), encoded.topic.clone());
         }
@@ -277,8 +301,11 @@ impl<E: Env> Writer<'_, E> {
                 ErrorCode::UnknownTopicOrPartition => {
                     "create the topic, or set topic.creation.default.partitions"
                 }
+                ErrorCode::InvalidRecord => {
+                    "a compacted topic refuses a record without a key, such as a truncate event: change its cleanup.policy, or leave such records out"
+                }
                 ErrorCode::MessageTooLarge => &format!(
-                    "a record for {} has {} bytes: raise that topic's max.message.bytes, and beyond 8 MiB also producer.override.buffer.memory",
+                    "a record for {} has {} bytes: raise that topic's max.message.bytes, and beyond 8 MiB also producer.override.buffer.memory. Without compression, errors.tolerance=all skips such records",
                     self.largest.1, self.largest.0
                 ),
                 _ => return error.into(),

@@ -4,7 +4,7 @@ use ottla_base::env::Env;
 use ottla_client::{Client, producer::ProducerRecord};
 
 use super::{Attempt, pipeline::Fault};
-use crate::{Error, Result, error::shown, store::topics, validation::DEAD_LETTERS};
+use crate::{Error, Result, common_settings::DEAD_LETTERS, error::shown, store::topics};
 
 impl<E: Env> Attempt<'_, E> {
     pub(super) fn tolerates(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Creates the topics of a source by its `topic.creation.*` settings.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use ottla_base::{env::Env, types::TopicName};
 use ottla_client::Client;
@@ -8,13 +8,29 @@ use ottla_client::Client;
 use super::Attempt;
 use crate::{Config, Error, Result, data::Str, store::topics};
 
-/// The topics that a task has written to.
+/// The topics that a task has written to, each with the size of a value that is known to fit.
 #[derive(Default)]
-pub(super) struct KnownTopics(BTreeSet<Str>);
+pub(super) struct KnownTopics(BTreeMap<Str, usize>);
 
 impl KnownTopics {
     pub(super) fn contains(&self, topic: &Str) -> bool {
-        self.0.contains(topic)
+        self.0.contains_key(topic)
+    }
+
+    /// Returns the topic's `max.message.bytes` if a value of this size is certain to exceed it.
+    pub(super) async fn exceeded_limit<E: Env>(
+        &mut self,
+        client: &Client<E>,
+        topic: &str,
+        size: usize,
+    ) -> Option<usize> {
+        const BATCH_HEADER_BYTES: usize = 61;
+        let fits = self.0.get_mut(&Str::from(topic)).filter(|fits| **fits < size)?;
+        let configs = client.topic_configs(topic).await.ok()?;
+        let limit: usize =
+            configs.iter().find(|config| config.name == "max.message.bytes")?.value.as_ref()?.parse().ok()?;
+        *fits = limit.saturating_sub(BATCH_HEADER_BYTES);
+        (*fits < size).then_some(limit)
     }
 
     /// Without settings, the broker creates the topic or refuses it.
@@ -36,7 +52,7 @@ impl KnownTopics {
         {
             topics::ensure(client, topic, &settings).await?;
         }
-        self.0.insert(topic.clone());
+        self.0.insert(topic.clone(), 0);
         Ok(())
     }
 }

@@ -83,6 +83,8 @@ pub(super) fn register(plugins: &mut Plugins) {
         vec![
             list("exclude", "The fields to remove."),
             list("include", "The only fields to keep."),
+            list("blacklist", "The former name of `exclude`."),
+            list("whitelist", "The former name of `include`."),
             list("renames", "Pairs such as `old:new`."),
             null_setting(),
         ],

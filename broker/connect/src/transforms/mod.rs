@@ -2,8 +2,11 @@
 //! Kafka Connect's.
 
 mod cast;
+mod expand;
 mod fields;
+mod logical_table;
 mod object;
+mod outbox;
 mod routing;
 mod time;
 mod unwrap;
@@ -57,6 +60,8 @@ fn part_of(record: &mut Record, part: Part) -> &mut Data {
 pub(crate) fn register(plugins: &mut Plugins) {
     cast::register(plugins);
     fields::register(plugins);
+    logical_table::register(plugins);
+    outbox::register(plugins);
     routing::register(plugins);
     time::register(plugins);
     unwrap::register(plugins);
@@ -133,6 +138,10 @@ impl Chain {
             }
         }
         Ok(Some(record))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.steps.is_empty()
     }
 
     /// The class of the transform that has returned the last error.

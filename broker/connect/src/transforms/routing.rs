@@ -1,8 +1,10 @@
 //! Predicates, and the transforms that look only at a record's topic and headers.
 
+use fancy_regex::Regex;
+
 use super::{class, object::names};
 use crate::{
-    Plugins, Setting, Type,
+    Error, Plugins, Result, Setting, Type,
     converters::{Converter, header::HeaderConverter},
     data::{Bytes, Str},
     settings::whole_match,
@@ -22,6 +24,35 @@ fn replacement(java: &str) -> String {
         }
     }
     out
+}
+
+/// Replaces whole names that match a regular expression.
+pub(super) struct Renamer {
+    regex: Regex,
+    replacement: String,
+    /// Most records have the name of the one before.
+    last: Option<(Str, Option<Str>)>,
+}
+
+impl Renamer {
+    pub(super) fn new(regex: &str, java_replacement: &str) -> Result<Renamer> {
+        Ok(Renamer { regex: whole_match(regex)?, replacement: replacement(java_replacement), last: None })
+    }
+
+    /// Returns `None` for a name that does not match.
+    pub(super) fn rename(&mut self, name: &Str) -> Result<Option<Str>> {
+        if let Some((_, renamed)) = self.last.as_ref().filter(|(last, _)| last == name) {
+            return Ok(renamed.clone());
+        }
+        let renamed = match self.regex.is_match(&**name).map_err(Error::task)? {
+            true => {
+                Some(Str::from(&*self.regex.try_replacen(name, 1, &*self.replacement).map_err(Error::task)?))
+            }
+            false => None,
+        };
+        self.last = Some((name.clone(), renamed.clone()));
+        Ok(renamed)
+    }
 }
 
 pub(super) fn register(plugins: &mut Plugins) {
@@ -59,17 +90,9 @@ pub(super) fn register(plugins: &mut Plugins) {
         &class("RegexRouter"),
         settings.map(|setting| setting.importance("HIGH")).into(),
         |config| {
-            let (regex, replacement) =
-                (whole_match(config.text("regex"))?, replacement(config.text("replacement")));
-            // Most records have the topic of the one before.
-            let mut last = (Str::new(), Str::new());
+            let mut renamer = Renamer::new(config.text("regex"), config.text("replacement"))?;
             Ok(Box::new(move |mut record| {
-                if last.0 != record.topic {
-                    let renamed =
-                        regex.try_replacen(&record.topic, 1, &*replacement).map_err(crate::Error::task)?;
-                    last = (record.topic.clone(), Str::from(&*renamed));
-                }
-                record.topic = last.1.clone();
+                record.topic = renamer.rename(&record.topic)?.unwrap_or(record.topic);
                 Ok(Some(record))
             }))
         },

@@ -41,8 +41,38 @@ impl Addition {
     }
 }
 
+/// What becomes of a delete event.
+#[derive(Clone, Copy, PartialEq)]
+enum Delete {
+    Drop,
+    Tombstone,
+    Rewrite,
+}
+
+/// Returns that, and whether the tombstone after the event is passed on.
+fn modes(config: &Config) -> (Delete, bool) {
+    let is_former = ["drop.tombstones", "delete.handling.mode"].iter().any(|name| config.get(name).is_some());
+    if is_former && config.get(MODE).is_none() {
+        let delete = match &*config.text("delete.handling.mode").to_lowercase() {
+            "none" => Delete::Tombstone,
+            "rewrite" => Delete::Rewrite,
+            _ => Delete::Drop,
+        };
+        return (delete, config.is("drop.tombstones", "false"));
+    }
+    match &*config.text(MODE).to_lowercase() {
+        "drop" => (Delete::Drop, false),
+        "rewrite" => (Delete::Rewrite, false),
+        "rewrite-with-tombstone" => (Delete::Rewrite, true),
+        _ => (Delete::Tombstone, false),
+    }
+}
+
 struct Unwrap {
-    mode: String,
+    delete: Delete,
+    keeps_tombstones: bool,
+    /// The column whose value becomes the topic.
+    route: Option<String>,
     fields: Vec<Addition>,
     headers: Vec<Addition>,
     flag: Arc<Schema>,
@@ -51,7 +81,7 @@ struct Unwrap {
 impl Unwrap {
     fn apply(&self, mut record: Record) -> Result<Option<Record>> {
         if record.value.is_null() {
-            return Ok((self.mode == "rewrite-with-tombstone").then_some(record));
+            return Ok(self.keeps_tombstones.then_some(record));
         }
         let event = &record.value;
         let (Some(op), Some(before), Some(after)) =
@@ -59,14 +89,21 @@ impl Unwrap {
         else {
             return Ok(Some(record));
         };
-        let (is_delete, rewrites) = (op.value.as_str() == Some("d"), self.mode.starts_with("rewrite"));
-        if op.value.as_str() == Some("t") || is_delete && self.mode == "drop" {
+        let (is_delete, rewrites) = (op.value.as_str() == Some("d"), self.delete == Delete::Rewrite);
+        if op.value.as_str() == Some("t") || is_delete && self.delete == Delete::Drop {
             return Ok(None);
         }
         for header in &self.headers {
             record.headers.push(header.find(event)?);
         }
-        record.value = match if is_delete { before } else { after } {
+        let row = if is_delete { before } else { after };
+        if let Some(Value::String(topic)) =
+            self.route.as_ref().and_then(|column| Some(row.field(column)?.value))
+            && !topic.trim().is_empty()
+        {
+            record.topic = topic;
+        }
+        record.value = match row {
             _ if is_delete && !rewrites => Data::default(),
             row if self.fields.is_empty() && !rewrites => row,
             row => {
@@ -90,8 +127,17 @@ pub(super) fn register(plugins: &mut Plugins) {
         Setting::choice(
             MODE,
             &MODES,
-            "A delete becomes a tombstone, is dropped, or becomes its old row with `__deleted`.",
-        ),
+            "A delete becomes a tombstone (the default), is dropped, or becomes its old row with `__deleted`.",
+        )
+        .without_default(),
+        Setting::choice(
+            "delete.handling.mode",
+            &["drop", "rewrite", "none"],
+            "The former setting for deletes. With none, a delete becomes a tombstone.",
+        )
+        .without_default(),
+        Setting::new("drop.tombstones", Type::Boolean, "The former setting for the tombstone after a delete."),
+        Setting::new("route.by.field", Type::String, "A column whose value becomes the topic, unless it is null or empty."),
         Setting::new(
             "add.fields",
             Type::List,
@@ -102,13 +148,11 @@ pub(super) fn register(plugins: &mut Plugins) {
         Setting::new("add.headers.prefix", Type::String, "What their names begin with.").default("__"),
     ];
     plugins.add_transform("io.debezium.transforms.ExtractNewRecordState", settings, |config| {
-        if let Some(old) =
-            ["drop.tombstones", "delete.handling.mode"].iter().find(|old| config.get(old).is_some())
-        {
-            return Err(format!("{old} is obsolete: use {MODE}").into());
-        }
+        let (delete, keeps_tombstones) = modes(config);
         let unwrap = Unwrap {
-            mode: config.text(MODE).to_lowercase(),
+            delete,
+            keeps_tombstones,
+            route: config.get("route.by.field").map(String::from),
             fields: Addition::list(config, "add.fields"),
             headers: Addition::list(config, "add.headers"),
             flag: Schema::new(Kind::String).optional().into(),

@@ -30,6 +30,7 @@ pub use self::config::WorkerConfig;
 use self::{loggers::Loggers, membership::Share, scheduler::Scheduler};
 use crate::{
     Config, Connector, Plugins, Result,
+    common_settings::{CLASS, TASKS_MAX, converter_of},
     store::{
         configs::{BARRIER, Configs, Entry, Target},
         offsets::OffsetStore,
@@ -37,7 +38,6 @@ use crate::{
         topics,
     },
     tasks::Report,
-    validation::{CLASS, TASKS_MAX, converter_of},
 };
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);

@@ -5,7 +5,6 @@ use std::{cell::RefCell, io, sync::Arc};
 use ottla_input::{Format, Options, time::TimeFormat};
 
 use super::{
-    offset::CHECKED_BYTES,
     output::Output,
     tail::{Ending, Tail},
 };
@@ -98,7 +97,7 @@ fn options(config: &Config) -> Result<Options> {
 /// Follows the file from the output's offset, for as long as it is the same file.
 pub(super) fn read(tail: &Tail<'_>, output: &mut Output) -> Result<Ending> {
     let is_lines = output.context.config.is("format", "lines");
-    if let Some(ending) = tail.has_changed(&output.offset)? {
+    if let Some(ending) = tail.resume(output)? {
         Ok(ending)
     } else if 0 < output.offset.position && is_lines != output.offset.records.is_none() {
         Err(Error::task("the stored offset is for another format: reset the connector's offsets"))
@@ -284,13 +283,8 @@ impl Pass<'_> {
         self.output.offset.records < Some(self.records)
     }
 
-    /// The checksum covers only rows that were sent, so a later one can be corrected in the file.
     fn advance(&mut self, line: u64, bytes: usize) -> Result<()> {
-        let offset = &mut self.output.offset;
-        offset.records = Some(self.records);
-        if offset.position < CHECKED_BYTES {
-            offset.position = offset.position.max(self.tail.checked_through(line)?);
-        }
+        (self.output.offset.records, self.output.line) = (Some(self.records), Some(line));
         self.output.added(self.tail.file(), bytes)
     }
 

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use super::offset::{CHECKED_BYTES, Offset, checksum};
+use super::offset::{CHECKED_BYTES, Offset, Prefix, checksum};
 use crate::{Context, Error, Result, SourceBatch};
 
 /// How often the thread looks at a file that it has read to its end.
@@ -23,6 +23,10 @@ pub(super) struct Output {
     /// Where the file continues after the records so far.
     pub(super) offset: Offset,
     sent: Offset,
+    /// The part of the file that the records handed over have come from.
+    pub(super) prefix: Prefix,
+    /// The line on which the last record of CSV or JSON Lines begins.
+    pub(super) line: Option<u64>,
     pub(super) batch: SourceBatch,
     bytes: usize,
     records_max: usize,
@@ -39,7 +43,38 @@ impl Output {
     ) -> Result<Output> {
         let records_max = context.config.number("batch.size")?;
         let (sent, batch) = (offset.clone(), SourceBatch::default());
-        Ok(Output { context, offset, sent, batch, bytes: 0, records_max, chunks, alive })
+        Ok(Output {
+            context,
+            offset,
+            sent,
+            prefix: Prefix::default(),
+            line: None,
+            batch,
+            bytes: 0,
+            records_max,
+            chunks,
+            alive,
+        })
+    }
+
+    /// Begins a new file.
+    pub(super) fn rewind(&mut self) {
+        (self.offset, self.prefix, self.line) = Default::default();
+    }
+
+    /// Extends the offset's checksums to the records so far. They cover no later row, so that one can be corrected in the file.
+    fn check_through(&mut self, file: &File) -> std::io::Result<()> {
+        match self.line {
+            Some(line) => self.prefix.extend(file, u64::MAX, line)?,
+            None => self.prefix.extend(file, self.offset.position, u64::MAX)?,
+        }
+        let content = self.prefix.content();
+        self.offset.position = self.offset.position.max(content.0);
+        self.offset.content = Some(content);
+        if self.offset.checksum.is_none() || self.sent.position < CHECKED_BYTES {
+            self.offset.checksum = Some(checksum(file, self.offset.position)?);
+        }
+        Ok(())
     }
 
     /// Fails the task, unless that is gone.
@@ -60,11 +95,9 @@ impl Output {
     }
 
     pub(super) fn flush(&mut self, file: Option<&File>, is_full: bool) -> Result<()> {
-        if let Some(file) =
-            file.filter(|_| self.sent.position < CHECKED_BYTES || self.offset.checksum.is_none())
-            && self.offset != self.sent
-        {
-            self.offset.checksum = checksum(file, self.offset.position).ok();
+        if let Some(file) = file.filter(|_| self.offset != self.sent) {
+            // A file that has shrunk meanwhile is reported by the next check.
+            _ = self.check_through(file);
         }
         let offset = (self.offset != self.sent).then(|| self.offset.clone());
         (self.sent, self.bytes) = (self.offset.clone(), 0);

@@ -111,7 +111,8 @@ fn follow(output: &mut Output, roots: &Roots) -> Result<std::convert::Infallible
         let ending = formats::read(&tail, output);
         // The records before a bad line are committed, so that the status names the first that is missing.
         output.flush(Some(tail.file()), false)?;
-        let what = match ending? {
+        let ending = ending?;
+        let what = match ending {
             Ending::Shrunk => "has shrunk",
             Ending::Replaced | Ending::Rotated => "was rotated or replaced",
         };
@@ -124,10 +125,15 @@ fn follow(output: &mut Output, roots: &Roots) -> Result<std::convert::Infallible
                 "{name} {what} after {read} were read: to read it from its start, set file.replaced=reread or reset the connector's offsets"
             )));
         }
+        let late = if matches!(ending, Ending::Rotated) {
+            ". Further writes to the old file are not read"
+        } else {
+            ""
+        };
         output.context.warn(
             "replaced",
-            Some(format!("{name} {what} after {read} were read, and is read from its start")),
+            Some(format!("{name} {what} after {read} were read, and is read from its start{late}")),
         );
-        output.offset = Offset::default();
+        output.rewind();
     }
 }

@@ -1,13 +1,16 @@
 //! An open file that may grow, shrink or be replaced.
 
-use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
+use std::{cell::Cell, fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use super::{
-    offset::{CHECKED_BYTES, Offset, checksum},
+    offset::{Offset, checksum},
     output::Output,
     roots::is_same,
 };
 use crate::{Error, Result};
+
+/// A writer needs a moment to reopen its log after a rotation. This is five seconds.
+const ROTATED_AFTER_WAITS: u32 = 20;
 
 /// Why a file cannot be followed any further.
 #[derive(Clone, Copy)]
@@ -22,11 +25,13 @@ pub(super) enum Ending {
 pub(super) struct Tail<'a> {
     file: File,
     pub(super) name: &'a str,
+    /// For how many waits the file has been rotated without growing.
+    quiet_waits: Cell<u32>,
 }
 
 impl Tail<'_> {
     pub(super) fn new(file: File, name: &str) -> Tail<'_> {
-        Tail { file, name }
+        Tail { file, name, quiet_waits: Cell::new(0) }
     }
 
     pub(super) fn file(&self) -> &File {
@@ -86,25 +91,24 @@ impl Tail<'_> {
         Ok(from)
     }
 
-    /// How many of the bytes that a checksum can cover belong to the first lines.
-    pub(super) fn checked_through(&self, lines: u64) -> Result<u64> {
-        let mut start = [0; CHECKED_BYTES as usize];
-        let count = self.read_at(&mut start, 0)?;
-        Ok(start[..count]
-            .split_inclusive(|byte| *byte == b'\n')
-            .take(lines as usize)
-            .map(|line| line.len() as u64)
-            .sum())
+    /// Checks all that an earlier task has read, and returns why the file cannot be continued.
+    pub(super) fn resume(&self, output: &mut Output) -> Result<Option<Ending>> {
+        let (stored, position) = (output.offset.content, output.offset.position);
+        let stored = stored.filter(|(length, _)| *length <= position);
+        let length = stored.map_or(position, |(length, _)| length);
+        output.prefix.extend(&self.file, length, u64::MAX).map_err(|e| self.failure(e))?;
+        let differs = stored.is_some_and(|stored| stored != output.prefix.content());
+        Ok(self.has_changed(output)?.or(differs.then_some(Ending::Replaced)))
     }
 
-    /// Whether the file no longer begins with what the offset has seen.
-    pub(super) fn has_changed(&self, offset: &Offset) -> Result<Option<Ending>> {
-        Ok(match offset.checksum {
-            _ if self.len()? < offset.position => Some(Ending::Shrunk),
-            Some(known) if checksum(&self.file, offset.position).ok() != Some(known) => {
-                Some(Ending::Replaced)
-            }
-            _ => None,
+    /// Checks the start of the file, and the bytes before the offset.
+    fn has_changed(&self, output: &Output) -> Result<Option<Ending>> {
+        let Offset { position, checksum: known, .. } = output.offset;
+        let has_same_start = known.is_none_or(|known| checksum(&self.file, position).ok() == Some(known));
+        Ok(if self.len()? < position {
+            Some(Ending::Shrunk)
+        } else {
+            (!has_same_start || !output.prefix.has_same_end(&self.file)).then_some(Ending::Replaced)
         })
     }
 
@@ -112,10 +116,15 @@ impl Tail<'_> {
     pub(super) fn wait(&self, output: &mut Output, position: u64) -> Result<Option<Ending>> {
         let was_rotated = Path::new(self.name).exists() && !is_same(&self.file, Path::new(self.name));
         output.wait(Some(&self.file))?;
-        Ok(match self.len()? {
-            length if length < position => Some(Ending::Shrunk),
-            length if length == position && was_rotated => Some(Ending::Rotated),
-            _ => self.has_changed(&output.offset)?,
+        let length = self.len()?;
+        let is_quiet = was_rotated && length == position;
+        self.quiet_waits.set(if is_quiet { self.quiet_waits.get() + 1 } else { 0 });
+        Ok(if length < position {
+            Some(Ending::Shrunk)
+        } else if ROTATED_AFTER_WAITS <= self.quiet_waits.get() {
+            Some(Ending::Rotated)
+        } else {
+            self.has_changed(output)?
         })
     }
 }

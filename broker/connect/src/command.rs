@@ -1,0 +1,52 @@
+//! Commands that an operator gives to a source. They run in the worker that gets the request, which has the passwords.
+
+use futures_util::future::BoxFuture;
+use serde_json::Value as Json;
+
+use crate::{Context, Result, settings::whole_match, transforms::Chain};
+
+pub(crate) type Handler = Box<dyn Fn(Command) -> BoxFuture<'static, Result<Outcome>> + Send + Sync>;
+
+/// A configured connector, as a command sees it.
+#[non_exhaustive]
+pub struct Instance {
+    /// The full name of its class.
+    pub class: String,
+    /// What its first task would be started with. Warnings go nowhere.
+    pub context: Context,
+    /// Its transforms.
+    pub transforms: Chain,
+}
+
+impl Instance {
+    /// Whether this is a sink that reads the topic.
+    pub fn reads(&self, topic: &str) -> bool {
+        let config = &self.context.config;
+        let matches =
+            |pattern| whole_match(pattern).is_ok_and(|regex| regex.is_match(topic).unwrap_or(false));
+        config.list("topics").contains(&topic) || config.get("topics.regex").is_some_and(matches)
+    }
+}
+
+/// A request to `POST /connectors/NAME/COMMAND`.
+#[non_exhaustive]
+pub struct Command {
+    /// The connector in the path.
+    pub source: Instance,
+    /// The connector that the body's member `sink` names.
+    pub sink: Option<Instance>,
+    /// The body.
+    pub body: Json,
+}
+
+/// The result of a command. If it has offsets or additions, the worker stores them and restarts the source's tasks.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The body of the response.
+    pub response: Json,
+    /// Partitions with their offsets, which pass a request on to the tasks. Tasks may be running, so the partitions must be new.
+    pub offsets: Vec<(Json, Json)>,
+    /// Items to add to list settings, each with the name of its setting.
+    pub additions: Vec<(&'static str, String)>,
+}

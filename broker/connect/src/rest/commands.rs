@@ -1,0 +1,105 @@
+//! Runs the commands that a source defines.
+
+use std::sync::Arc;
+
+use ottla_base::env::Env;
+use ottla_client::producer::{Producer, ProducerConfig};
+use serde_json::Value as Json;
+
+use super::{
+    Api,
+    offsets::scrub,
+    reply::{Call, Refusal, Reply, Settings, ok},
+};
+use crate::{
+    Command, Config, Context, Instance, Outcome, store::configs::Request, tasks::producer_client,
+    transforms::Chain,
+};
+
+impl<E: Env> Api<E> {
+    fn stored_config(&self, name: &str) -> Result<Arc<Config>, Refusal> {
+        Ok(self.find(name).ok_or_else(|| Refusal::not_found(name))?.0)
+    }
+
+    async fn instance(&self, name: &str) -> Result<Instance, Refusal> {
+        let stored = self.stored_config(name)?;
+        let connector = self.connector_of(&stored)?;
+        let config = self.resolved(&stored)?.0.checked(&connector.settings)?;
+        let offsets = if connector.is_source() {
+            self.source_offsets(name, &config).await?
+        } else {
+            Default::default()
+        };
+        let transforms = Chain::new(&self.worker.plugins, &config)?;
+        let context = Context {
+            name: name.into(),
+            config,
+            task: 0,
+            tasks: 1,
+            has_published: false,
+            offsets,
+            topics: Default::default(),
+            warn: Arc::new(|_, _| {}),
+        };
+        Ok(Instance { class: connector.class.clone(), context, transforms })
+    }
+
+    pub(super) async fn command(&self, name: &str, command: &str, call: &Call<'_>) -> Reply {
+        let (stored, body) = (self.stored_config(name)?, call.body::<Json>()?);
+        let unsupported =
+            || Refusal::new(400, format_args!("{command} needs a PostgreSQL source, and {name} is not one"));
+        let run = self.connector_of(&stored)?.commands.get(command).ok_or_else(unsupported)?;
+        let sink_name = body["sink"].as_str().map(String::from);
+        let scrubbed = |refusal| {
+            [name].into_iter().chain(sink_name.as_deref()).fold(refusal, |r, name| self.scrubbed(name, r))
+        };
+        let outcome = async {
+            let source = self.instance(name).await?;
+            let sink = match &sink_name {
+                Some(sink) => Some(self.instance(sink).await?),
+                None => None,
+            };
+            let config = source.context.config.clone();
+            let outcome = run(Command { source, sink, body }).await.map_err(|e| Refusal::new(400, e))?;
+            self.pass_on(name, &stored, &config, &outcome, call).await.map(|()| outcome)
+        };
+        let mut response = Box::pin(outcome).await.map_err(scrubbed)?.response;
+        for name in [name].into_iter().chain(sink_name.as_deref()) {
+            let (_, secrets) = self.resolved(&*self.stored_config(name)?)?;
+            // The next request continues from the cursor.
+            let members =
+                response.as_object_mut().into_iter().flatten().filter(|(member, _)| *member != "cursor");
+            members.for_each(|(_, value)| scrub(value, &secrets));
+        }
+        ok(response)
+    }
+
+    /// Stores the offsets first, so that the tasks find them when they restart.
+    async fn pass_on(
+        &self,
+        name: &str,
+        stored: &Config,
+        resolved: &Config,
+        outcome: &Outcome,
+        call: &Call<'_>,
+    ) -> Result<(), Refusal> {
+        for (partition, offset) in &outcome.offsets {
+            let (client, _) = producer_client(&self.worker, name, 0, resolved)?;
+            let store = self.worker.offset_stores(resolved).await?.pop().expect("the worker has a store");
+            let record = store.record(name, &partition.to_string(), offset);
+            Producer::create(client, ProducerConfig::default())?.post(record).await.await?;
+        }
+        let mut settings = Settings::new();
+        for (setting, item) in &outcome.additions {
+            let list = settings.entry((*setting).into()).or_insert_with(|| stored.text(setting).into());
+            *list = format!("{},{item}", list.as_str().unwrap_or_default()).into();
+        }
+        if !settings.is_empty() {
+            self.patch(name, &settings, call).await?;
+        } else if !outcome.offsets.is_empty() {
+            self.request(Request::Restart { connector: name.into(), task: Some(0), only_failed: false })
+                .await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,145 @@
+//! Notices when a sink's topic is recreated, or loses records that the sink has not read.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use ottla_base::{env::Env, types::Uuid};
+use ottla_client::{Client, Str, offsets::EARLIEST};
+
+use super::Report;
+use crate::{Partition, Result, TopicInfo, connector::Topics};
+
+const ASK_WITHIN: Duration = Duration::from_secs(5);
+
+pub(super) struct Continuity<E: Env> {
+    client: Client<E>,
+    group: String,
+    report: Arc<Report>,
+    topics: Topics,
+    /// Where the next record of each partition is expected.
+    expected: BTreeMap<Partition, i64>,
+    /// The offsets that were removed unread. The last range of each partition is enough to name it.
+    lost: BTreeMap<Partition, (i64, i64)>,
+    recreated: BTreeSet<String>,
+}
+
+impl<E: Env> Continuity<E> {
+    pub(super) fn new(
+        client: &Client<E>,
+        group: &str,
+        report: &Arc<Report>,
+        topics: Topics,
+    ) -> Continuity<E> {
+        Continuity {
+            client: client.clone(),
+            group: group.into(),
+            report: report.clone(),
+            topics,
+            expected: BTreeMap::new(),
+            lost: BTreeMap::new(),
+            recreated: BTreeSet::new(),
+        }
+    }
+
+    /// Looks the topics of these partitions up, and returns those that have another id than before.
+    pub(super) async fn identify(&mut self, partitions: &[Partition]) -> Result<Vec<String>> {
+        let names = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|(topic, _)| &**topic)));
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let described =
+            self.client.retry_for(ASK_WITHIN, || self.client.describe_topics(Some(&names))).await?;
+        let mut changed = Vec::new();
+        for topic in described.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
+            let name = topic.name.as_deref().unwrap_or_default().to_owned();
+            let id = (topic.topic_id != Uuid::ZERO).then(|| topic.topic_id.to_string());
+            let info = TopicInfo { id: id.clone(), partitions: topic.partitions.len() };
+            if self.topics.lock().insert(name.clone(), info).is_some_and(|earlier| earlier.id != id) {
+                self.expected.retain(|(topic, _), _| *topic != name);
+                changed.push(name);
+            }
+        }
+        if !changed.is_empty() {
+            self.recreated.extend(changed.iter().cloned());
+            let warning = format!(
+                "these topics were deleted and created again, and are read from their start; what the sink had not read of the old ones is missing: {}",
+                Vec::from_iter(self.recreated.iter().cloned()).join(", ")
+            );
+            self.report.warn("recreated", Some(warning));
+        }
+        Ok(changed)
+    }
+
+    /// Prepares for newly assigned partitions, which continue from the group's offsets.
+    pub(super) async fn assign(&mut self, partitions: &[Partition]) -> Result<()> {
+        let committed = self.client.retry_for(ASK_WITHIN, || self.client.committed(&self.group)).await?;
+        for partition in partitions {
+            self.expected.remove(partition);
+            self.expected.extend(committed.get(partition).map(|offset| (partition.clone(), *offset)));
+        }
+        Ok(())
+    }
+
+    /// Notes that the sink continues at its own offset. The group's may be later, because it is past transaction markers.
+    pub(super) async fn seek(&mut self, partition: &Partition, offset: i64) -> Result<()> {
+        let read_to = self.expected.get(partition).map_or(offset, |committed| offset.max(*committed));
+        self.check_start(&[(partition.clone(), read_to)]).await?;
+        self.expected.insert(partition.clone(), read_to);
+        Ok(())
+    }
+
+    /// Notes that everything before `position` has been handed to the sink.
+    pub(super) fn reached(&mut self, partition: &Partition, position: i64) {
+        let expected = self.expected.entry(partition.clone()).or_insert(position);
+        *expected = position.max(*expected);
+    }
+
+    /// Checks where partitions have continued, and returns the topics that were recreated.
+    ///
+    /// A jump ahead usually passes transaction markers or compacted records. Only the log's start tells it from a loss.
+    pub(super) async fn check(
+        &mut self,
+        continued: &[(Partition, i64)],
+        has_records: bool,
+    ) -> Result<Vec<String>> {
+        let (mut ahead, mut behind) = (Vec::new(), Vec::new());
+        for (partition, offset) in continued {
+            match self.expected.get(partition) {
+                Some(expected) if expected < offset => ahead.push((partition.clone(), *expected)),
+                // A partition that was empty shows no jump.
+                _ if has_records && *offset == 0 => behind.push(partition.clone()),
+                Some(expected) if offset < expected => behind.push(partition.clone()),
+                _ => {}
+            }
+        }
+        self.check_start(&ahead).await?;
+        self.identify(&behind).await
+    }
+
+    async fn check_start(&mut self, read_to: &[(Partition, i64)]) -> Result<()> {
+        let partitions =
+            Vec::from_iter(read_to.iter().map(|((topic, index), _)| (Str::from(&**topic), *index)));
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        let starts =
+            self.client.retry_for(ASK_WITHIN, || self.client.list_offsets(&partitions, EARLIEST)).await?;
+        for ((partition, offset), key) in read_to.iter().zip(&partitions) {
+            let Some(start) = starts.get(key).filter(|start| offset < start) else { continue };
+            self.lost.insert(partition.clone(), (*offset, start - 1));
+            let ranges = self
+                .lost
+                .iter()
+                .map(|((topic, index), (from, to))| format!("{topic}-{index} ({from} to {to})"));
+            let warning = format!(
+                "records were removed before the sink read them, so its copy is incomplete: have the source send them again, and raise the topic's retention. The offsets: {}",
+                Vec::from_iter(ranges).join(", ")
+            );
+            self.report.warn("trimmed", Some(warning));
+        }
+        Ok(())
+    }
+}
