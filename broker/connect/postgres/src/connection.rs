@@ -13,7 +13,11 @@ use ottla_security::{
     Properties,
     tls::{self, Role, Tls, Transport},
 };
-use tokio_postgres::{Client, NoTls, Row, config::SslMode, types::ToSql};
+use tokio_postgres::{
+    Client, NoTls, Row,
+    config::SslMode,
+    types::{ToSql, Type},
+};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::io::{Adapter, send};
@@ -21,6 +25,23 @@ use crate::io::{Adapter, send};
 pub(crate) const SSL_MODES: [&str; 6] = ["prefer", "disable", "allow", "require", "verify-ca", "verify-full"];
 pub(crate) const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 pub(crate) const APPLICATION: &str = "ottla-connect";
+
+/// The forms of values that `types` parses. With `row_security` off, a policy is an error instead of a silent filter.
+pub(crate) const SESSION: [(&str, &str); 13] = [
+    ("client_encoding", "UTF8"),
+    ("DateStyle", "ISO"),
+    ("TimeZone", "UTC"),
+    ("IntervalStyle", "iso_8601"),
+    ("bytea_output", "hex"),
+    ("extra_float_digits", "3"),
+    ("lc_monetary", "C"),
+    ("search_path", "pg_catalog"),
+    ("row_security", "off"),
+    ("client_min_messages", "warning"),
+    ("jit", "off"),
+    ("statement_timeout", "0"),
+    ("idle_in_transaction_session_timeout", "0"),
+];
 
 /// Where a database is, and how to log in.
 #[derive(Clone)]
@@ -134,8 +155,9 @@ impl Server {
             "28000" => format!(": check {}, and the server's pg_hba.conf", self.settings[1]),
             "3D000" => format!(": correct {}", self.settings[0]),
             "22001" | "22003" => ": widen the column".into(),
-            "42501" if message.contains("row-level security") => format!(": give the role {} BYPASSRLS", self.user),
-            "42704" if message.contains("publication") => ": changes are lost with a publication, so drop the slot too, and reset the connector's offsets".into(),
+            "42501" if message.contains("row-level security") => {
+                format!(": give the role {} BYPASSRLS", self.user)
+            }
             "42501" => format!(": grant that to the role {}", self.user),
             "42P10" => ": give the table a primary key on the record's key fields".into(),
             "55006" => ": give each connector its own slot.name".into(),
@@ -217,6 +239,25 @@ impl Session {
 
     pub(crate) async fn query(&self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<Row>> {
         self.wait(self.client.query(sql, parameters)).await
+    }
+
+    /// The same in one round trip, for a statement whose only parameter is an array.
+    pub(crate) async fn query_for(
+        &self,
+        sql: &str,
+        array: &(dyn ToSql + Sync),
+        kind: Type,
+    ) -> Result<Vec<Row>> {
+        self.wait(self.client.query_typed(sql, &[(array, kind)])).await
+    }
+
+    /// Makes the server print values as `types` parses them.
+    pub(crate) async fn use_known_formats(&self) -> Result<()> {
+        self.run(&SESSION.map(|(name, value)| format!("SET {name} = '{value}';")).concat()).await
+    }
+
+    pub(crate) async fn sleep(&self, time: Duration) {
+        (self.sleep)(time).await;
     }
 
     pub(crate) async fn run(&self, sql: &str) -> Result<()> {

@@ -7,17 +7,47 @@
 #![forbid(unsafe_code)]
 
 mod connection;
+mod headers;
 mod io;
 mod replication;
 mod sink;
 mod source;
 mod types;
+mod verify;
+mod warnings;
 
-pub use self::{sink::sink, source::source};
+use ottla_base::env::Env;
+use ottla_connect::Connector;
+
+pub use self::sink::{jdbc_sinks, sink};
+
+/// The connector `io.debezium.connector.postgresql.PostgresConnector`.
+pub fn source<E: Env>(env: &E) -> Connector {
+    let for_verifying = env.clone();
+    source::connector(env).with_command("verify", move |command| verify::run(for_verifying.clone(), command))
+}
 
 /// A name as it stands in SQL.
 fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+fn qualified(schema: &str, name: &str) -> String {
+    format!("{}.{}", quoted(schema), quoted(name))
+}
+
+/// Names for a warning. So many fit into a status.
+fn listed<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> Option<String> {
+    const SHOWN_BYTES: usize = 1_400;
+    let (mut text, mut more) = (String::new(), 0);
+    for name in names {
+        match text.len() {
+            0 => text += name.as_ref(),
+            ..SHOWN_BYTES => text += &format!(", {}", name.as_ref()),
+            _ => more += 1,
+        }
+    }
+    (!text.is_empty()).then(|| if more == 0 { text } else { format!("{text} and {more} more") })
 }
 
 /// What stands for a large value that an update has left unchanged, and that PostgreSQL therefore does not send.

@@ -1,4 +1,4 @@
-//! A replication connection.
+//! A connection for replication, or for the rows of a snapshot, which share the buffers in which they arrive.
 //!
 //! `pgwire-replication` encodes and parses its messages. That crate's own client is not used: it opens its own socket, its TLS
 //! needs a second cryptography library, and it holds the whole result of a query in memory.
@@ -27,28 +27,13 @@ use postgres_protocol::{
 };
 
 use crate::{
-    connection::{APPLICATION, CONNECT_WITHIN, Server},
+    connection::{APPLICATION, CONNECT_WITHIN, SESSION, Server},
     io::send,
 };
 
 const READ_BYTES: usize = 256 << 10;
 /// The largest row or change.
 const MESSAGE_MAX_BYTES: usize = 256 << 20;
-
-/// The forms of values that `types` parses. With `row_security` off, a policy is an error instead of a silent filter.
-pub(crate) const SESSION: [(&str, &str); 11] = [
-    ("client_encoding", "UTF8"),
-    ("DateStyle", "ISO"),
-    ("TimeZone", "UTC"),
-    ("IntervalStyle", "iso_8601"),
-    ("bytea_output", "hex"),
-    ("extra_float_digits", "3"),
-    ("lc_monetary", "C"),
-    ("search_path", "pg_catalog"),
-    ("row_security", "off"),
-    ("statement_timeout", "0"),
-    ("idle_in_transaction_session_timeout", "0"),
-];
 
 pub(crate) enum Message {
     /// A row of a query's result.
@@ -61,6 +46,8 @@ pub(crate) enum Message {
     Output { lsn: u64, data: Bytes },
     /// Every transaction that has committed before `lsn` has been sent.
     KeepAlive { lsn: u64, wants_reply: bool },
+    /// The publication did not exist at the time of a change. Since version 18 the server only warns, and skips the change.
+    MissingPublication,
 }
 
 #[async_trait]
@@ -89,8 +76,14 @@ fn malformed(why: impl std::fmt::Display) -> Error {
     Error::task(format_args!("a message of PostgreSQL's protocol is invalid: {why}"))
 }
 
+/// Whether an error or a warning says so. Its text depends on the server's language, and the name of its function does not.
+fn is_about_missing_publication(body: &[u8]) -> bool {
+    let routine = ErrorFields::parse(body).routine.unwrap_or_default();
+    ["LoadPublications", "get_publication_oid", "GetPublicationByName"].contains(&&*routine)
+}
+
 impl<E: Env> Wire<E> {
-    pub(crate) async fn connect(env: &E, server: &Server) -> Result<Wire<E>> {
+    pub(crate) async fn connect(env: &E, server: &Server, is_replication: bool) -> Result<Wire<E>> {
         let connect = async {
             let mut wire = Wire {
                 env: env.clone(),
@@ -98,7 +91,7 @@ impl<E: Env> Wire<E> {
                 transport: server.open(env).await?,
                 arrived: BytesMut::new(),
             };
-            wire.log_in().await.map(|()| wire)
+            wire.log_in(is_replication).await.map(|()| wire)
         };
         until(env.sleep(CONNECT_WITHIN), Box::pin(connect))
             .await
@@ -112,16 +105,12 @@ impl<E: Env> Wire<E> {
         sent.ok_or_else(|| self.server.unreachable("no response"))?.map_err(|e| self.server.unreachable(e))
     }
 
-    async fn log_in(&mut self) -> Result<()> {
+    async fn log_in(&mut self, is_replication: bool) -> Result<()> {
         let (server, mut scram) = (self.server.clone(), None::<ScramSha256>);
         let (user, password) = (&*server.user, server.password.expose().as_bytes());
-        let login = [
-            ("user", user),
-            ("database", &server.database),
-            ("replication", "database"),
-            ("application_name", APPLICATION),
-        ];
-        self.send(|out| frontend::startup_message(login.into_iter().chain(SESSION), out)).await?;
+        let login = [("user", user), ("database", &server.database), ("application_name", APPLICATION)];
+        let mode = is_replication.then_some(("replication", "database"));
+        self.send(|out| frontend::startup_message(login.into_iter().chain(mode).chain(SESSION), out)).await?;
         loop {
             let (code, data) = match &self.frame()? {
                 Some((b'R', body)) => {
@@ -179,7 +168,7 @@ impl<E: Env> Wire<E> {
         }
         self.arrived.advance(5);
         let body = self.arrived.split_to(length - 4).freeze();
-        if tag == b'E' {
+        if tag == b'E' && !is_about_missing_publication(&body) {
             let ErrorFields { code, message, .. } = ErrorFields::parse(&body);
             return Err(Error::task(
                 self.server.refusal(&code.unwrap_or_default(), &message.unwrap_or_default()),
@@ -201,6 +190,7 @@ impl<E: Env> Replication for Wire<E> {
                 b'D' => Message::Row(body),
                 b'Z' => Message::Ready,
                 b'W' => Message::Streaming,
+                b'E' | b'N' if is_about_missing_publication(&body) => Message::MissingPublication,
                 b'c' => return Err(self.server.unreachable("it has ended the replication")),
                 b'd' => match parse_copy_data(body).map_err(malformed)? {
                     ReplicationCopyData::XLogData { wal_start, data, .. } => {

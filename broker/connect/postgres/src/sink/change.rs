@@ -1,18 +1,30 @@
 //! What a record asks for: a change event, a plain row, or a tombstone.
 
+use std::collections::BTreeMap;
+
 use ottla_connect::{
     Context, Error, Result,
-    data::{Data, Kind, Record, Schema, Str, Value},
+    data::{Data, Record, Str, Value},
 };
 
-use crate::{quoted, types::is_unavailable};
+use super::{
+    key::{self, Fields},
+    names,
+    options::{Class, InsertMode, KeyMode, Options},
+};
+use crate::{
+    headers,
+    types::{is_unavailable, write::own_text},
+    warnings::Warnings,
+};
 
-/// PostgreSQL would silently shorten a longer name.
-const NAME_MAX_BYTES: usize = 63;
+const TOPICS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     Insert,
+    /// The insert of a snapshot's row, which may repeat an earlier one.
+    Load,
     Upsert,
     Update,
     /// An upsert that lacks some values. An insert would fail on their constraints even if the row exists.
@@ -21,183 +33,268 @@ pub(super) enum Action {
     Truncate,
 }
 
+pub(super) struct Field {
+    pub(super) name: Str,
+    pub(super) data: Data,
+    /// PostgreSQL's own text, if the data only approximates it.
+    pub(super) exact: Option<Str>,
+    pub(super) is_padded: bool,
+    pub(super) is_key: bool,
+}
+
 pub(super) struct Change {
     /// Quoted, and perhaps with its schema.
     pub(super) table: String,
     pub(super) action: Action,
     /// The columns, in the record's order.
-    pub(super) fields: Vec<(Str, Data)>,
-    pub(super) key: Vec<Str>,
+    pub(super) fields: Vec<Field>,
 }
 
-pub(super) fn identifier(name: &str) -> Result<String> {
-    match name.len() {
-        1..=NAME_MAX_BYTES if !name.contains('\0') => Ok(quoted(name)),
-        _ => Err(Error::record(format_args!(
-            "'{}' cannot be a name in PostgreSQL, which allows 1 to {NAME_MAX_BYTES} bytes: rename it with a transform",
-            name.chars().take(80).collect::<String>()
-        ))),
+/// Applies the source's headers, and returns the columns whose exact value has no field.
+fn annotate(record: &Record, fields: &mut [Field]) -> Vec<Str> {
+    fn find<'a>(fields: &'a mut [Field], column: &Value) -> Option<&'a mut Field> {
+        let column = column.as_str()?;
+        let at = |name: &str| fields.iter().position(|field| *field.name == *name);
+        at(column).or_else(|| at(&names::in_avro(column))).map(|at| &mut fields[at])
     }
-}
-
-/// Splits the format at its dot before anything from the record is put in, and never reads that as a placeholder.
-fn table_name(format: &str, record: &Record, source: Option<&Data>) -> Result<String> {
-    let (mut parts, mut rest) = (vec![String::new()], format);
-    while let Some(c) = rest.chars().next() {
-        let part = parts.last_mut().expect("there is a first part");
-        if let Some((placeholder, after)) = rest.strip_prefix("${").and_then(|inside| inside.split_once('}'))
-        {
-            let from_source =
-                placeholder.strip_prefix("source.").map(|name| source.and_then(|source| source.field(name)));
-            *part += &match from_source {
-                None => record.topic.replace('.', "_"),
-                Some(found) => found
-                    .ok_or_else(|| {
-                        Error::record(format_args!(
-                            "only a change event has {placeholder}: change table.name.format"
-                        ))
-                    })?
-                    .to_string(),
-            };
-            rest = after;
-        } else {
-            if c == '.' {
-                parts.push(String::new())
-            } else {
-                part.push(c)
-            }
-            rest = &rest[c.len_utf8()..];
+    if let Some(Value::Array(columns)) = headers::read(record, headers::PADDED) {
+        for column in &columns {
+            find(fields, column).into_iter().for_each(|field| field.is_padded = true);
         }
     }
-    Ok(parts.iter().map(|part| identifier(part)).collect::<Result<Vec<_>>>()?.join("."))
-}
-
-fn key_fields(context: &Context, record: &Record, row: &[(Str, Data)]) -> Result<Vec<(Str, Data)>> {
-    let (config, names) = (&context.config, context.config.list("primary.key.fields"));
-    let typed = |name: &'static str, kind, value| {
-        (Str::from_static(name), Data::new(&Schema::new(kind).into(), value))
-    };
-    let all = match (&*config.text("primary.key.mode").to_lowercase(), record.key.fields(), &names[..]) {
-        ("none", ..) => return Ok(Vec::new()),
-        ("kafka", ..) => {
-            let (partition, offset) = (record.partition.unwrap_or(0).into(), record.offset.unwrap_or(0));
-            return Ok(vec![
-                typed("__connect_topic", Kind::String, Value::String(record.topic.clone())),
-                typed("__connect_partition", Kind::Int32, Value::Int(partition)),
-                typed("__connect_offset", Kind::Int64, Value::Int(offset)),
-            ]);
+    let mut unplaced = Vec::new();
+    let Some(Value::Map(entries)) = headers::read(record, headers::EXACT) else { return unplaced };
+    for (column, pair) in &entries {
+        let (Value::String(name), Value::Array(pair)) = (column, pair) else { continue };
+        let [Value::String(exact), approximate] = &pair[..] else { continue };
+        let is_unchanged = |Data { schema, value }: &Data| {
+            schema.as_ref().is_some_and(|schema| approximate.as_str() == own_text(schema, value).as_deref())
+        };
+        match find(fields, column) {
+            Some(field) => field.exact = is_unchanged(&field.data).then(|| exact.clone()),
+            None if approximate.as_str() == Some(exact.trim_end_matches('0').trim_end_matches('.')) => {}
+            None => unplaced.push(name.clone()),
         }
-        ("record_value", ..) => row.to_vec(),
-        _ if record.key.is_null() => {
-            return Err(Error::record(
-                "it has no key: give the source table a primary key, or set primary.key.mode=record_value, kafka or none",
-            ));
-        }
-        (_, Some(fields), _) => fields,
-        (_, None, [name]) => vec![((*name).into(), record.key.clone())],
-        (_, None, _) => {
-            return Err(Error::record("its key is a single value: name its column in primary.key.fields"));
-        }
-    };
-    let pick = |name: &&str| {
-        all.iter()
-            .find(|(own, _)| own == name)
-            .cloned()
-            .ok_or_else(|| Error::record(format_args!("it lacks the key field '{name}'")))
-    };
-    let key = if names.is_empty() { all.clone() } else { names.iter().map(pick).collect::<Result<_>>()? };
-    if key.is_empty() || key.iter().any(|(_, data)| data.is_null()) {
-        Err(Error::record("its key is empty or has a null"))
-    } else {
-        Ok(key)
     }
+    unplaced
 }
 
-impl Change {
-    /// Returns `None` for a record that asks for nothing.
-    pub(super) fn of(context: &Context, record: &Record) -> Result<Option<Change>> {
-        let (config, value, format) =
-            (&context.config, &record.value, context.config.text("table.name.format"));
+/// Turns records into changes.
+pub(super) struct Changes {
+    options: Options,
+    context: Context,
+    warnings: Warnings,
+    /// For each topic, whether its last value was a change event.
+    has_events: BTreeMap<Str, bool>,
+}
+
+impl Changes {
+    pub(super) fn new(options: &Options, context: &Context) -> Changes {
+        Changes {
+            options: options.clone(),
+            context: context.clone(),
+            warnings: Warnings::new(context),
+            has_events: BTreeMap::new(),
+        }
+    }
+
+    /// Passes on what the record asks for, which may be nothing.
+    pub(super) fn read(&mut self, record: &Record, out: &mut dyn FnMut(Change)) -> Result<()> {
+        let value = &record.value;
+        if value.is_null() {
+            return self.tombstone(record).map(|change| change.into_iter().for_each(out));
+        }
         let is_event = value.name().ends_with("Envelope")
             || value.schema.is_none()
                 && ["op", "before", "after", "source"].iter().all(|name| value.field(name).is_some());
-        let [op, source] = ["op", "source"].map(|name| is_event.then(|| value.field(name)).flatten());
-        let (op, is_by_key) =
-            (op.as_ref().and_then(|op| op.value.as_str()), config.is("primary.key.mode", "record_key"));
-        let (is_delete, can_delete) =
-            (op == Some("d") || value.is_null(), is_by_key || config.is("primary.key.mode", "record_value"));
-        let skipped = match op {
-            // Such a tombstone cannot name its row or its table. After a delete event, it need not.
-            None if is_delete && (!is_by_key || format.contains("${source.")) => return Ok(None),
-            Some("t") if !config.flag("truncate.enabled") => {
-                Some("a truncate event was skipped, because truncate.enabled is false")
+        if self.options.key_mode == KeyMode::RecordValue
+            && self.has_events.get(&record.topic) != Some(&is_event)
+        {
+            if TOPICS_MAX <= self.has_events.len() {
+                self.has_events.clear();
             }
-            Some("u") if !can_delete => {
-                return Err(Error::record("an update needs a key: change primary.key.mode"));
-            }
-            _ if is_delete && !config.flag("delete.enabled") => return Ok(None),
-            _ if is_delete && !can_delete => {
-                return Err(Error::record(
-                    "a delete needs a key: change primary.key.mode, or set delete.enabled=false",
-                ));
-            }
-            _ => None,
-        };
-        if let Some(warning) = skipped {
-            context.warn("truncate", Some(warning.into()));
+            self.has_events.insert(Str::from(&*record.topic), is_event);
+        }
+        if is_event {
+            return self.event(record, out);
+        }
+        let (table, row) = (names::table(&self.options, record, None)?, fields_of(value)?);
+        self.write(record, table, row, false).map(out)
+    }
+
+    fn can_delete(&self) -> bool {
+        matches!(self.options.key_mode, KeyMode::RecordKey | KeyMode::RecordValue | KeyMode::RecordHeader)
+    }
+
+    fn tombstone(&mut self, record: &Record) -> Result<Option<Change>> {
+        // Such a tombstone cannot name its row or its table. After a delete event, it need not.
+        if !self.options.deletes || !self.can_delete() || self.options.table_format.contains("${source.") {
             return Ok(None);
         }
-        if is_event && value.schema.is_none() {
-            context.warn("schemas", Some("the change events have no schemas, so decimals and times are stored as they are encoded: enable schemas in both connectors".into()));
+        let (table, in_key) =
+            (names::table(&self.options, record, None)?, record.key.fields().unwrap_or_default());
+        if self.options.key_mode == KeyMode::RecordValue && !key::is_in(&self.options, &in_key) {
+            match self.has_events.get(&record.topic) {
+                Some(true) => {}
+                Some(false) => {
+                    return Err(Error::record(
+                        "it is a tombstone whose key lacks primary.key.fields: use primary.key.mode=record_key, or set delete.enabled=false",
+                    ));
+                }
+                None => self
+                    .warnings
+                    .add("a tombstone was skipped, because its key lacks primary.key.fields", &table),
+            }
+            return Ok(None);
         }
-        let table = table_name(format, record, source.as_ref())?;
-        if op == Some("t") {
-            return Ok(Some(Change { table, action: Action::Truncate, fields: Vec::new(), key: Vec::new() }));
+        self.delete(record, table, &in_key).map(Some)
+    }
+
+    fn event(&mut self, record: &Record, out: &mut dyn FnMut(Change)) -> Result<()> {
+        let [op, source] = ["op", "source"].map(|name| record.value.field(name));
+        let op = op.as_ref().and_then(|op| op.value.as_str()).unwrap_or_default();
+        if op == "d" && !self.options.deletes {
+            return Ok(());
+        } else if op == "d" && !self.can_delete() {
+            return Err(Error::record(
+                "a delete needs a key: change primary.key.mode, or set delete.enabled=false",
+            ));
+        } else if op == "u" && !self.can_delete() && self.options.class == Class::Own {
+            return Err(Error::record("an update needs a key: change primary.key.mode"));
         }
-        let row = if is_event {
-            value.field(if is_delete { "before" } else { "after" }).unwrap_or_default()
-        } else {
-            value.clone()
+        let table = names::table(&self.options, record, source.as_ref())?;
+        if record.value.schema.is_none() {
+            self.warnings.add(
+                "change events have no schemas, so decimals and times are stored as they are encoded: enable schemas in both connectors. The tables",
+                &table,
+            );
+        }
+        if op == "t" {
+            self.truncate(record, table).into_iter().for_each(out);
+            return Ok(());
+        }
+        let before = || record.value.field("before").and_then(|row| row.fields()).unwrap_or_default();
+        if op == "d" {
+            let before = before();
+            if !key::is_known(&self.options, record, &before) {
+                return Err(Error::record(format_args!(
+                    "this delete for {table} lacks the old values of primary.key.fields: give the source table REPLICA IDENTITY FULL, or use primary.key.mode=record_key"
+                )));
+            }
+            return self.delete(record, table, &before).map(out);
+        }
+        let after = fields_of(&record.value.field("after").unwrap_or_default())?;
+        let mut former = None;
+        if op == "u" && self.options.key_mode == KeyMode::RecordValue && self.options.deletes {
+            let before = before();
+            if !key::is_known(&self.options, record, &before) {
+                self.warnings.add(
+                    "if an update changes primary.key.fields, the old row stays: give the source table REPLICA IDENTITY FULL. The tables",
+                    &table,
+                );
+            } else if key::is_in(&self.options, &before)
+                && key::of(&self.options, record, &before)? != key::of(&self.options, record, &after)?
+            {
+                former = Some(self.delete(record, table.clone(), &before)?);
+            }
+        }
+        let change = self.write(record, table, after, op == "r")?;
+        former.into_iter().chain([change]).for_each(out);
+        Ok(())
+    }
+
+    fn truncate(&mut self, record: &Record, table: String) -> Option<Change> {
+        if !self.options.truncates {
+            self.warnings.add(
+                "a truncate event was skipped, because truncate.enabled is false, so these tables keep rows that their source has lost",
+                &table,
+            );
+            return None;
+        } else if self.context.topic(&record.topic).is_some_and(|topic| 1 < topic.partitions) {
+            self.warnings.add(
+                "a truncate event has no order among the rows of other partitions, so check these tables with `ottla connect verify`",
+                &table,
+            );
+        }
+        Some(Change { table, action: Action::Truncate, fields: Vec::new() })
+    }
+
+    fn delete(&mut self, record: &Record, table: String, row: &Fields) -> Result<Change> {
+        let key = key::of(&self.options, record, row)?;
+        let fields = self.fields(record, key, Vec::new())?;
+        Ok(Change { table, action: Action::Delete, fields })
+    }
+
+    fn write(
+        &mut self,
+        record: &Record,
+        table: String,
+        row: Vec<(Str, Data)>,
+        is_snapshot: bool,
+    ) -> Result<Change> {
+        let key = key::of(&self.options, record, &row)?;
+        let mut fields = self.fields(record, key, row)?;
+        let count = fields.len();
+        fields.retain(|field| field.is_key || field.exact.is_some() || !is_unavailable(&field.data.value));
+        let action = match self.options.insert_mode {
+            InsertMode::Insert if is_snapshot => Action::Load,
+            InsertMode::Insert => Action::Insert,
+            InsertMode::Update => Action::Update,
+            InsertMode::Upsert if fields.len() < count => Action::Patch,
+            InsertMode::Upsert => Action::Upsert,
         };
-        let not_a_row = || {
-            Error::record(format_args!(
-                "its value is {}, not a struct or a JSON object: check value.converter",
-                row.value.describe()
-            ))
+        Ok(Change { table, action, fields })
+    }
+
+    /// The fields of the key that the row lacks, and then the row.
+    fn fields(
+        &mut self,
+        record: &Record,
+        key: Vec<(Str, Data)>,
+        mut row: Vec<(Str, Data)>,
+    ) -> Result<Vec<Field>> {
+        if self.options.class == Class::Confluent && self.options.key_mode == KeyMode::RecordKey {
+            row.retain(|(name, _)| key.iter().all(|(own, _)| own != name));
+        }
+        let missing =
+            Vec::from_iter(key.iter().filter(|(name, _)| row.iter().all(|(own, _)| own != name)).cloned());
+        let field = |(name, data): (Str, Data)| Field {
+            is_key: key.iter().any(|(own, _)| *own == name),
+            name,
+            data,
+            exact: None,
+            is_padded: false,
         };
-        let mut fields = row.fields().or(is_delete.then(Vec::new)).ok_or_else(not_a_row)?;
-        let (key, count) = (key_fields(context, record, &fields)?, fields.len());
-        fields.retain(|(_, data)| !is_delete && !is_unavailable(&data.value));
-        let action = match &*config.text("insert.mode").to_lowercase() {
-            _ if is_delete => Action::Delete,
-            "insert" => Action::Insert,
-            "update" => Action::Update,
-            _ if fields.len() < count => Action::Patch,
-            _ => Action::Upsert,
-        };
-        let missing: Vec<_> =
-            key.iter().filter(|(name, _)| fields.iter().all(|(own, _)| own != name)).cloned().collect();
-        fields.splice(..0, missing);
-        let mut names: Vec<_> = fields.iter().map(|(name, _)| name).collect();
+        let mut fields = Vec::from_iter(missing.into_iter().chain(row).map(field));
+        for column in annotate(record, &mut fields) {
+            self.warnings.add(
+"a transform has renamed or removed a field whose event only approximates its value, so a renamed one is stored approximately. The columns",
+&format!("{}.{column}", record.topic),
+);
+        }
+        fields.retain(|field| field.is_key || self.options.writes(&record.topic, &field.name));
+        if fields.iter().any(|field| field.is_key && field.data.is_null() && field.exact.is_none()) {
+            return Err(Error::record("its key has a null"));
+        }
+        for field in fields.iter_mut().filter(|_| self.options.folds_names) {
+            if field.name.contains(|c: char| c.is_ascii_uppercase()) {
+                field.name = field.name.to_ascii_lowercase().into();
+            }
+        }
+        let mut names = Vec::from_iter(fields.iter().map(|field| &field.name));
         names.sort();
         if names.is_empty() || names.windows(2).any(|pair| pair[0] == pair[1]) {
             return Err(Error::record("it has no field, or two with the same name"));
         }
-        Ok(Some(Change { table, action, key: key.into_iter().map(|(name, _)| name).collect(), fields }))
+        Ok(fields)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_record_cannot_choose_the_schema_or_end_the_name() {
-        let source =
-            Data::schemaless(Value::Map(vec![(Value::text("table"), Value::text("a\".b; ${topic}"))]));
-        let name = |format| table_name(format, &Record::new("x.y", Data::default()), Some(&source));
-        assert_eq!(name("copy.${source.table}").unwrap(), r#""copy"."a"".b; ${topic}""#);
-        assert_eq!(name("${topic}").unwrap(), r#""x_y""#);
-        assert!(name(&"${topic}".repeat(22)).is_err());
-    }
+fn fields_of(row: &Data) -> Result<Vec<(Str, Data)>> {
+    row.fields().ok_or_else(|| {
+        Error::record(format_args!(
+            "its value is {}, not a struct or a JSON object: check value.converter",
+            row.value.describe()
+        ))
+    })
 }

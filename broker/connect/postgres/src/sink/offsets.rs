@@ -2,52 +2,86 @@
 
 use std::collections::BTreeMap;
 
-use ottla_connect::{Error, Partition, Result};
+use ottla_connect::{Context, Error, Partition, Result};
 
-use super::{change::identifier, tables::TAKE_TURNS};
+use super::{columns, names::identifier, tables::TAKE_TURNS};
 use crate::connection::Session;
 
 pub(super) struct Offsets {
     table: String,
-    connector: String,
+    context: Context,
+    /// A table from before release 0.3.0 gains the column `topic_id`, if the role may alter it.
+    has_ids: bool,
     /// What this task has last read or written.
     known: BTreeMap<Partition, Option<i64>>,
 }
 
 impl Offsets {
-    pub(super) async fn open(session: &Session, table: &str, connector: &str) -> Result<Offsets> {
+    pub(super) async fn open(session: &Session, table: &str, context: &Context) -> Result<Offsets> {
         let table = table.splitn(2, '.').map(identifier).collect::<Result<Vec<_>>>()?.join(".");
-        if session.query("SELECT WHERE pg_catalog.to_regclass($1) IS NULL", &[&table]).await?.len() == 1 {
-            let columns = "connector text, topic text, partition integer, next_offset bigint NOT NULL, PRIMARY KEY (connector, topic, partition)";
-            session.run(&format!("{TAKE_TURNS}; CREATE TABLE IF NOT EXISTS {table} ({columns})")).await?;
-        }
-        Ok(Offsets { table, connector: connector.into(), known: BTreeMap::new() })
+        let add_ids = format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS topic_id text");
+        let has_ids = match columns::describe(session, &[&table]).await?.pop_first() {
+            Some((_, found)) => found.columns.contains_key("topic_id") || session.run(&add_ids).await.is_ok(),
+            None => {
+                let columns = "connector text, topic text, partition integer, next_offset bigint NOT NULL, topic_id text, PRIMARY KEY (connector, topic, partition)";
+                session.run(&format!("{TAKE_TURNS}; CREATE TABLE IF NOT EXISTS {table} ({columns})")).await?;
+                true
+            }
+        };
+        let warning =
+            || format!("the sink would skip records of a recreated topic: run `{add_ids}`, and restart it");
+        context.warn("topic ids", (!has_ids).then(warning));
+        Ok(Offsets { table, context: context.clone(), has_ids, known: BTreeMap::new() })
     }
 
-    pub(super) async fn read(&mut self, session: &Session, partition: &Partition) -> Result<Option<i64>> {
+    fn id_of(&self, topic: &str) -> Option<String> {
+        self.context.topic(topic)?.id
+    }
+
+    /// An offset of an earlier topic with that name does not count.
+    pub(super) async fn read(
+        &mut self,
+        session: &Session,
+        partition @ (topic, index): &Partition,
+    ) -> Result<Option<i64>> {
         let sql = format!(
-            "SELECT next_offset FROM {} WHERE connector = $1 AND topic = $2 AND partition = $3",
+            "SELECT next_offset, to_jsonb(stored) ->> 'topic_id' FROM {} AS stored WHERE connector = $1 AND topic = $2 AND partition = $3",
             self.table
         );
-        let offset = session
-            .query(&sql, &[&self.connector, &partition.0, &partition.1])
-            .await?
-            .pop()
-            .map(|row| row.get(0));
+        let row = session.query(&sql, &[&self.context.name, topic, index]).await?.pop();
+        let (offset, stored_id): (_, Option<Option<String>>) =
+            row.map(|row| (row.get(0), row.get(1))).unzip();
         self.known.insert(partition.clone(), offset);
-        Ok(offset)
+        if self.has_ids && stored_id == Some(None) {
+            let sql = format!(
+                "UPDATE {} SET topic_id = $4 WHERE connector = $1 AND topic = $2 AND partition = $3 AND topic_id IS NULL",
+                self.table
+            );
+            session.query(&sql, &[&self.context.name, topic, index, &self.id_of(topic)]).await?;
+        }
+        let is_recreated =
+            stored_id.flatten().zip(self.id_of(topic)).is_some_and(|(stored, id)| stored != id);
+        if is_recreated {
+            let warning = format!("{topic} was deleted and created again, and is read from its start");
+            self.context.warn(&format!("recreated {topic}"), Some(warning));
+        }
+        Ok(if is_recreated { Some(0) } else { offset })
     }
 
-    /// Is called in the transaction of the rows, before them. It fails if another task has got there first.
+    /// Is called in the transaction of the rows. It fails if another task has got there first.
     pub(super) async fn advance(&mut self, session: &Session, ends: &BTreeMap<Partition, i64>) -> Result<()> {
+        let (column, value, update) =
+            if self.has_ids { (", topic_id", ", $6", ", topic_id = $6") } else { ("", "", "") };
         let sql = format!(
-            "INSERT INTO {} AS stored VALUES ($1, $2, $3, $4) ON CONFLICT (connector, topic, partition) \
-             DO UPDATE SET next_offset = $4 WHERE stored.next_offset = $5 RETURNING 1",
+            "INSERT INTO {} AS stored (connector, topic, partition, next_offset{column}) VALUES ($1, $2, $3, $4{value}) \
+             ON CONFLICT (connector, topic, partition) DO UPDATE SET next_offset = $4{update} WHERE stored.next_offset = $5 RETURNING 1",
             self.table
         );
         for (partition @ (topic, index), end) in ends {
-            let known = self.known.insert(partition.clone(), Some(*end)).flatten();
-            if session.query(&sql, &[&self.connector, topic, index, end, &known]).await?.is_empty() {
+            let (known, id) = (self.known.insert(partition.clone(), Some(*end)).flatten(), self.id_of(topic));
+            let parameters: [&(dyn tokio_postgres::types::ToSql + Sync); 6] =
+                [&self.context.name, topic, index, end, &known, &id];
+            if session.query(&sql, &parameters[..5 + usize::from(self.has_ids)]).await?.is_empty() {
                 return Err(Error::task(format_args!(
                     "the offset of {topic}-{index} in {} has changed, so the task starts again from there",
                     self.table

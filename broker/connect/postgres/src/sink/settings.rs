@@ -1,53 +1,119 @@
-//! The settings of the sink. They have the names of Debezium's JDBC sink, with defaults that keep a copy of a table.
+//! The settings of the sink's three classes. `PostgresSink` has the names of Debezium's JDBC sink, with defaults that keep a
+//! copy of a table.
 
 use ottla_connect::{Config, Setting, Type};
 use percent_encoding::percent_decode_str;
 
+use super::options::{Class, InsertMode, KeyMode, Options};
 use crate::connection::{SSL_MODES, Server};
 
 pub(super) const OFFSETS_TABLE: &str = "offsets.table";
+/// The JDBC sinks would write other names or values with these.
+const DEFAULT_ONLY: [(&str, &[&str]); 7] = [
+    ("db.timezone", &["UTC", "GMT", "Etc/UTC", "Z"]),
+    ("use.time.zone", &["UTC", "GMT", "Etc/UTC", "Z"]),
+    ("database.time_zone", &["UTC", "GMT", "Etc/UTC", "Z"]),
+    ("dialect.name", &["PostgreSqlDatabaseDialect"]),
+    ("collection.naming.strategy", &["io.debezium.sink.naming.DefaultCollectionNamingStrategy"]),
+    ("table.naming.strategy", &["io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy"]),
+    ("column.naming.strategy", &["io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy"]),
+];
 
-pub(super) fn all() -> Vec<Setting> {
-    let (text, flag) = (
+pub(super) fn all(class: Class) -> Vec<Setting> {
+    let (text, flag, list) = (
         |name, documentation| Setting::new(name, Type::String, documentation),
         |name, documentation| Setting::new(name, Type::Boolean, documentation),
+        |name, documentation| Setting::new(name, Type::List, documentation),
     );
-    vec![
-        text("connection.url", "postgresql://HOST:PORT/DATABASE, with or without `jdbc:`. Its query may have sslmode, sslrootcert, sslcert and sslkey.").required().importance("HIGH"),
-        text("connection.username", "The role.").importance("HIGH"),
+    let (is_own, is_confluent) = (class == Class::Own, class == Class::Confluent);
+    let default = |own, others| if is_own { own } else { others };
+    let format = match is_confluent {
+        true => "TABLE or SCHEMA.TABLE. It may have ${topic}, in which a dot also separates a schema.",
+        false => {
+            "TABLE or SCHEMA.TABLE. It may have ${topic}, whose dots become underscores, and ${source.schema}, ${source.table} or ${source.db} of a change event."
+        }
+    };
+    let mut all = vec![
+        text("connection.url", "postgresql://HOST:PORT/DATABASE, with or without `jdbc:`. Its query may have currentSchema, sslmode, sslrootcert, sslcert and sslkey.").required().importance("HIGH"),
+        text(class.setting("connection.username"), "The role.").importance("HIGH"),
         Setting::new("connection.password", Type::Password, "Its password.").importance("HIGH"),
-        text("table.name.format", "TABLE or SCHEMA.TABLE. It may have ${topic}, whose dots become underscores, and ${source.schema} and ${source.table} of a change event.").default("${topic}"),
-        Setting::choice("insert.mode", &["upsert", "insert", "update"], "Whether a row replaces the one with its key, is always new, or only changes an existing one."),
-        Setting::choice("primary.key.mode", &["record_key", "record_value", "kafka", "none"], "Where the key is: in the record's key, in fields of its value, in its topic, partition and offset, or nowhere."),
-        Setting::new("primary.key.fields", Type::List, "The fields of the key. For a key that is a single value, the name of its column."),
-        flag("delete.enabled", "Tombstones and delete events delete their row.").default("true"),
+        text("table.name.format", format).default("${topic}"),
+        Setting::choice("insert.mode", &["upsert", "insert", "update"], "Whether a row replaces the one with its key, is always new, or only changes an existing one.").default(default("upsert", "insert")),
+        Setting::choice(class.setting("primary.key.mode"), &["record_key", "record_value", "record_header", "kafka", "none"], "Where the key is: in the record's key, in fields of its value, in its headers, in its topic, partition and offset, or nowhere.").default(default("record_key", "none")),
+        list(class.setting("primary.key.fields"), "The fields of the key. For a key that is a single value, the name of its column."),
+        list(class.setting("field.include.list"), "The only fields to write besides the key, each as FIELD or TOPIC:FIELD."),
+        flag("delete.enabled", "Tombstones and delete events delete their row.").default(default("true", "false")),
         flag("truncate.enabled", "Truncate events empty their table.").default("false"),
-        Setting::choice("schema.evolution", &["basic", "none"], "Whether missing tables and columns are created."),
+    ];
+    all.extend(match is_confluent {
+        true => vec![
+            flag("auto.create", "Missing tables are created.").default("false"),
+            flag("auto.evolve", "Missing columns are added.").default("false"),
+            Setting::choice(
+                "quote.sql.identifiers",
+                &["always", "never"],
+                "With never, the names of tables and columns become lower case.",
+            ),
+        ],
+        false => vec![
+            text("collection.name.format", "Debezium's newer name for table.name.format."),
+            list("field.exclude.list", "The fields to leave out, each as FIELD or TOPIC:FIELD."),
+            Setting::choice(
+                "schema.evolution",
+                &["basic", "none"],
+                "Whether missing tables and columns are created.",
+            )
+            .default(default("basic", "none")),
+            flag("quote.identifiers", "If false, the names of tables and columns become lower case.")
+                .default(default("true", "false")),
+        ],
+    });
+    all.extend([
         text(OFFSETS_TABLE, "A table in which the offsets are committed together with the rows. With it, each record is applied exactly once."),
         Setting::new("query.timeout.ms", Type::Int, "How long a statement may take.").default("60000").at_least(1),
-    ]
+    ]);
+    all
 }
 
-pub(super) fn check(config: &Config) -> Result<(), (&'static str, String)> {
-    let (format, has_no_key) = (config.text("table.name.format"), config.is("primary.key.mode", "none"));
-    let rest = ["${topic}", "${source.schema}", "${source.table}"]
+pub(super) fn check(class: Class, config: &Config) -> Result<(), (&'static str, String)> {
+    let options = Options::new(class, config);
+    let rest = ["${topic}", "${source.schema}", "${source.table}", "${source.db}"]
         .iter()
-        .fold(format.to_owned(), |rest, known| rest.replace(known, "x"));
-    Err(if has_no_key && !config.is("insert.mode", "insert") {
+        .fold(options.table_format.clone(), |rest, known| rest.replace(known, "x"));
+    let is_changed = |(name, defaults): &&(&str, &[&str])| {
+        config
+            .get(name)
+            .is_some_and(|given| defaults.iter().all(|default| !default.eq_ignore_ascii_case(given)))
+    };
+    let (name, why) = if options.key_mode == KeyMode::None && options.insert_mode != InsertMode::Insert {
         ("insert.mode", "primary.key.mode=none needs insert.mode=insert".into())
-    } else if config.is("primary.key.mode", "record_value") && config.list("primary.key.fields").is_empty() {
+    } else if class == Class::Own && options.key_mode == KeyMode::RecordValue && options.key_fields.is_empty()
+    {
         ("primary.key.fields", "primary.key.mode=record_value needs the names of the fields".into())
+    } else if class == Class::Confluent
+        && options.key_mode == KeyMode::Kafka
+        && ![0, 3].contains(&options.key_fields.len())
+    {
+        ("pk.fields", "name three columns for the topic, the partition and the offset, or none".into())
     } else if rest.contains("${") || 2 < rest.split('.').count() || rest.split('.').any(str::is_empty) {
         (
             "table.name.format",
-            "write TABLE or SCHEMA.TABLE, with ${topic}, ${source.schema} or ${source.table}".into(),
+            "write TABLE or SCHEMA.TABLE, with ${topic}, ${source.schema}, ${source.table} or ${source.db}"
+                .into(),
         )
+    } else if let Some((name, defaults)) = DEFAULT_ONLY.iter().find(is_changed) {
+        (*name, format!("only {} is supported: remove the setting", defaults[0]))
+    } else if let Some(name) =
+        ["table.whitelist", "field.blacklist"].into_iter().find(|name| config.get(name).is_some())
+    {
+        (name, "it is not supported: use topics or field.exclude.list".into())
     } else {
-        return server(config).map(drop);
-    })
+        return server(class, config).map(drop);
+    };
+    Err((name, class.in_own_terms(&why)))
 }
 
-pub(super) fn server(config: &Config) -> Result<Server, (&'static str, String)> {
+pub(super) fn server(class: Class, config: &Config) -> Result<Server, (&'static str, String)> {
     let invalid = |why: &str| ("connection.url", why.to_owned());
     let (url, decode) = (config.text("connection.url").trim_start_matches("jdbc:"), |text| {
         percent_decode_str(text).decode_utf8_lossy().into_owned()
@@ -55,7 +121,7 @@ pub(super) fn server(config: &Config) -> Result<Server, (&'static str, String)> 
     let rest = url
         .strip_prefix("postgresql://")
         .or(url.strip_prefix("postgres://"))
-        .ok_or_else(|| invalid("write postgresql://HOST:PORT/DATABASE"))?;
+        .ok_or_else(|| invalid("only PostgreSQL is supported: write postgresql://HOST:PORT/DATABASE"))?;
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (authority, database) = rest
         .split_once('/')
@@ -74,24 +140,25 @@ pub(super) fn server(config: &Config) -> Result<Server, (&'static str, String)> 
         || host.contains(',')
     {
         return Err(invalid(&format!("it needs one host, and an sslmode of {}", SSL_MODES.join(", "))));
-    } else if ssl.get("currentSchema").is_some() {
-        return Err(invalid("currentSchema is not supported: name the schema in table.name.format"));
+    } else if ssl.get("options").is_some() {
+        return Err(invalid("options is not supported: use currentSchema, or ALTER ROLE ... SET"));
     }
-    let user =
-        config.get("connection.username").or(ssl.get("user")).map_or_else(|| decode(user), String::from);
+    let user_setting = class.setting("connection.username");
+    let user = config.get(user_setting).or(ssl.get("user")).map_or_else(|| decode(user), String::from);
     Ok(Server {
         host: host.trim_matches(['[', ']']).into(),
         port: port.parse().map_err(|_| invalid("its port is not a number"))?,
         database: decode(database),
-        user: Some(user)
-            .filter(|user| !user.is_empty())
-            .ok_or(("connection.username", "name the role".into()))?,
+        user: Some(user).filter(|user| !user.is_empty()).ok_or((user_setting, "name the role".into()))?,
         password: config
             .given("connection.password")
             .or(ssl.given("password"))
             .map_or_else(|| decode(password), String::from)
             .into(),
         ssl,
-        settings: ["connection.url", "connection.username and connection.password"],
+        settings: match class {
+            Class::Confluent => ["connection.url", "connection.user and connection.password"],
+            _ => ["connection.url", "connection.username and connection.password"],
+        },
     })
 }

@@ -21,16 +21,8 @@ fn joined<'a>(
     names.map(|name| form(quoted(name))).collect::<Vec<_>>().join(separator)
 }
 
-fn sql(tables: &Tables, Shape { table, action, columns, key }: &Shape) -> Result<Vec<String>> {
-    let cast = |name: &Str| {
-        Ok(format!(
-            "{0}::{1} AS {0}",
-            quoted(name),
-            tables
-                .type_of(table, name)
-                .ok_or_else(|| Error::task(format_args!("the table {table} has changed")))?
-        ))
-    };
+fn sql(tables: &Tables, Shape { table, action, columns, key, .. }: &Shape) -> Result<Vec<String>> {
+    let cast = |name: &Str| Ok(format!("{0}::{1} AS {0}", quoted(name), tables.column(table, name)?.base));
     let (names, others) =
         (joined(columns.iter(), ", ", |name| name), || columns.iter().filter(|name| !key.contains(name)));
     let arrays: Vec<_> = (1..=columns.len()).map(|number| format!("${number}::text[]")).collect();
@@ -48,7 +40,7 @@ fn sql(tables: &Tables, Shape { table, action, columns, key }: &Shape) -> Result
         )
     });
     Ok(match action {
-        Action::Insert => vec![insert],
+        Action::Insert | Action::Load => vec![insert],
         Action::Upsert => {
             let set = joined(others(), ", ", |name| format!("{name} = EXCLUDED.{name}"));
             vec![format!(
@@ -69,6 +61,24 @@ fn sql(tables: &Tables, Shape { table, action, columns, key }: &Shape) -> Result
         }
         Action::Truncate => vec![format!("TRUNCATE {table}")],
     })
+}
+
+/// The query for the index of a checked column that would change one of its values.
+fn check_sql(tables: &Tables, Shape { table, columns, checked, .. }: &Shape) -> Result<String> {
+    let (mut cases, mut arrays, mut names) = (String::new(), Vec::new(), Vec::new());
+    for (at, number) in checked.iter().zip(1..) {
+        cases += &format!(
+            "WHEN NOT {} THEN {at} ",
+            tables.column(table, &columns[*at])?.check(&format!("v{number}"))
+        );
+        arrays.push(format!("${number}::text[]"));
+        names.push(format!("v{number}"));
+    }
+    Ok(format!(
+        "SELECT min(CASE {cases}END) FROM unnest({}) AS given ({})",
+        arrays.join(", "),
+        names.join(", ")
+    ))
 }
 
 /// How many of the first rows one statement can take. It cannot change a row twice.
@@ -93,23 +103,51 @@ fn run_length(rows: &[Row]) -> usize {
 pub(super) struct Statements(BTreeMap<String, Statement>);
 
 impl Statements {
+    async fn prepared(&mut self, session: &Session, sql: String) -> Result<Statement> {
+        if let Some(statement) = self.0.get(&sql) {
+            return Ok(statement.clone());
+        } else if PREPARED_MAX <= self.0.len() {
+            self.0.clear();
+        }
+        let statement = session.wait(session.client.prepare(&sql)).await?;
+        self.0.insert(sql, statement.clone());
+        Ok(statement)
+    }
+
     pub(super) async fn apply(&mut self, session: &Session, tables: &Tables, mut rows: &[Row]) -> Result<()> {
         while !rows.is_empty() {
             let run;
             (run, rows) = rows.split_at(run_length(rows));
-            let arrays: Vec<Vec<_>> = (0..run[0].values.len())
-                .map(|at| run.iter().map(|row| row.values[at].as_deref()).collect())
-                .collect();
-            let parameters: Vec<_> = arrays.iter().map(|array| array as &(dyn ToSql + Sync)).collect();
-            for sql in sql(tables, &run[0].shape)? {
-                if !self.0.contains_key(&sql) {
-                    if PREPARED_MAX <= self.0.len() {
-                        self.0.clear();
-                    }
-                    self.0.insert(sql.clone(), session.wait(session.client.prepare(&sql)).await?);
-                }
-                session.wait(session.client.execute(&self.0[&sql], &parameters)).await?;
+            self.apply_run(session, tables, run).await.map_err(|e| match e {
+                Error::Record(_) => e,
+                _ => e.within(format_args!("table {}", run[0].shape.table)),
+            })?;
+        }
+        Ok(())
+    }
+
+    async fn apply_run(&mut self, session: &Session, tables: &Tables, run: &[Row]) -> Result<()> {
+        let shape = &run[0].shape;
+        let arrays: Vec<Vec<_>> = (0..shape.columns.len())
+            .map(|at| run.iter().map(|row| row.values[at].as_deref()).collect())
+            .collect();
+        let parameters: Vec<_> = arrays.iter().map(|array| array as &(dyn ToSql + Sync)).collect();
+        if !shape.checked.is_empty() {
+            let check = self.prepared(session, check_sql(tables, shape)?).await?;
+            let checked = Vec::from_iter(shape.checked.iter().map(|at| parameters[*at]));
+            if let Some(at) =
+                session.wait(session.client.query_one(&check, &checked)).await?.get::<_, Option<i32>>(0)
+            {
+                let name = &shape.columns[at as usize];
+                return Err(Error::record(format_args!(
+                    "field '{name}': the type {} would round or cut its value: alter the column's type, or convert the field with a transform",
+                    tables.column(&shape.table, name)?.declared
+                )));
             }
+        }
+        for sql in sql(tables, shape)? {
+            let statement = self.prepared(session, sql).await?;
+            session.wait(session.client.execute(&statement, &parameters)).await?;
         }
         Ok(())
     }

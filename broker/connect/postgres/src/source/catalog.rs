@@ -1,242 +1,190 @@
-//! Asks the server about tables and types, on an ordinary connection beside the one for replication.
+//! Asks the server about columns and types, on an ordinary connection beside the one for replication.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
+use ottla_base::env::Env;
 use ottla_connect::{Context, Error, Result};
-use tokio_postgres::{Row, SimpleQueryMessage};
+use tokio_postgres::types::Type;
 
 use super::{
-    pgoutput::{Cell, Relation, RelationColumn},
-    settings::Filters,
+    definition::ColumnDefinition,
+    pgoutput::{Relation, RelationColumn},
+    settings::{self, Filters},
     table::{Column, Table},
 };
-use crate::{connection::Session, quoted, types::Mapping};
+use crate::{connection::Session, types::Mapping};
 
-/// The columns of a table, each with its place in the key. The key is the index of the replica identity, the primary key, or
+const CATALOG_WITHIN: Duration = Duration::from_secs(60);
+
+/// The columns of tables, each with its place in the key. The key is the index of the replica identity, the primary key, or
 /// another unique index of required columns. A column with a default does not count as required in events, so that adding one
 /// is a compatible change of their schema.
 const COLUMNS: &str = "
-    SELECT attname::text, atttypid, atttypmod, attnotnull AND NOT atthasdef, array_position(key.columns, attnum), attgenerated <> ''
-    FROM pg_attribute LEFT JOIN (
+    SELECT relid, attnum, attname::text, atttypid, atttypmod, a.xmin::text::int8, array_position(key.columns, attnum),
+        CASE WHEN base.typtype IN ('e', 'c') OR item.typtype IN ('e', 'c', 'd') THEN ARRAY(
+            SELECT hashtext(e.oid || enumlabel::text) FROM pg_enum e WHERE enumtypid IN (base.oid, item.oid, item.typbasetype)
+            UNION ALL
+            SELECT hashtext(string_agg(f.attnum::text, ',' ORDER BY f.attnum)) FROM pg_attribute f
+            WHERE f.attrelid IN (base.typrelid, item.typrelid) AND NOT f.attisdropped HAVING count(*) > 0
+            ORDER BY 1
+        ) ELSE '{}' END,
+        attnotnull AND NOT atthasdef, attgenerated::text, format_type(base.oid, -1),
+        CASE WHEN base.typtype = 'b' AND base.typnamespace <> 'pg_catalog'::regnamespace THEN base.typnamespace::regnamespace::text END
+    FROM unnest($1::oid[]) AS given (relid) LEFT JOIN LATERAL (
         SELECT (indkey::int2[])[0:indnkeyatts - 1] AS columns FROM pg_index
-        WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL
+        WHERE indrelid = relid AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL
             AND NOT EXISTS (
                 SELECT FROM pg_attribute
-                WHERE attrelid = $1 AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) AND NOT attnotnull
+                WHERE attrelid = relid AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) AND NOT attnotnull
             )
         ORDER BY indisreplident DESC, indisprimary DESC, indexrelid LIMIT 1
     ) key ON true
-    WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
+    JOIN pg_attribute a ON attrelid = relid AND attnum > 0 AND NOT attisdropped
+    JOIN pg_type t ON t.oid = atttypid
+    JOIN pg_type base ON base.oid = CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.oid END
+    LEFT JOIN pg_type item ON item.oid = base.typelem
+    ORDER BY relid, attnum";
 const TYPE: &str = "
-    SELECT typname::text, typtype::text, typbasetype, typtypmod, CASE WHEN typcategory = 'A' AND typdelim = ',' THEN typelem ELSE 0 END,
+    SELECT typname::text, typtype::text, typbasetype, typtypmod,
+        CASE WHEN typcategory = 'A' AND typdelim = ',' AND typname ~ '^_' THEN typelem ELSE 0 END,
         ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder)
     FROM pg_type t WHERE oid = $1";
-/// Servers before version 15 have neither row filters nor column lists.
-const PUBLISHED: &str = "
-    SELECT c.oid, schemaname::text, tablename::text, relreplident::text, relkind = 'p', to_jsonb(p) ->> 'rowfilter', to_jsonb(p) ->> 'attnames',
-        relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (indisreplident OR indisprimary AND indimmediate AND relreplident = 'd'))
-    FROM pg_publication_tables p JOIN pg_namespace n ON nspname = schemaname JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
-    WHERE pubname = $1 ORDER BY 2, 3";
 
-/// A table of the publication.
-pub(super) struct Published {
-    pub(super) oid: u32,
-    pub(super) schema: String,
-    pub(super) name: String,
-    identity: u8,
-    pub(super) is_partitioned: bool,
-    pub(super) row_filter: Option<String>,
-    columns: Option<Vec<String>>,
-    pub(super) has_identity: bool,
-}
-
-pub(super) fn qualified(schema: &str, name: &str) -> String {
-    format!("{}.{}", quoted(schema), quoted(name))
+pub(super) struct CatalogColumn {
+    pub(super) definition: ColumnDefinition,
+    is_required: bool,
+    /// The letter of `pg_attribute.attgenerated`, or nothing.
+    pub(super) generated: String,
+    /// Its type in SQL, without a domain or a length.
+    pub(super) type_name: String,
+    /// The quoted schema of a type that an extension has defined.
+    pub(super) type_schema: Option<String>,
 }
 
 pub(super) struct Catalog {
     pub(super) session: Session,
     pub(super) context: Context,
     pub(super) filters: Filters,
+    /// The server's major version.
+    pub(super) version: u32,
     /// Base types never change.
     known: BTreeMap<(u32, i32), Mapping>,
+    /// For each type that the stream has announced, its schema and its name. Those of a domain are of its base type.
+    pub(super) announced: BTreeMap<u32, (String, String)>,
 }
 
 impl Catalog {
-    pub(super) fn new(session: Session, context: &Context) -> Result<Catalog> {
+    pub(super) async fn connect<E: Env>(env: &E, context: &Context) -> Result<Catalog> {
+        let session = settings::server(&context.config)?.connect(env, CATALOG_WITHIN).await?;
+        session.use_known_formats().await?;
+        let settings =
+            "SELECT current_setting('wal_level'), current_setting('server_version_num')::int / 10000";
+        let row = session.query(settings, &[]).await?.remove(0);
+        if row.get::<_, &str>(0) != "logical" {
+            return Err(Error::task(format_args!(
+                "the server has wal_level={}: run ALTER SYSTEM SET wal_level = logical, and restart it",
+                row.get::<_, &str>(0)
+            )));
+        }
         Ok(Catalog {
             session,
             context: context.clone(),
             filters: Filters::new(&context.config)?,
+            version: row.get::<_, i32>(1).cast_unsigned(),
             known: BTreeMap::new(),
+            announced: BTreeMap::new(),
         })
     }
 
-    pub(super) async fn published(&self) -> Result<Vec<Published>> {
-        let table = |row: &Row| Published {
-            oid: row.get(0),
-            schema: row.get(1),
-            name: row.get(2),
-            identity: row.get::<_, &str>(3).bytes().next().unwrap_or_default(),
-            is_partitioned: row.get(4),
-            row_filter: row.get(5),
-            columns: row.get::<_, Option<&str>>(6).and_then(|names| serde_json::from_str(names).ok()),
-            has_identity: row.get(7),
-        };
-        Ok(self
-            .session
-            .query(PUBLISHED, &[&self.context.config.text("publication.name")])
-            .await?
-            .iter()
-            .map(table)
-            .collect())
+    /// By the oid of the table.
+    pub(super) async fn columns(&self, tables: &[u32]) -> Result<BTreeMap<u32, Vec<CatalogColumn>>> {
+        let mut all = BTreeMap::<u32, Vec<_>>::new();
+        for row in self.session.query_for(COLUMNS, &tables, Type::OID_ARRAY).await? {
+            all.entry(row.get(0)).or_default().push(CatalogColumn {
+                definition: ColumnDefinition {
+                    number: row.get(1),
+                    name: row.get(2),
+                    type_oid: row.get(3),
+                    modifier: row.get(4),
+                    version: row.get::<_, i64>(5) as u32,
+                    key: row.get(6),
+                    labels: row.get(7),
+                },
+                is_required: row.get(8),
+                generated: row.get(9),
+                type_name: row.get(10),
+                type_schema: row.get(11),
+            });
+        }
+        Ok(all)
     }
 
-    /// A table as the stream would announce it now.
-    pub(super) async fn relation(&self, table: &Published) -> Result<Relation> {
-        let rows = self.session.query(COLUMNS, &[&table.oid]).await?;
-        let is_sent = |row: &&Row| {
-            !row.get::<_, bool>(5) && table.columns.as_ref().is_none_or(|listed| listed.contains(&row.get(0)))
-        };
-        let columns = rows.iter().filter(is_sent).map(|row| RelationColumn {
-            name: row.get(0),
-            type_oid: row.get(1),
-            modifier: row.get(2),
-            is_identity: false,
-        });
-        Ok(Relation {
-            oid: table.oid,
-            schema: table.schema.clone(),
-            name: table.name.clone(),
-            identity: table.identity,
-            columns: columns.collect(),
-        })
+    /// The mapping of a type that was dropped after the change. Unless it was a domain, it was most likely an enum.
+    fn dropped(&self, oid: u32) -> Mapping {
+        let (schema, name) = self.announced.get(&oid).map_or(("", ""), |(schema, name)| (schema, name));
+        let item = name.strip_prefix('_');
+        // The stream leaves the schema `pg_catalog` out.
+        let built_in =
+            Mapping::of(item.unwrap_or(name), -1, &self.context.config).filter(|_| schema.is_empty());
+        let mapping = built_in.unwrap_or_else(|| Mapping::unknown(false));
+        if item.is_some() { mapping.array() } else { mapping }
     }
 
-    /// Returns the name of a type that is not known as its error.
-    async fn mapping(&mut self, oid: u32, modifier: i32) -> Result<Result<Mapping, String>> {
+    /// Returns `None` for a type that Debezium's events do not know.
+    async fn mapping(&mut self, oid: u32, modifier: i32) -> Result<Option<Mapping>> {
         if let Some(known) = self.known.get(&(oid, modifier)) {
-            return Ok(Ok(known.clone()));
+            return Ok(Some(known.clone()));
         }
         let Some(row) = self.session.query(TYPE, &[&oid]).await?.pop() else {
-            return Ok(Err(format!("with the oid {oid}")));
+            return Ok(Some(self.dropped(oid)));
         };
-        let (name, element): (String, u32) = (row.get(0), row.get(4));
+        let element: u32 = row.get(4);
         Ok(match row.get(1) {
             "d" => Box::pin(self.mapping(row.get(2), row.get(3))).await?,
-            "e" => Ok(Mapping::enumeration(&row.get::<_, Vec<String>>(5))),
+            "e" => Some(Mapping::enumeration(&row.get::<_, Vec<String>>(5))),
             _ if element != 0 => Box::pin(self.mapping(element, modifier)).await?.map(Mapping::array),
-            "c" => Err(name),
-            _ => Mapping::of(&name, modifier, &self.context.config)
-                .inspect(|found| _ = self.known.insert((oid, modifier), found.clone()))
-                .ok_or(name),
+            "c" => None,
+            _ => Mapping::of(row.get(0), modifier, &self.context.config)
+                .inspect(|found| _ = self.known.insert((oid, modifier), found.clone())),
         })
     }
 
     /// Adds what the stream does not say: the types' meanings, the order of the key, and which columns are required. Those are
-    /// as of now, which may be later than the changes. Returns `None` for a table that is not captured.
-    pub(super) async fn describe(&mut self, relation: Relation) -> Result<Option<Table>> {
+    /// as of now, which may be later than the changes.
+    pub(super) async fn describe(&mut self, relation: &Relation) -> Result<Table> {
         let Relation { oid, schema, name, identity, columns: sent } = relation;
-        if !self.filters.allow(&[&schema, &name]) {
-            return Ok(None);
-        }
-        let rows = self.session.query(COLUMNS, &[&oid]).await?;
-        let now: BTreeMap<&str, (bool, Option<i32>)> =
-            rows.iter().map(|row| (row.get(0), (row.get(3), row.get(4)))).collect();
-        let marks_key = identity != b'f' && sent.iter().any(|column| column.is_identity);
+        let now = self.columns(&[*oid]).await?.remove(oid).unwrap_or_default();
+        let marks_key = *identity != b'f' && sent.iter().any(|column| column.is_identity);
         let has_whole_key = now
             .iter()
-            .filter(|(_, (_, place))| place.is_some())
-            .all(|(name, _)| sent.iter().any(|column| column.name == *name));
+            .filter(|column| column.definition.key.is_some())
+            .all(|own| sent.iter().any(|column| column.name == own.definition.name));
         let mut columns = Vec::new();
-        for (at, RelationColumn { name: column, type_oid, modifier, is_identity }) in
-            sent.into_iter().enumerate()
+        for (at, RelationColumn { name: column, type_oid, modifier, is_identity }) in sent.iter().enumerate()
         {
-            let (is_required, place) = now.get(&*column).copied().unwrap_or_default();
+            let own = now.iter().find(|own| own.definition.name == *column);
+            let place = own.and_then(|own| own.definition.key);
             let key_place = if marks_key {
                 is_identity.then_some(place.unwrap_or(i32::MAX))
             } else {
                 place.filter(|_| has_whole_key)
             };
-            let is_in_row = self.filters.allow(&[&schema, &name, &column]);
+            let is_in_row = self.filters.allow(&[schema, name, column]);
             if !is_in_row && key_place.is_none() {
                 continue;
             }
-            let mapping = match self.mapping(type_oid, modifier).await? {
-                Ok(mapping) => mapping,
-                Err(_) if self.context.config.flag("include.unknown.datatypes") => Mapping::unknown(),
-                Err(kind) => {
-                    return Err(Error::task(format_args!(
-                        "the column {column} of {schema}.{name} has the unknown type {kind}: set include.unknown.datatypes=true to get its text as bytes, or add it to column.exclude.list"
-                    )));
-                }
-            };
+            let mapping = self.mapping(*type_oid, *modifier).await?;
             columns.push(Column {
-                name: column,
+                name: column.clone(),
                 at,
-                mapping,
-                is_required: is_required || key_place.is_some(),
+                mapping: mapping.unwrap_or_else(|| {
+                    Mapping::unknown(self.context.config.flag("include.unknown.datatypes"))
+                }),
+                is_required: own.is_some_and(|own| own.is_required) || key_place.is_some(),
                 is_in_row,
                 key_place,
             });
         }
-        let table = Table::new(self.context.config.text("topic.prefix"), &schema, &name, columns);
-        let warning = format!(
-            "{schema}.{name} has no primary key, or a deferrable one, so its events have no key and no order: add an ordinary one"
-        );
-        self.context.warn(&format!("key {oid}"), table.key.is_empty().then_some(warning));
-        Ok(Some(table))
-    }
-
-    /// Reads the present values of the cells that are unchanged. They stay so if the row is gone, or the table has changed.
-    pub(super) async fn fill_in(&self, table: &Table, cells: &mut [Cell]) -> Result<()> {
-        let missing: Vec<&Column> = table
-            .columns
-            .iter()
-            .filter(|column| matches!(cells.get(column.at), Some(Cell::Unchanged)))
-            .collect();
-        // An untyped literal takes the type of its column, so that the index is used.
-        let condition = |column: &Column| match cells.get(column.at)? {
-            Cell::Text(text) => Some(format!(
-                "{} = {}",
-                quoted(&column.name),
-                postgres_protocol::escape::escape_literal(str::from_utf8(text).ok()?)
-            )),
-            _ => None,
-        };
-        let conditions: Option<Vec<_>> = table.key.iter().map(|at| condition(&table.columns[*at])).collect();
-        let Some(conditions) = conditions.filter(|all| !all.is_empty() && !missing.is_empty()) else {
-            return Ok(());
-        };
-        let names: Vec<_> = missing.iter().map(|column| quoted(&column.name)).collect();
-        let sql = format!(
-            "SELECT {} FROM {} WHERE {}",
-            names.join(", "),
-            qualified(&table.schema, &table.name),
-            conditions.join(" AND ")
-        );
-        let select = async {
-            let is_renamed = |e: &tokio_postgres::Error| {
-                e.code().is_some_and(|code| ["42P01", "42703"].contains(&code.code()))
-            };
-            let warning = || {
-                format!(
-                    "a large value of {}.{} is missing in an event, because the table has changed since",
-                    table.schema, table.name
-                )
-            };
-            match self.session.client.simple_query(&sql).await {
-                Err(e) if is_renamed(&e) => self.context.warn("large value", Some(warning())),
-                result => return result,
-            }
-            Ok(Vec::new())
-        };
-        for message in self.session.wait(select).await? {
-            let SimpleQueryMessage::Row(row) = message else { continue };
-            for (at, column) in missing.iter().enumerate() {
-                cells[column.at] = row.get(at).map_or(Cell::Null, |text| Cell::Text(text.to_owned().into()));
-            }
-        }
-        Ok(())
+        Ok(Table::new(self.context.config.text("topic.prefix"), schema, name, columns))
     }
 }

@@ -6,7 +6,14 @@ use ottla_connect::{
     json::Dialect,
 };
 
-use super::table::Table;
+use serde_json::{Map, json};
+
+use super::table::{Row, Table};
+use crate::{
+    headers,
+    types::{Loss, write::own_text},
+    warnings::Warnings,
+};
 
 /// Where and when a change has happened.
 #[derive(Clone, Default)]
@@ -28,6 +35,9 @@ pub(super) struct Events {
     database: Value,
     skipped: Vec<String>,
     has_tombstones: bool,
+    /// Whether events may have the headers for the sink.
+    has_headers: bool,
+    warnings: Warnings,
     /// The worker's time, in milliseconds.
     pub(super) now: i64,
 }
@@ -44,6 +54,9 @@ impl Events {
             database: Value::text(config.text("database.dbname")),
             skipped: config.list("skipped.operations").into_iter().map(String::from).collect(),
             has_tombstones: config.flag("tombstones.on.delete"),
+            has_headers: headers::changing_transform(config).is_none()
+                && !config.text("header.converter").contains("ByteArray"),
+            warnings: Warnings::new(context),
             now: 0,
         }
     }
@@ -52,16 +65,42 @@ impl Events {
         self.skipped.iter().any(|skipped| skipped == op)
     }
 
+    /// The header with the exact values of a row. Those of a deleted row's key are enough.
+    fn exact(&mut self, table: &Table, row: &Row, is_deleted: bool) -> Option<(Str, Data)> {
+        let mut exact = Map::new();
+        for (at, loss, text) in row.inexact.iter().filter(|(at, ..)| !is_deleted || table.key.contains(at)) {
+            let column = &table.columns[*at];
+            let warning = match (loss, self.has_headers) {
+                (Loss::Value, true) => Some(
+                    "events cannot hold some values, such as NaN or a nested array, and have null or an approximation. The exact text is in their header __ottla.exact, which PostgresSink applies. The columns",
+                ),
+                (Loss::Value | Loss::Detail, false) => Some(
+                    "events cannot hold some values, such as NaN, a nested array or the months of an interval, and have null or an approximation. The header with the exact text is left out, because a transform may have to hide it. The columns",
+                ),
+                _ => None,
+            };
+            if let Some(warning) = warning {
+                self.warnings.add(warning, &format!("{}.{}.{}", table.schema, table.name, column.name));
+            }
+            let approximate = own_text(&column.mapping.schema, &row.values[*at]);
+            exact.insert(column.name.clone(), json!([String::from_utf8_lossy(text), approximate]));
+        }
+        (self.has_headers && !exact.is_empty()).then(|| headers::header(headers::EXACT, &exact.into()))
+    }
+
     /// The event of one operation. The key is that of the new row, or else of the old.
     pub(super) fn event(
-        &self,
+        &mut self,
         table: &Table,
         op: &'static str,
-        rows: [Option<Vec<Value>>; 2],
+        rows: [Option<Row>; 2],
         origin: &Origin,
     ) -> Record {
-        let key = rows.iter().flatten().last().map(|values| table.key_of(values)).unwrap_or_default();
-        let [before, after] = rows.map(|row| row.map_or(Value::Null, |values| table.row_of(values)));
+        let row = rows.iter().flatten().last();
+        let key = row.map(|row| table.key_of(&row.values)).unwrap_or_default();
+        let exact =
+            row.filter(|row| !row.inexact.is_empty()).and_then(|row| self.exact(table, row, op == "d"));
+        let [before, after] = rows.map(|row| row.map_or(Value::Null, |row| table.row_of(row.values)));
         let (lsn, time) = (origin.lsn, origin.time);
         let source = vec![
             constant(VERSION),
@@ -88,14 +127,25 @@ impl Events {
             [1, 1_000, 1_000_000].map(|unit| Value::Int(self.now.saturating_mul(unit)));
         let envelope =
             vec![before, after, Value::Struct(source), Value::Null, constant(op), millis, micros, nanos];
-        Record::new(table.topic.clone(), Data::new(&table.envelope, Value::Struct(envelope))).with_key(key)
+        let mut event = Record::new(table.topic.clone(), Data::new(&table.envelope, Value::Struct(envelope)))
+            .with_key(key);
+        event
+            .headers
+            .extend(exact.into_iter().chain(table.padded.clone().filter(|_| self.has_headers && op != "d")));
+        event
+    }
+
+    /// The truncate event before a snapshot. It has a key of zeros, because a compacted topic would refuse it without one.
+    pub(super) fn requested_truncate(&mut self, table: &Table, origin: &Origin) -> Record {
+        let zeros = Vec::from_iter(table.columns.iter().map(|column| column.mapping.zero()));
+        self.event(table, "t", [None, None], origin).with_key(table.key_of(&zeros))
     }
 
     /// Adds the event of a delete, and its tombstone.
     pub(super) fn delete(
-        &self,
+        &mut self,
         table: &Table,
-        old: Vec<Value>,
+        old: Row,
         header: Option<(Str, Data)>,
         origin: &Origin,
         out: &mut Vec<Record>,
@@ -114,10 +164,10 @@ impl Events {
 
     /// An update of the key is a delete and an insert, each of which names the other's key.
     pub(super) fn move_row(
-        &self,
+        &mut self,
         table: &Table,
-        old: Vec<Value>,
-        new: Vec<Value>,
+        old: Row,
+        new: Row,
         origin: &Origin,
         out: &mut Vec<Record>,
     ) -> Result<()> {
@@ -127,7 +177,8 @@ impl Events {
                 (Str::from_static(name), Data::schemaless(Value::text(&*String::from_utf8_lossy(&json))))
             })
         };
-        let (new_key, old_key) = (header("__debezium.newkey", &new)?, header("__debezium.oldkey", &old)?);
+        let (new_key, old_key) =
+            (header("__debezium.newkey", &new.values)?, header("__debezium.oldkey", &old.values)?);
         self.delete(table, old, Some(new_key), origin, out);
         let mut insert = self.event(table, "c", [None, Some(new)], origin);
         insert.headers.push(old_key);

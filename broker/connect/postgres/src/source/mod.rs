@@ -1,192 +1,180 @@
-//! The source: a snapshot of the published tables, then their changes from a replication slot.
+//! The source: the changes of the published tables from a replication slot, and between them snapshots of their existing rows.
 
 mod catalog;
+mod change;
+mod definition;
 mod events;
+mod frontier;
+mod hierarchy;
+mod inventory;
+mod link;
+mod original;
 mod pgoutput;
 mod position;
+mod publication;
+mod replay;
+mod request;
 mod settings;
-mod setup;
+mod slot;
 mod snapshot;
+mod start;
+mod state;
 mod stream;
 mod table;
+mod tracker;
+mod view;
 
 use std::time::Duration;
 
-use ottla_base::env::Env;
-use ottla_connect::{Connector, Context, Result, Source, SourceBatch, async_trait};
+use ottla_base::{env::Env, types::Mono};
+use ottla_connect::{Connector, Result, Source, SourceBatch, async_trait};
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
+pub(crate) use self::original::{Original, Originals};
 use self::{
     catalog::Catalog,
     events::Events,
-    pgoutput::{Cell, parse_row},
-    position::{Position, Stored},
-    setup::Start,
-    snapshot::{Snapshot, create_slot},
+    inventory::Inventory,
+    link::Link,
+    position::{Checkpoint, Stored},
+    snapshot::{Connect, Pace, Parts, Snapshots},
+    state::{Request, TableState},
     stream::Stream,
+    tracker::{Stage, Tracker},
 };
-use crate::replication::{Message, Replication, SESSION, Wire};
 
 /// How long a poll waits for the server.
 const WAIT: Duration = Duration::from_millis(500);
-const CATALOG_WITHIN: Duration = Duration::from_secs(60);
-/// The longest snapshot, unless the user allows more. It is the default of the brokers' `transaction.max.timeout.ms`.
-const SNAPSHOT_WITHIN: Duration = Duration::from_secs(15 * 60);
+/// How often the source looks for migrations. With many tables it does so less often, and spends a fiftieth of its time on it.
+const INVENTORY_EVERY: Duration = Duration::from_secs(2);
+/// The longest transaction with `transaction.boundary=connector`, unless the user allows more. It is the default of the brokers'
+/// `transaction.max.timeout.ms`.
+const TRANSACTION_WITHIN: Duration = Duration::from_secs(15 * 60);
 
-/// The connector `io.debezium.connector.postgresql.PostgresConnector`.
-pub fn source<E: Env>(env: &E) -> Connector {
-    let env = env.clone();
+pub(crate) fn connector<E: Env>(env: &E) -> Connector {
+    let (env, for_snapshots) = (env.clone(), env.clone());
     Connector::source("io.debezium.connector.postgresql.PostgresConnector", settings::all(), move |context| {
-        PostgresSource::start(env.clone(), context)
+        start::start(env.clone(), context)
     })
     .with_check(settings::check)
-    .with_offset_check(|_, offset| Stored::read(offset).map(drop))
-    .with_long_transactions(SNAPSHOT_WITHIN)
+    .with_offset_check(check_offset)
+    .with_long_transactions(TRANSACTION_WITHIN)
+    .with_command("snapshot", move |command| request::run(for_snapshots.clone(), command))
 }
 
-/// What the snapshot and the stream both work with.
+fn check_offset(partition: &Json, offset: &Json) -> Result<(), String> {
+    if partition["topic"].is_string() {
+        Option::<TableState>::deserialize(offset)
+            .map(drop)
+            .map_err(|e| format!("the offset of a table is invalid: {e}"))
+    } else if partition["snapshot"].is_string() {
+        Option::<Request>::deserialize(offset).map(drop).map_err(|e| format!("the request is invalid: {e}"))
+    } else {
+        Stored::read(offset).map(drop)
+    }
+}
+
+/// What the stream works with.
 struct Capture {
-    wire: Box<dyn Replication + Sync>,
+    link: Link,
     catalog: Catalog,
     events: Events,
+    tracker: Tracker,
+    snapshots: Snapshots,
     batch_max: usize,
+    /// The tables' states are committed. Only then may the publication gain tables, or a crash would hide that they are new.
+    may_publish: bool,
 }
 
 impl Capture {
-    fn slot(&self) -> String {
-        self.catalog.context.config.text("slot.name").into()
+    /// Looks for migrations, and returns whether a table has changed.
+    async fn take_inventory(&mut self) -> Result<bool> {
+        let (inventory, added) =
+            Inventory::complete(&self.catalog, &|topic| self.tracker.owner(topic), self.may_publish).await?;
+        self.catalog.context.warn("publish", added.err().map(|e| e.to_string()));
+        Ok(self.tracker.update(inventory, Stage::Running, &self.catalog.filters))
     }
-
-    /// Runs a command with a small result. It may wait for long, and then the status says why.
-    async fn query(&mut self, command: &str, waiting: &str) -> Result<Vec<Vec<Cell>>> {
-        let mut rows = Vec::new();
-        self.wire.begin(command).await?;
-        loop {
-            match self.wire.next()? {
-                Some(Message::Row(data)) => rows.push(parse_row(data)?),
-                Some(_) => break,
-                None if self.wire.receive(10 * WAIT).await? => {}
-                None => self.catalog.context.warn("waiting", Some(waiting.into())),
-            }
-        }
-        self.catalog.context.warn("waiting", None);
-        Ok(rows)
-    }
-}
-
-enum Phase {
-    Snapshot(Box<Snapshot>),
-    /// The position is offered as an offset. Streaming starts once that is committed.
-    Between {
-        position: Position,
-        is_stored: bool,
-    },
-    Stream(Box<Stream>),
-    /// The reason for a loss of changes is offered as an offset. The task fails once that is committed.
-    Lost(String),
 }
 
 struct PostgresSource<E> {
     env: E,
     partition: Json,
+    /// Its position is that of the last batch. With a loss, the task fails once that is committed.
+    checkpoint: Checkpoint,
+    /// Offsets for the next batch, which also gets the checkpoint.
+    unstored: Option<Vec<(Json, Json)>>,
     capture: Capture,
-    phase: Phase,
+    stream: Option<Stream>,
+    connect: Connect,
+    pace: Pace,
+    inventory_at: Mono,
 }
 
 impl<E: Env> PostgresSource<E> {
-    async fn start(env: E, context: Context) -> Result<PostgresSource<E>> {
-        let (config, partition) = (&context.config, json!({"server": context.config.text("topic.prefix")}));
-        let (server, stored) =
-            (settings::server(config)?, Stored::read(context.offset(&partition).unwrap_or(&Json::Null))?);
-        let catalog = Catalog::new(server.connect(&env, CATALOG_WITHIN).await?, &context)?;
-        catalog
-            .session
-            .run(&SESSION.map(|(name, value)| format!("SET {name} = '{value}';")).concat())
-            .await?;
-        let start = catalog.find_start(stored, catalog.check_server().await?).await?;
-        let wire = Box::new(Wire::connect(&env, &server).await?);
-        let mut capture = Capture {
-            wire,
-            catalog,
-            events: Events::new(&context),
-            batch_max: config.number("max.batch.size")?,
+    /// Returns whether the checkpoint has to be stored.
+    async fn read(&mut self, batch: &mut SourceBatch) -> Result<bool> {
+        let (capture, now) = (&mut self.capture, self.env.now());
+        let Some(stream) = self.stream.as_mut().filter(|_| self.checkpoint.loss.is_none()) else {
+            self.env.sleep(WAIT / 50).await;
+            return Ok(true);
         };
-        capture.events.now = env.wall().0;
-        // A table that cannot be captured is reported before a slot begins to retain the server's log.
-        for table in capture
-            .catalog
-            .prepare_publication()
-            .await?
-            .iter()
-            .filter(|_| matches!(start, Start::Fresh { .. }))
-        {
-            capture.catalog.describe(capture.catalog.relation(table).await?).await?;
+        capture.events.now = self.env.wall().0;
+        if self.inventory_at <= now || std::mem::take(&mut capture.snapshots.has_failed) {
+            if capture.take_inventory().await? {
+                stream.forget_tables();
+            }
+            self.inventory_at = self.env.now() + INVENTORY_EVERY.max(50 * self.env.now().since(now));
         }
-        let phase = match start {
-            Start::Lost(why) => Phase::Lost(why),
-            Start::Resume(position) => Phase::Between { position, is_stored: true },
-            Start::Fresh { has_slot }
-                if ["initial", "when_needed"].iter().any(|mode| config.is("snapshot.mode", mode)) =>
-            {
-                Phase::Snapshot(
-                    Snapshot::begin(
-                        &mut capture,
-                        has_slot.then(|| format!("ottla_snapshot_{:016x}", env.random_u64())),
-                    )
-                    .await?
-                    .into(),
-                )
-            }
-            Start::Fresh { has_slot: true } => {
-                Phase::Between { position: Position::default(), is_stored: true }
-            }
-            Start::Fresh { has_slot: false } => {
-                let lsn =
-                    create_slot(&mut capture, config.text("slot.name"), "LOGICAL pgoutput NOEXPORT_SNAPSHOT")
-                        .await?;
-                Phase::Between { position: Position { lsn, partial: None }, is_stored: false }
-            }
+        let wait = match self.pace {
+            Pace::Idle => WAIT,
+            Pace::Waiting => WAIT / 50,
+            Pace::Busy => Duration::ZERO,
         };
-        Ok(PostgresSource { env, partition, capture, phase })
+        stream.poll(capture, batch, wait, now).await?;
+        self.checkpoint.loss = stream.loss.clone();
+        if self.checkpoint.loss.is_none() {
+            let mut parts = Parts {
+                chunk_rows: capture.catalog.context.config.number("incremental.snapshot.chunk.size")?,
+                link: &mut capture.link,
+                catalog: &mut capture.catalog,
+                events: &mut capture.events,
+                tracker: &mut capture.tracker,
+                frontier: &mut stream.frontier,
+                connect: &self.connect,
+                has_snapshot_rows: &mut self.checkpoint.has_snapshot_rows,
+                now: self.env.now(),
+            };
+            self.pace = Box::pin(capture.snapshots.step(&mut parts, &mut batch.records)).await;
+            batch.has_more |= self.pace != Pace::Idle;
+        }
+        let is_needed = capture.tracker.store(batch)
+            || !batch.records.is_empty()
+            || self.unstored.is_some()
+            || self.checkpoint.loss.is_some();
+        self.checkpoint.newest_oid = capture.tracker.newest_oid;
+        Ok(stream.offer(is_needed, now).map(|position| self.checkpoint.position = position).is_some())
     }
 }
 
 #[async_trait]
 impl<E: Env> Source for PostgresSource<E> {
     async fn poll(&mut self, batch: &mut SourceBatch) -> Result<()> {
-        let (capture, now) = (&mut self.capture, self.env.now());
-        capture.events.now = self.env.wall().0;
-        let offset = match &mut self.phase {
-            Phase::Snapshot(snapshot) => {
-                let end = snapshot.poll(capture, batch).await?.map(|lsn| Position { lsn, partial: None });
-                end.inspect(|position| self.phase = Phase::Between { position: *position, is_stored: false })
+        if self.read(batch).await? {
+            batch.set_offset(&self.partition, json!(self.checkpoint));
+            for (partition, offset) in self.unstored.take().into_iter().flatten() {
+                batch.set_offset(&partition, offset);
             }
-            Phase::Between { position, is_stored: false } => {
-                self.env.sleep(WAIT / 50).await;
-                Some(*position)
-            }
-            Phase::Between { position, is_stored: true } => {
-                self.phase = Phase::Stream(Stream::begin(capture, *position, now).await?.into());
-                None
-            }
-            Phase::Stream(stream) => stream.poll(capture, batch, now).await?,
-            Phase::Lost(why) => {
-                self.env.sleep(WAIT / 50).await;
-                batch.set_offset(&self.partition, json!({"lost": why}));
-                None
-            }
-        };
-        offset.iter().for_each(|position| batch.set_offset(&self.partition, json!(position)));
+        }
         Ok(())
     }
 
     async fn committed(&mut self) -> Result<()> {
-        match &mut self.phase {
-            Phase::Snapshot(_) => {}
-            Phase::Lost(why) => return Err(format!("{why}, so changes may be lost").into()),
-            Phase::Between { is_stored, .. } => *is_stored = true,
-            Phase::Stream(stream) => stream.confirm(&mut self.capture).await?,
+        self.capture.may_publish = true;
+        match (&self.checkpoint.loss, &mut self.stream) {
+            (Some(loss), _) => Err(loss.error(&self.capture.catalog.context.name)),
+            (None, Some(stream)) => stream.confirm(&mut self.capture.link).await,
+            (None, None) => Ok(()),
         }
-        Ok(())
     }
 }

@@ -12,6 +12,13 @@ pub(super) enum Cell {
     Text(Bytes),
 }
 
+impl Cell {
+    pub(super) fn text(&self) -> Option<&str> {
+        if let Cell::Text(text) = self { str::from_utf8(text).ok() } else { None }
+    }
+}
+
+#[derive(Clone)]
 pub(super) struct RelationColumn {
     pub(super) name: String,
     pub(super) type_oid: u32,
@@ -21,6 +28,7 @@ pub(super) struct RelationColumn {
 }
 
 /// A table as it was at the time of the changes that follow.
+#[derive(Clone)]
 pub(super) struct Relation {
     pub(super) oid: u32,
     pub(super) schema: String,
@@ -48,6 +56,12 @@ pub(super) enum Output {
     },
     Origin {
         lsn: u64,
+        name: String,
+    },
+    /// A type that is not built in. For a domain, the names are those of its base type.
+    Type {
+        oid: u32,
+        schema: String,
         name: String,
     },
     Relation(Relation),
@@ -113,6 +127,7 @@ fn output(data: &mut Bytes) -> Parsed<Output> {
         },
         b'C' => Output::Commit { end_lsn: take(data, 9).and_then(|_| data.try_get_u64())? },
         b'O' => Output::Origin { lsn: data.try_get_u64()?, name: string(data)? },
+        b'Y' => Output::Type { oid: data.try_get_u32()?, schema: string(data)?, name: string(data)? },
         b'R' => Output::Relation(Relation {
             oid: data.try_get_u32()?,
             schema: string(data)?,

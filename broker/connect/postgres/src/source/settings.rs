@@ -6,7 +6,7 @@ use ottla_connect::{Config, Result, Setting, Type};
 use crate::connection::{SSL_MODES, Server};
 
 /// Without these, other data or other keys would be published than the user has asked for.
-const UNSUPPORTED: [&str; 7] = [
+const UNSUPPORTED: [&str; 9] = [
     "column.mask.",
     "column.truncate.",
     "snapshot.select.statement.overrides",
@@ -14,7 +14,11 @@ const UNSUPPORTED: [&str; 7] = [
     "message.key.columns",
     "topic.naming.strategy",
     "topic.delimiter",
+    "field.exclude.list",
+    "field.renames",
 ];
+/// Debezium's names for the lists until its version 1.3.
+const FORMER: [(&str, &str); 2] = [("whitelist", "include.list"), ("blacklist", "exclude.list")];
 const LISTS: [&str; 3] = ["schema", "table", "column"];
 
 pub(super) fn all() -> Vec<Setting> {
@@ -49,13 +53,25 @@ pub(super) fn all() -> Vec<Setting> {
         Setting::choice(
             "publication.autocreate.mode",
             &["all_tables", "filtered", "disabled"],
-            "What a missing publication is created for. With filtered, it gains the included tables each time the task starts.",
+            "What a missing publication is created for. With filtered, it also gains the included tables that are created later.",
         ),
         Setting::choice(
             "snapshot.mode",
             &["initial", "no_data", "never", "when_needed"],
-            "Existing rows are copied at the first start, not at all (no_data, never), or also after the slot was lost.",
+            "A table's existing rows are sent when it is first captured, only on request (no_data, never), or also after changes were lost.",
         ),
+        flag(
+            "snapshot.on.migration",
+            "A migration that changes existing rows causes a snapshot of its table, instead of a warning. The default is true, except with snapshot.mode=no_data or never, or with the outbox EventRouter.",
+        ),
+        Setting::new("incremental.snapshot.chunk.size", Type::Int, "The most rows that a snapshot reads at once.")
+            .default("4096")
+            .at_least(1),
+        flag(
+            "publish.via.partition.root",
+            "The changes of partitions go to the topic of their partitioned table, even if the partitions are included themselves.",
+        )
+        .default("false"),
         patterns("schema.include.list", "The only schemas to capture."),
         patterns("schema.exclude.list", "The schemas to leave out."),
         patterns("table.include.list", "The only tables to capture, as SCHEMA.TABLE."),
@@ -82,7 +98,7 @@ pub(super) fn all() -> Vec<Setting> {
         ),
         flag(
             "include.unknown.datatypes",
-            "A column of an unknown type has the bytes of its text, instead of failing the task.",
+            "A column of a type that Debezium does not know has the bytes of its text, instead of a string.",
         )
         .default("false"),
         flag(
@@ -119,6 +135,14 @@ pub(super) fn check(config: &Config) -> Result<(), (&'static str, String)> {
         config.iter().find(|(name, _)| UNSUPPORTED.iter().any(|prefix| name.starts_with(prefix)))
     {
         ("connector.class", format!("{name} is not supported: use a transform, or Debezium in Kafka Connect"))
+    } else if let Some(why) =
+        LISTS.iter().flat_map(|list| FORMER.map(|pair| (list, pair))).find_map(|(list, (former, name))| {
+            config
+                .get(&format!("{list}.{former}"))
+                .map(|_| format!("{list}.{former} is obsolete: rename it to {list}.{name}"))
+        })
+    {
+        ("connector.class", why)
     } else {
         return Ok(());
     })
@@ -139,13 +163,19 @@ pub(super) fn server(config: &Config) -> Result<Server> {
     })
 }
 
+/// What makes a pattern match whole names in any case.
+const BEFORE: &str = "(?i)^(?:";
+const AFTER: &str = ")$";
+
 /// The include and exclude lists of schemas, tables and columns. As in Debezium, case does not matter.
 pub(super) struct Filters(Vec<[Vec<Regex>; 2]>);
 
 impl Filters {
     pub(super) fn new(config: &Config) -> Result<Filters> {
         let compile = |pattern: &&str| {
-            RegexBuilder::new(&format!("(?i)^(?:{pattern})$")).build().map_err(ottla_connect::Error::task)
+            RegexBuilder::new(&format!("{BEFORE}{pattern}{AFTER}"))
+                .build()
+                .map_err(ottla_connect::Error::task)
         };
         let list = |name: String| config.list(&name).iter().map(compile).collect::<Result<Vec<_>>>();
         LISTS
@@ -155,7 +185,28 @@ impl Filters {
             .map(Filters)
     }
 
-    /// `path` is a schema and a table, and perhaps a column.
+    /// Whether schemas or tables are named, rather than only left out.
+    pub(super) fn has_include_list(&self) -> bool {
+        self.0[..2].iter().any(|[include, _]| !include.is_empty())
+    }
+
+    /// Whether an exclude list names a table or its schema.
+    pub(super) fn exclude(&self, path: &[&str]) -> bool {
+        let matches = |(lists, length): (&[Vec<Regex>; 2], usize)| {
+            lists[1].iter().any(|pattern| pattern.is_match(&path[..length].join(".")).unwrap_or(true))
+        };
+        self.0.iter().zip(1..=path.len()).any(matches)
+    }
+
+    /// The items of `table.include.list` that match none of these tables.
+    pub(super) fn unmatched<'a>(&'a self, tables: &'a [String]) -> impl Iterator<Item = &'a str> {
+        let unmatched = self.0[1][0]
+            .iter()
+            .filter(|pattern| !tables.iter().any(|table| pattern.is_match(table).unwrap_or(false)));
+        unmatched.map(|pattern| &pattern.as_str()[BEFORE.len()..pattern.as_str().len() - AFTER.len()])
+    }
+
+    /// `path` is a schema, and perhaps a table and a column.
     pub(super) fn allow(&self, path: &[&str]) -> bool {
         self.0.iter().zip(1..=path.len()).all(|([include, exclude], length)| {
             let name = path[..length].join(".");

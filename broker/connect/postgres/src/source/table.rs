@@ -2,13 +2,17 @@
 
 use std::sync::{Arc, LazyLock};
 
+use bytes::Bytes;
 use ottla_connect::{
-    Context, Error, Result,
+    Error, Result,
     data::{Data, Field, Kind, Schema, Str, Value},
 };
 
 use super::pgoutput::Cell;
-use crate::types::{Mapping, unavailable};
+use crate::{
+    headers,
+    types::{Loss, Mapping, is_unavailable, unavailable},
+};
 
 pub(super) struct Column {
     pub(super) name: String,
@@ -30,6 +34,23 @@ pub(super) struct Table {
     pub(super) key: Vec<usize>,
     key_schema: Arc<Schema>,
     pub(super) envelope: Arc<Schema>,
+    /// The header that names its `char(n)` columns, if it has any.
+    pub(super) padded: Option<(Str, Data)>,
+}
+
+pub(super) struct Row {
+    /// One for each column.
+    pub(super) values: Vec<Value>,
+    /// For each value that is not exact: its index, what it lacks, and the server's text.
+    pub(super) inexact: Vec<(usize, Loss, Bytes)>,
+}
+
+/// The values of a key, as the server prints them.
+pub(super) type Key = Vec<Vec<u8>>;
+
+pub(super) fn topic_of(prefix: &str, schema: &str, name: &str) -> String {
+    format!("{prefix}.{schema}.{name}")
+        .replace(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c), "_")
 }
 
 fn required(name: &str, kind: Kind) -> Field {
@@ -84,19 +105,22 @@ static TRAILER: LazyLock<[Field; 6]> = LazyLock::new(|| {
 
 impl Table {
     pub(super) fn new(prefix: &str, schema: &str, name: &str, columns: Vec<Column>) -> Table {
-        let topic = format!("{prefix}.{schema}.{name}")
-            .replace(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c), "_");
+        let padded = Vec::from_iter(
+            columns.iter().filter(|column| column.mapping.is_padded()).map(|column| &*column.name),
+        );
+        let padded = (!padded.is_empty()).then(|| headers::header(headers::PADDED, &padded.into()));
         let mut key: Vec<_> = (0..columns.len()).filter(|at| columns[*at].key_place.is_some()).collect();
         key.sort_by_key(|at| columns[*at].key_place);
         let empty = Arc::new(Schema::new(Kind::Boolean));
         let mut table = Table {
             schema: schema.into(),
             name: name.into(),
-            topic: topic.into(),
+            topic: topic_of(prefix, schema, name).into(),
             columns,
             key,
             key_schema: empty.clone(),
             envelope: empty,
+            padded,
         };
         table.derive_schemas();
         table
@@ -121,34 +145,30 @@ impl Table {
         self.key_schema = named(self.key.iter().map(|at| field(&self.columns[*at])).collect(), "Key").into();
     }
 
-    /// One value for each column. A row that is not whole has only its replica identity.
-    pub(super) fn read(
-        &mut self,
-        mut cells: Vec<Cell>,
-        is_whole: bool,
-        context: &Context,
-    ) -> Result<Vec<Value>> {
-        let (mut values, mut has_relaxed) = (Vec::with_capacity(self.columns.len()), false);
+    /// A row that is not whole has only its replica identity.
+    pub(super) fn read(&mut self, mut cells: Vec<Cell>, is_whole: bool) -> Result<Row> {
+        let (mut values, mut inexact, mut has_relaxed) =
+            (Vec::with_capacity(self.columns.len()), Vec::new(), false);
         for column in &mut self.columns {
-            let place = || format!("the column {} of {}.{}", column.name, self.schema, self.name);
             let value = match cells.get_mut(column.at).map(|cell| std::mem::replace(cell, Cell::Null)) {
                 Some(Cell::Null) if !is_whole && column.is_required => column.mapping.zero(),
                 Some(Cell::Null) => Value::Null,
                 Some(Cell::Unchanged) => unavailable(&column.mapping.schema).unwrap_or_default(),
                 Some(Cell::Text(text)) => {
-                    let unfit = || {
-                        format!(
-                            "{} has a value that no event can hold, such as a nested array or a year after 9999: add the column to column.exclude.list",
-                            place()
-                        )
-                    };
-                    let value = column.mapping.form.read(text).ok_or_else(unfit)?;
-                    if matches!(value, Value::Null) {
-                        context.warn("not finite", Some(format!("NaN or Infinity in {} was sent as null: set decimal.handling.mode=string or double", place())));
+                    let mut loss = Loss::Nothing;
+                    let value = column.mapping.form.read(&text, &mut loss);
+                    // A real value can look like the placeholder for an unchanged one.
+                    if loss != Loss::Nothing || is_unavailable(&value) {
+                        inexact.push((values.len(), loss, text));
                     }
                     value
                 }
-                None => return Err(Error::task(format_args!("PostgreSQL has not sent {}", place()))),
+                None => {
+                    return Err(Error::task(format_args!(
+                        "PostgreSQL has not sent the column {} of {}.{}",
+                        column.name, self.schema, self.name
+                    )));
+                }
             };
             // The change is older than the constraint.
             has_relaxed |= matches!(value, Value::Null) && std::mem::take(&mut column.is_required);
@@ -157,7 +177,23 @@ impl Table {
         if has_relaxed {
             self.derive_schemas();
         }
-        Ok(values)
+        Ok(Row { values, inexact })
+    }
+
+    /// Returns `None` if the table has no key, or the cells lack a part of it.
+    pub(super) fn key_in(&self, cells: &[Cell]) -> Option<Key> {
+        let part = |at: &usize| Some(cells.get(self.columns[*at].at)?.text()?.as_bytes().to_vec());
+        self.key.iter().map(part).collect::<Option<Key>>().filter(|key| !key.is_empty())
+    }
+
+    pub(super) fn has_other_key(&self, old: &Row, new: &Row) -> bool {
+        let lost = |row: &Row, at: usize| {
+            row.inexact
+                .iter()
+                .find(|(own, loss, _)| *own == at && Loss::Notation < *loss)
+                .map(|(.., text)| text.clone())
+        };
+        self.key.iter().any(|at| old.values[*at] != new.values[*at] || lost(old, *at) != lost(new, *at))
     }
 
     pub(super) fn key_of(&self, values: &[Value]) -> Data {

@@ -1,5 +1,7 @@
 //! PostgreSQL's types as Debezium represents them. `read` parses the server's text, and `write` produces it.
 
+pub(crate) mod compare;
+mod fit;
 mod read;
 mod time;
 pub(crate) mod write;
@@ -9,6 +11,7 @@ use ottla_connect::{
     data::{DATE, Field, Kind, Schema, TIME, TIMESTAMP, Value},
 };
 
+pub(crate) use self::read::Loss;
 use crate::UNAVAILABLE;
 
 const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
@@ -23,6 +26,8 @@ pub(crate) enum Form {
     Float32,
     Float64,
     Text,
+    /// Text whose trailing spaces do not count.
+    Padded,
     /// The text itself as bytes, for a type that is not known.
     Raw,
     Bytea,
@@ -45,7 +50,10 @@ pub(crate) enum Form {
         digits: usize,
     },
     Duration,
-    Bits,
+    /// The sink pads them to this length.
+    Bits {
+        length: usize,
+    },
     Point,
     Hstore,
     Array(Box<Form>),
@@ -120,8 +128,10 @@ impl Mapping {
                 let Mapping { form, schema } = decimal(config, None, Some(2));
                 Mapping { form: Form::Money(form.into()), schema }
             }
-            "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "inet" | "cidr" | "macaddr"
-            | "macaddr8" => plain(Form::Text, Kind::String),
+            "bpchar" => plain(Form::Padded, Kind::String),
+            "text" | "varchar" | "char" | "name" | "citext" | "inet" | "cidr" | "macaddr" | "macaddr8" => {
+                plain(Form::Text, Kind::String)
+            }
             "int4range" | "int8range" | "numrange" | "daterange" | "tsrange" | "tstzrange" => {
                 plain(Form::Text, Kind::String)
             }
@@ -153,7 +163,7 @@ impl Mapping {
             }
             "interval" => named(Form::Duration, Kind::Int64, "time.MicroDuration"),
             "bit" | "varbit" => Mapping {
-                form: Form::Bits,
+                form: Form::Bits { length: u16::try_from(modifier).unwrap_or(1).into() },
                 schema: Schema::logical(Kind::Bytes, BITS)
                     .with_parameter("length", if modifier < 0 { i32::MAX } else { modifier }),
             },
@@ -172,8 +182,13 @@ impl Mapping {
         })
     }
 
-    pub(crate) fn unknown() -> Mapping {
-        plain(Form::Raw, Kind::Bytes)
+    /// The mapping of any other type: its text, which Debezium's `include.unknown.datatypes` asks for as bytes.
+    pub(crate) fn unknown(as_bytes: bool) -> Mapping {
+        if as_bytes { plain(Form::Raw, Kind::Bytes) } else { plain(Form::Text, Kind::String) }
+    }
+
+    pub(crate) fn is_padded(&self) -> bool {
+        self.form == Form::Padded || matches!(&self.form, Form::Array(of) if **of == Form::Padded)
     }
 
     pub(crate) fn enumeration(labels: &[String]) -> Mapping {

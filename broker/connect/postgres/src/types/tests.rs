@@ -26,6 +26,14 @@ fn values_are_those_of_debezium() {
         ("float8", -1, "-Infinity", r#""-Infinity""#, "-inf"),
         ("bytea", -1, "\\x00ff", r#""AP8=""#, "\\x00ff"),
         ("date", -1, "0044-03-15 BC", "-735160", "0044-03-15T00:00:00Z BC"),
+        ("date", -1, "20231-01-05", "6669697", "20231-01-05T00:00:00Z"),
+        (
+            "timestamptz",
+            -1,
+            "10000-01-01 04:59:59+00",
+            r#""+10000-01-01T04:59:59.000000Z""#,
+            "10000-01-01T04:59:59.000000Z",
+        ),
         ("date", -1, "infinity", "2146033979", "infinity"),
         ("time", -1, "24:00:00", "86400000000", "24:00:00"),
         ("time", 3, "01:02:03.456", "3723456", "01:02:03.456"),
@@ -58,7 +66,7 @@ fn values_are_those_of_debezium() {
         ),
     ] {
         let (mapping, mut out) = (mapping(name, modifier), Vec::new());
-        let value = mapping.form.read(text.into()).unwrap();
+        let value = mapping.form.read(&text.into(), &mut Loss::Nothing);
         Dialect::default().write(Some(&mapping.schema), &value, &mut out).unwrap();
         assert_eq!(
             (str::from_utf8(&out).unwrap(), &*written(&mapping, &value)),
@@ -69,9 +77,64 @@ fn values_are_those_of_debezium() {
 }
 
 #[test]
-fn what_an_event_cannot_hold_is_refused() {
-    for (name, text) in [("int4[]", "{{1,2},{3,4}}"), ("date", "12000-01-01")] {
-        assert_eq!(mapping(name, -1).form.read(text.into()), None, "{text}");
+fn what_an_event_cannot_hold_is_reported() {
+    for (name, text, expected) in [
+        ("int4[]", "{{1,2},{3,4}}", Loss::Value),
+        ("int4[]", "[0:1]={1,2}", Loss::Detail),
+        ("text[]", r#"{"{{a}}"}"#, Loss::Nothing),
+        ("numeric", "NaN", Loss::Value),
+        ("numeric", "1.50", Loss::Notation),
+        ("numeric", "150", Loss::Nothing),
+        ("timestamp", "294276-12-31 23:59:59", Loss::Value),
+        ("date", "5874897-12-31", Loss::Nothing),
+        ("varbit", "0011", Loss::Detail),
+        ("varbit", "11", Loss::Nothing),
+        ("interval", "P1M", Loss::Detail),
+        ("interval", "P178000000Y", Loss::Value),
+        ("interval", "PT1H", Loss::Nothing),
+        ("timetz", "01:00:00+02", Loss::Detail),
+    ] {
+        let mut loss = Loss::Nothing;
+        mapping(name, -1).form.read(&text.into(), &mut loss);
+        assert_eq!(loss, expected, "{text}");
+    }
+}
+
+#[test]
+fn a_value_that_its_column_would_change_is_refused() {
+    for (value, target, fits) in [
+        (Value::text("742"), "integer", true),
+        (Value::text("00742"), "integer", false),
+        (Value::text("+4917"), "numeric", false),
+        (Value::text("0.50"), "numeric", true),
+        (Value::Float(1.1), "real", true),
+        (Value::Float(1.000_000_01), "real", false),
+        (Value::Int((1 << 53) + 1), "double precision", false),
+        (Value::Int(190_001), "date", false),
+        (Value::Int(1_500_000), "interval", false),
+        (Value::text("{1,00742}"), "integer[]", false),
+        (Value::text(r#"["2024-05-06 17:45:10",)"#), "daterange", false),
+        (Value::text("2024-05-06T17:45:10.123456789Z"), "timestamp with time zone", false),
+        (Value::text("2024-05-06 17:45:10"), "time without time zone", false),
+        (Value::Array(vec![Value::text("01")]), "integer[]", false),
+    ] {
+        assert_eq!(write::text(None, &value, target).is_ok(), fits, "{value:?} as {target}");
+    }
+}
+
+#[test]
+fn copies_are_compared_by_value() {
+    for (name, original, copy, is_same) in [
+        ("money", "$1,234.50", "1234.5", true),
+        ("numeric", "1.2345", "1.23", false),
+        ("text", "00742", "742", false),
+        ("date", "2024-05-06", "2024-05-06 00:00:00", true),
+        ("timestamp", "2024-05-06 17:45:10", "2024-05-06", false),
+        ("numeric[]", "{1.50,NULL}", "{1.5,NULL}", true),
+        ("int4[]", "{{1},{2}}", "{1,2}", false),
+        ("hstore", r#""a"=>"1""#, r#"{"a": "1"}"#, true),
+    ] {
+        assert_eq!(compare::is_same(&mapping(name, -1).form, original, copy), is_same, "{original}");
     }
 }
 
@@ -81,6 +144,6 @@ proptest! {
     #[test]
     fn any_text_survives_an_array(items in prop::collection::vec(prop::option::of(r#"[a{},"\\ NUL']{0,6}"#), 0..5)) {
         let (mapping, value) = (mapping("text[]", -1), Value::Array(items.into_iter().map(|item| item.map_or(Value::Null, Value::text)).collect()));
-        prop_assert_eq!(mapping.form.read(written(&mapping, &value).into()), Some(value));
+        prop_assert_eq!(mapping.form.read(&written(&mapping, &value).into(), &mut Loss::Nothing), value);
     }
 }

@@ -1,4 +1,4 @@
-//! Dates and times in PostgreSQL's ISO style, as microseconds since 1970. Years range from 4713 BC to 9999.
+//! Dates and times in PostgreSQL's ISO style, as microseconds since 1970. Years range from 4713 BC to 5874897.
 
 use jiff::{SignedDuration, civil};
 
@@ -9,6 +9,8 @@ pub(super) const INFINITE_MILLIS: [i64; 2] = [-9_223_372_036_832_400_000, 9_223_
 pub(super) const INFINITE_MICROS: [i64; 2] = [i64::MIN, i64::MAX];
 pub(super) const INFINITIES: [&str; 2] = ["-infinity", "infinity"];
 const EPOCH: civil::DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+/// `jiff` ends with the year 9999. The calendar repeats after 400 years, which have so many microseconds.
+const CYCLE: i128 = 146_097 * DAY as i128;
 
 /// Seconds with a sign and a fraction.
 fn seconds(text: &str) -> Option<i64> {
@@ -33,18 +35,20 @@ pub(super) fn time(text: &str) -> Option<i64> {
 }
 
 /// A date, with or without a time.
-pub(super) fn timestamp(text: &str) -> Option<i64> {
+pub(super) fn timestamp(text: &str) -> Option<i128> {
     let (text, is_bc) = text.strip_suffix(" BC").map_or((text, false), |rest| (rest, true));
     let (date, of_day) = text.split_once(' ').unwrap_or((text, "0"));
     let mut parts = date.split('-');
-    let year: i16 = parts.next()?.parse().ok()?;
+    let year: i32 = parts.next()?.parse().ok()?;
+    let year = if is_bc { 1 - year } else { year };
     let date = civil::Date::new(
-        if is_bc { 1 - year } else { year },
+        year.rem_euclid(400) as i16,
         parts.next()?.parse().ok()?,
         parts.next()?.parse().ok()?,
     )
     .ok()?;
-    Some(date.duration_since(EPOCH.date()).as_secs() * 1_000_000 + time(of_day)?)
+    let in_cycle = date.duration_since(EPOCH.date()).as_micros() + i128::from(time(of_day)?);
+    Some(i128::from(year.div_euclid(400)) * CYCLE + in_cycle)
 }
 
 /// An interval in ISO 8601. A month has a twelfth of 365.25 days.
@@ -73,21 +77,18 @@ pub(super) fn format_time(micros: i64, digits: usize) -> String {
     )
 }
 
-fn date_of(micros: i64) -> Option<civil::Date> {
-    EPOCH.checked_add(SignedDuration::from_micros(micros)).ok().map(civil::DateTime::date)
-}
-
-/// ISO 8601 in UTC, where the year 0 is 1 BC.
-pub(super) fn format_iso(micros: i64, digits: usize) -> Option<String> {
-    let date = date_of(micros)?;
-    let sign = if date.year() < 0 { "-" } else { "" };
-    Some(format!(
-        "{sign}{:04}-{:02}-{:02}T{}Z",
-        date.year().abs(),
-        date.month(),
-        date.day(),
-        format_time(micros.rem_euclid(DAY), digits)
-    ))
+/// ISO 8601 in UTC, where the year 0 is 1 BC, and a year after 9999 has a plus sign.
+pub(super) fn format_iso(micros: i128, digits: usize) -> Option<String> {
+    let in_cycle = micros.rem_euclid(CYCLE) as i64;
+    let date = EPOCH.checked_add(SignedDuration::from_micros(in_cycle)).ok()?.date();
+    let year = i32::try_from(micros.div_euclid(CYCLE) * 400 + i128::from(date.year())).ok()?;
+    let sign = match year {
+        ..0 => "-",
+        0..=9_999 => "",
+        _ => "+",
+    };
+    let of_day = format_time(in_cycle % DAY, digits);
+    Some(format!("{sign}{:04}-{:02}-{:02}T{of_day}Z", year.unsigned_abs(), date.month(), date.day()))
 }
 
 /// The reverse, as far as PostgreSQL does not read it already.
@@ -97,5 +98,5 @@ pub(super) fn from_iso(text: &str) -> String {
         .or(text.starts_with("0000-").then_some(text))
         .and_then(|rest| rest.split_once('-'));
     bc.and_then(|(year, rest)| Some(format!("{:04}-{rest} BC", year.parse::<u16>().ok()?.checked_add(1)?)))
-        .unwrap_or_else(|| text.into())
+        .unwrap_or_else(|| text.strip_prefix('+').unwrap_or(text).into())
 }

@@ -9,7 +9,7 @@ use ottla_connect::{
 };
 
 use super::{
-    BITS, POINT, VARIABLE_DECIMAL,
+    BITS, POINT, VARIABLE_DECIMAL, fit,
     time::{self, DAY, INFINITE_DAYS, INFINITE_MICROS, INFINITE_MILLIS, INFINITIES},
 };
 
@@ -74,7 +74,7 @@ pub(crate) fn column_type(data: &Data) -> Option<String> {
 fn timestamp(number: i64, infinite: [i64; 2], unit: i64) -> Option<String> {
     match infinite.iter().position(|own| *own == number) {
         Some(at) => Some(INFINITIES[at].into()),
-        None => Some(time::from_iso(&time::format_iso(number.checked_mul(unit)?, 0)?)),
+        None => Some(time::from_iso(&time::format_iso(i128::from(number) * i128::from(unit), 0)?)),
     }
 }
 
@@ -108,7 +108,26 @@ fn logical_text(schema: &Schema, value: &Value) -> Option<Option<String>> {
 }
 
 /// The text for a column of the type `target`, or `None` for `NULL`.
+///
+/// # Errors
+/// The type would change the value. Some cases are left to the server: see the sink's `columns`.
 pub(crate) fn text(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option<String>> {
+    let text = render(schema, value, target)?;
+    let is_logical = schema.is_some_and(|schema| schema.name.is_some());
+    match &text {
+        Some(text) if fit::is_changed(value, is_logical, text, target) => Err(Error::record(format_args!(
+            "the type {target} would change its value: alter the column's type, or convert the field with a transform"
+        ))),
+        _ => Ok(text),
+    }
+}
+
+/// The text for a column that the sink would create.
+pub(crate) fn own_text(schema: &Schema, value: &Value) -> Option<String> {
+    render(Some(schema), value, &type_of(schema)).ok()?
+}
+
+fn render(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option<String>> {
     if *value == Value::Null {
         return Ok(None);
     } else if let Some(text) = schema.and_then(|schema| logical_text(schema, value)) {
@@ -125,7 +144,9 @@ pub(crate) fn text(schema: Option<&Schema>, value: &Value, target: &str) -> Resu
         Value::String(text) if text.contains('\0') => {
             return Err(Error::record("PostgreSQL cannot store the character NUL"));
         }
-        Value::String(text) if target == "numeric" => text.replace("POSITIVE_", "").replace("NEGATIVE_", "-"),
+        Value::String(text) if ["numeric", "real", "double precision"].contains(&target) => {
+            text.replace("POSITIVE_", "").replace("NEGATIVE_", "-")
+        }
         Value::String(text) => text.to_string(),
         Value::Bytes(bytes) if target == "bytea" => bytes.iter().fold("\\x".into(), |mut hex, byte| {
             _ = write!(hex, "{byte:02x}");

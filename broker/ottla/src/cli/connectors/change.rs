@@ -33,6 +33,21 @@ pub(super) struct Settings {
     file: Option<PathBuf>,
 }
 
+#[derive(Args)]
+pub(super) struct Snapshot {
+    /// The connector.
+    name: String,
+    /// The tables, as SCHEMA.TABLE or TABLE (default: all). Without any, it also lets the source go on after a loss of changes.
+    #[arg(value_name = "TABLE")]
+    tables: Vec<String>,
+    /// Sends a truncate event first, so that copies lose the rows that no longer exist. A sink needs truncate.enabled=true.
+    #[arg(long)]
+    truncate: bool,
+    /// Takes no snapshot, and only clears the status's warnings about what has happened to the tables.
+    #[arg(long, conflicts_with = "truncate")]
+    dismiss: bool,
+}
+
 struct Request {
     name: String,
     config: Map<String, Json>,
@@ -118,6 +133,13 @@ pub(super) async fn update(api: &Api, settings: Settings, output: Output) -> Res
 pub(super) async fn set_offsets(api: &Api, name: &str, file: &Path, output: Output) -> Result<(), Failure> {
     api.call("PATCH", &path(name, "/offsets"), Some(&read_file(file)?)).await?;
     done(name, "set the offsets of", output)
+}
+
+pub(super) async fn snapshot(api: &Api, request: Snapshot, output: Output) -> Result<(), Failure> {
+    let Snapshot { name, tables, truncate, dismiss } = request;
+    let body = json!({"tables": tables, "truncate": truncate, "dismiss": dismiss});
+    api.call("POST", &path(&name, "/snapshot"), Some(&body)).await?;
+    done(&name, if dismiss { "dismissed the warnings of" } else { "requested a snapshot from" }, output)
 }
 
 /// Makes a request without a body.

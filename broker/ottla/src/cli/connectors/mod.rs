@@ -3,6 +3,7 @@
 mod api;
 mod change;
 mod show;
+mod verify;
 mod worker;
 
 use std::path::PathBuf;
@@ -80,6 +81,19 @@ enum Command {
         #[arg(long, value_name = "FILE", conflicts_with = "reset")]
         from: Option<PathBuf>,
     },
+    /// Has a PostgreSQL source send the rows of tables again, beside their changes. It adds a table that it does not capture yet.
+    Snapshot(change::Snapshot),
+    /// Compares the tables of a PostgreSQL source with a sink's copies, and names the rows that differ. Exits with an error
+    /// unless all are equal.
+    Verify {
+        /// The source connector.
+        source: String,
+        /// The sink connector.
+        sink: String,
+        /// The tables, as SCHEMA.TABLE or TABLE (default: all that the sink reads).
+        #[arg(value_name = "TABLE")]
+        tables: Vec<String>,
+    },
     /// Lists the classes of connectors, converters and transforms, or the settings of one.
     Plugins {
         /// The class.
@@ -120,6 +134,8 @@ async fn manage(api: &Api, command: Command, output: Output) -> Result<(), Failu
             change::set_offsets(api, &name, &file, output).await
         }
         Command::Offsets { name, .. } => show::offsets(api, &name, output).await,
+        Command::Snapshot(request) => change::snapshot(api, request, output).await,
+        Command::Verify { source, sink, tables } => verify::run(api, &source, &sink, &tables, output).await,
         Command::Plugins { class } => show::plugins(api, class.as_deref(), output).await,
     }
 }

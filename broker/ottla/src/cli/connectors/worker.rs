@@ -56,6 +56,7 @@ async fn run(
     let mut plugins = Plugins::standard(env, &config);
     plugins.add_connector(ottla_connect_postgres::source(env));
     plugins.add_connector(ottla_connect_postgres::sink(env));
+    ottla_connect_postgres::jdbc_sinks(env).into_iter().for_each(|sink| plugins.add_connector(sink));
     ottla_connect_schemas::register(&mut plugins, env);
     let (worker, stopping) = (Worker::new(env, config, plugins), CancellationToken::new());
     worker.check()?;

@@ -1,0 +1,84 @@
+//! All tables of the database, with the partitions' parents.
+
+use std::collections::BTreeMap;
+
+use ottla_connect::Result;
+
+use super::catalog::Catalog;
+use crate::qualified;
+
+const TABLES: &str = "
+    SELECT c.oid, nspname::text, relname::text, relnamespace, relkind = 'p', relkind <> 'f' AND relpersistence = 'p', relfilenode,
+        relnatts, inhparent,
+        relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (indisreplident OR indisprimary AND indimmediate AND relreplident = 'd')),
+        ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND atthasmissing),
+        relfilenode IN (0, c.oid) AND NOT EXISTS (SELECT FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0 AND NOT a.xmin = t.xmin),
+        coalesce(i.xmin = t.xmin, false)
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_type t ON t.oid = reltype
+        LEFT JOIN pg_inherits i ON relispartition AND inhrelid = c.oid
+    WHERE relkind IN ('r', 'p', 'f') AND relpersistence <> 't' AND nspname NOT IN ('pg_catalog', 'information_schema')";
+
+pub(super) struct Node {
+    pub(super) oid: u32,
+    pub(super) schema: String,
+    pub(super) name: String,
+    pub(super) schema_oid: u32,
+    pub(super) is_partitioned: bool,
+    /// It is neither unlogged nor foreign.
+    pub(super) is_logged: bool,
+    pub(super) file: u32,
+    pub(super) attributes: i16,
+    parent: Option<u32>,
+    pub(super) has_identity: bool,
+    /// The columns that were added with a default, which existing rows have got without being rewritten.
+    pub(super) filled: Vec<String>,
+    /// It has been neither altered, renamed nor rewritten since the transaction that created it.
+    pub(super) is_unaltered: bool,
+    /// That transaction has also made it a partition.
+    pub(super) was_always_partition: bool,
+}
+
+impl Node {
+    pub(super) fn path(&self) -> [&str; 2] {
+        [&self.schema, &self.name]
+    }
+
+    pub(super) fn label(&self) -> String {
+        self.path().join(".")
+    }
+
+    pub(super) fn quoted(&self) -> String {
+        qualified(&self.schema, &self.name)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Hierarchy(pub(super) BTreeMap<u32, Node>);
+
+impl Hierarchy {
+    pub(super) async fn read(catalog: &Catalog) -> Result<Hierarchy> {
+        let node = |row: &tokio_postgres::Row| Node {
+            oid: row.get(0),
+            schema: row.get(1),
+            name: row.get(2),
+            schema_oid: row.get(3),
+            is_partitioned: row.get(4),
+            is_logged: row.get(5),
+            file: row.get(6),
+            attributes: row.get(7),
+            parent: row.get(8),
+            has_identity: row.get(9),
+            filled: row.get(10),
+            is_unaltered: row.get(11),
+            was_always_partition: row.get(12),
+        };
+        Ok(Hierarchy(
+            catalog.session.query(TABLES, &[]).await?.iter().map(|row| (row.get(0), node(row))).collect(),
+        ))
+    }
+
+    /// A table, and then those of which it is a partition.
+    pub(super) fn lineage<'a>(&'a self, table: &'a Node) -> Vec<&'a Node> {
+        std::iter::successors(Some(table), |table| self.0.get(&table.parent?)).collect()
+    }
+}

@@ -1,0 +1,105 @@
+//! The publication: which tables the server sends, and creating or extending it.
+//!
+//! The view `pg_publication_tables` is not used. It locks every table, so one long migration would hold up all others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_connect::{Error, Result};
+use serde_json::Value as Json;
+
+use super::catalog::Catalog;
+use crate::quoted;
+
+/// As JSON, because later versions have more columns.
+const PUBLICATION: &str = "SELECT oid, to_jsonb(p)::text FROM pg_publication p WHERE pubname = $1";
+const ENTRIES: &str = "
+    SELECT prrelid, oid, to_jsonb(r) ->> 'prattrs', to_jsonb(r) ->> 'prqual' IS NOT NULL FROM pg_publication_rel r WHERE prpubid = $1";
+const SCHEMAS: &str = "SELECT pnnspid, oid FROM pg_publication_namespace WHERE pnpubid = $1";
+
+/// A table that a publication names.
+pub(super) struct Entry {
+    pub(super) oid: u32,
+    /// The numbers of the only columns that are sent.
+    pub(super) columns: Option<Vec<i16>>,
+    pub(super) has_row_filter: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Publication {
+    pub(super) oid: u32,
+    pub(super) is_for_all: bool,
+    /// The server sends the changes of a partition as those of its root.
+    pub(super) is_via_root: bool,
+    pub(super) has_generated_columns: bool,
+    /// The operations that it does not send.
+    pub(super) omitted: Vec<&'static str>,
+    /// By the oid of the table.
+    pub(super) entries: BTreeMap<u32, Entry>,
+    /// The oid of the entry for each schema, by the oid of that.
+    pub(super) schemas: BTreeMap<u32, u32>,
+}
+
+impl Catalog {
+    pub(super) fn publication_name(&self) -> &str {
+        self.context.config.text("publication.name")
+    }
+
+    pub(super) async fn publication(&self) -> Result<Option<Publication>> {
+        let Some(row) = self.session.query(PUBLICATION, &[&self.publication_name()]).await?.pop() else {
+            return Ok(None);
+        };
+        let (oid, options): (u32, Json) = (row.get(0), row.get::<_, &str>(1).parse().map_err(Error::task)?);
+        let entry = |row: &tokio_postgres::Row| {
+            let columns =
+                row.get::<_, Option<&str>>(2).and_then(|numbers| serde_json::from_str(numbers).ok());
+            (row.get(0), Entry { oid: row.get(1), columns, has_row_filter: row.get(3) })
+        };
+        let schemas =
+            if 15 <= self.version { self.session.query(SCHEMAS, &[&oid]).await? } else { Vec::new() };
+        Ok(Some(Publication {
+            oid,
+            is_for_all: options["puballtables"] == true,
+            is_via_root: options["pubviaroot"] == true,
+            has_generated_columns: options["pubgencols"] == "s",
+            omitted: ["insert", "update", "delete", "truncate"]
+                .into_iter()
+                .filter(|operation| options[format!("pub{operation}")] == false)
+                .collect(),
+            entries: self.session.query(ENTRIES, &[&oid]).await?.iter().map(entry).collect(),
+            schemas: schemas.iter().map(|row| (row.get(0), row.get(1))).collect(),
+        }))
+    }
+
+    fn with_advice(&self, e: Error) -> Error {
+        Error::task(format_args!(
+            "{e}. Only a superuser can publish all tables, and only their owner some: create or alter the publication {} yourself",
+            self.publication_name()
+        ))
+    }
+
+    /// Returns whether it was missing. The publication must be older than the slot, so this comes first.
+    pub(super) async fn ensure_publication(&self) -> Result<bool> {
+        let (name, mode) =
+            (self.publication_name(), |mode| self.context.config.is("publication.autocreate.mode", mode));
+        if self.publication().await?.is_some() {
+            return Ok(false);
+        } else if mode("disabled") {
+            return Err(Error::task(format_args!(
+                "the publication {name} does not exist: create it, or change publication.autocreate.mode"
+            )));
+        }
+        let tables = if mode("all_tables") { "FOR ALL TABLES" } else { "" };
+        let options = if 18 <= self.version { "WITH (publish_generated_columns = stored)" } else { "" };
+        let created =
+            self.session.run(&format!("CREATE PUBLICATION {} {tables} {options}", quoted(name))).await;
+        created.map(|()| true).map_err(|e| self.with_advice(e))
+    }
+
+    /// Adds tables, by their quoted names. A partitioned table brings its partitions, also future ones.
+    pub(super) async fn publish(&self, tables: &BTreeSet<String>) -> Result<()> {
+        let tables = Vec::from_iter(tables.iter().map(|table| format!("ONLY {table}"))).join(", ");
+        let name = quoted(self.publication_name());
+        let sql = format!("SET LOCAL lock_timeout = '5s'; ALTER PUBLICATION {name} ADD TABLE {tables}");
+        self.session.run(&sql).await.map_err(|e| self.with_advice(e))
+    }
+}

@@ -1,0 +1,148 @@
+//! Checks that the slot, and the server, continue from the stored offset.
+
+use std::time::Duration;
+
+use ottla_connect::{Error, Result};
+use pgwire_replication::Lsn;
+
+use super::{
+    catalog::Catalog,
+    link::{Identity, Link},
+    position::{Checkpoint, Loss, Stored},
+};
+
+const SLOT: &str = "
+    SELECT plugin = 'pgoutput' AND database = current_database(), active_pid, (confirmed_flush_lsn - '0/0')::int8,
+        restart_lsn IS NULL OR to_jsonb(s) ->> 'wal_status' = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL
+    FROM pg_replication_slots s WHERE slot_name = $1";
+/// The server needs a moment to notice that the task before has disconnected.
+const RELEASE_PAUSES: u32 = 30;
+
+#[derive(Clone, Copy)]
+pub(super) struct Slot {
+    pub(super) confirmed: u64,
+    pub(super) is_invalid: bool,
+}
+
+impl Slot {
+    pub(super) async fn find(catalog: &Catalog) -> Result<Option<Slot>> {
+        let (name, mut pauses) = (catalog.context.config.text("slot.name"), 0);
+        loop {
+            let Some(row) = catalog.session.query(SLOT, &[&name]).await?.pop() else { return Ok(None) };
+            match (row.get::<_, Option<bool>>(0), row.get::<_, Option<i32>>(1)) {
+                (Some(true), None) => {
+                    let confirmed = row.get::<_, Option<i64>>(2).unwrap_or(0) as u64;
+                    return Ok(Some(Slot {
+                        confirmed,
+                        is_invalid: row.get::<_, Option<bool>>(3) == Some(true),
+                    }));
+                }
+                (Some(true), Some(process)) if pauses == RELEASE_PAUSES => {
+                    return Err(Error::task(format_args!(
+                        "the replication slot {name} is in use by the server's process {process}: if this lasts, give each connector its own slot.name"
+                    )));
+                }
+                (Some(true), _) => catalog.session.sleep(Duration::from_millis(100)).await,
+                _ => {
+                    return Err(Error::task(format_args!(
+                        "the replication slot {name} is for another database or plugin: choose another slot.name"
+                    )));
+                }
+            }
+            pauses += 1;
+        }
+    }
+}
+
+/// A loss that a task finds when it starts.
+pub(super) struct Finding {
+    pub(super) loss: Loss,
+    /// The offset has it already.
+    pub(super) is_stored: bool,
+    /// A later task would not find it.
+    pub(super) is_fleeting: bool,
+}
+
+impl Loss {
+    pub(super) fn new(why: String) -> Loss {
+        Loss { why, needs_new_slot: false }
+    }
+
+    pub(super) fn error(&self, connector: &str) -> Error {
+        Error::task(format_args!(
+            "{}, so changes may be lost. To go on, run `ottla connect snapshot {connector}`, which sends all rows again and replaces the offsets. Add --truncate to empty the copies first, so that they lose the rows that were deleted meanwhile",
+            self.why
+        ))
+    }
+}
+
+/// Why the server's log is not the one that the offset belongs to.
+async fn other_history(link: &mut Link, server: &Identity, stored: &Checkpoint) -> Result<Option<String>> {
+    if let Some(id) = stored.system_id.as_ref().filter(|id| **id != server.system_id) {
+        return Ok(Some(format!(
+            "the server has the system id {}, and the offset belongs to {id}: it is another server, or was rebuilt or upgraded",
+            server.system_id
+        )));
+    }
+    let Some(timeline) = stored.timeline.filter(|timeline| *timeline != server.timeline) else {
+        return Ok(None);
+    };
+    let reached = stored.position.partial.map_or(stored.position.lsn, |(commit, _)| commit + 1);
+    Ok(match link.fork(server.timeline, timeline).await? {
+        Some(fork) if reached <= fork => None,
+        Some(fork) => Some(format!(
+            "after a failover or a restore, the server's timeline {} has left timeline {timeline} at {}, before the offset {}",
+            server.timeline,
+            Lsn(fork),
+            Lsn(reached)
+        )),
+        None => Some(format!(
+            "the server's timeline {} does not descend from the offset's timeline {timeline}",
+            server.timeline
+        )),
+    })
+}
+
+pub(super) async fn find_loss(
+    link: &mut Link,
+    server: &Identity,
+    stored: &Stored,
+    slot: Option<Slot>,
+) -> Result<Option<Finding>> {
+    let config = link.context.config.clone();
+    let (name, lasting) =
+        (config.text("slot.name"), |loss| Ok(Some(Finding { loss, is_stored: false, is_fleeting: false })));
+    if let Stored::Own(checkpoint) = stored {
+        // Going back to the publication that the slot can be read with undoes such a loss.
+        let is_undone = |loss: &Loss| {
+            loss.needs_new_slot && checkpoint.publication.as_deref() != config.get("publication.name")
+        };
+        if let Some(loss) = checkpoint.loss.clone().filter(|loss| !is_undone(loss)) {
+            return Ok(Some(Finding { loss, is_stored: true, is_fleeting: false }));
+        } else if let Some(why) = other_history(link, server, checkpoint).await? {
+            return lasting(Loss::new(why));
+        }
+    }
+    match (stored, slot) {
+        (Stored::Nothing, _) => Ok(None),
+        (_, None) => lasting(Loss::new(format!("the replication slot {name} was dropped"))),
+        (_, Some(slot)) if slot.is_invalid => lasting(Loss::new(format!(
+            "the server has invalidated the replication slot {name} (see max_slot_wal_keep_size)"
+        ))),
+        (Stored::Own(own), Some(slot)) if own.position.lsn < slot.confirmed => lasting(Loss::new(format!(
+            "the replication slot {name} is at {}, after the offset {}: it was recreated, or another reader has used it",
+            Lsn(slot.confirmed),
+            Lsn(own.position.lsn)
+        ))),
+        // The log will grow past the offset.
+        (Stored::Own(own), _) if server.log_end < own.position.lsn => {
+            let why = format!(
+                "the server's log ended at {}, before the offset {}: it is another server, or was restored",
+                Lsn(server.log_end),
+                Lsn(own.position.lsn)
+            );
+            Ok(Some(Finding { loss: Loss::new(why), is_stored: false, is_fleeting: true }))
+        }
+        _ => Ok(None),
+    }
+}

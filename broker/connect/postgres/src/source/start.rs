@@ -1,0 +1,151 @@
+//! Starts a task: from its offset, from a new slot, or after a loss of changes.
+
+use futures_util::FutureExt;
+use ottla_base::env::Env;
+use ottla_connect::{Context, Result};
+use serde_json::{Value as Json, json};
+
+use super::{
+    Capture, INVENTORY_EVERY, PostgresSource,
+    catalog::Catalog,
+    events::Events,
+    inventory::Inventory,
+    link::Link,
+    position::{Checkpoint, Loss, Position, Stored},
+    request, settings,
+    slot::{Finding, Slot, find_loss},
+    snapshot::{Connect, Pace, Snapshots},
+    state::Request,
+    stream::Stream,
+    tracker::{Stage, Tracker},
+};
+use crate::replication::{Replication, Wire};
+
+async fn open<E: Env>(env: E, context: &Context) -> Result<PostgresSource<E>> {
+    let (config, catalog) = (&context.config, Catalog::connect(&env, context).await?);
+    let (server, for_snapshots) = (settings::server(config)?, env.clone());
+    let link = Link { wire: Box::new(Wire::connect(&env, &server, true).await?), context: context.clone() };
+    let connect: Connect = Box::new(move || {
+        let (env, server) = (for_snapshots.clone(), server.clone());
+        async move { Ok(Box::new(Wire::connect(&env, &server, false).await?) as Box<dyn Replication + Sync>) }
+            .boxed()
+    });
+    Ok(PostgresSource {
+        partition: json!({"server": config.text("topic.prefix")}),
+        checkpoint: Checkpoint::default(),
+        unstored: Some(Vec::new()),
+        capture: Capture {
+            link,
+            catalog,
+            events: Events::new(context),
+            tracker: Tracker::new(context)?,
+            snapshots: Snapshots::default(),
+            batch_max: config.number("max.batch.size")?,
+            may_publish: false,
+        },
+        stream: None,
+        connect,
+        pace: Pace::Busy,
+        inventory_at: env.now() + INVENTORY_EVERY,
+        env,
+    })
+}
+
+/// Prepares the publication, the tables and the slot. Returns the stream's position, and the slot's.
+async fn prepare(
+    capture: &mut Capture,
+    stored: &Stored,
+    slot: Option<Slot>,
+    loss: Option<&Loss>,
+) -> Result<(Position, u64)> {
+    let Capture { link, catalog, tracker, .. } = capture;
+    let is_new_publication = catalog.ensure_publication().await?;
+    let confirmed = slot.map_or(0, |slot| slot.confirmed);
+    let (stage, position) = match stored {
+        Stored::Nothing => (Stage::Fresh, None),
+        Stored::Own(own) if own.newest_oid.is_some() || tracker.states().next().is_some() => {
+            (Stage::Running, Some(own.position))
+        }
+        Stored::Own(own) => (Stage::Adopted, Some(own.position)),
+        Stored::Debezium(position) => {
+            (Stage::Adopted, Some(Position { lsn: position.lsn.max(confirmed), ..*position }))
+        }
+    };
+    let may_publish = !matches!(stage, Stage::Adopted);
+    let (inventory, added) = Inventory::complete(catalog, &|topic| tracker.owner(topic), may_publish).await?;
+    added?;
+    tracker.update(inventory, stage, &catalog.filters);
+    if let Some(position) = position.filter(|_| loss.is_none()) {
+        return Ok((position, confirmed));
+    }
+    // An existing slot still has the deletes since it was last read.
+    let is_usable = slot.is_some_and(|slot| !slot.is_invalid)
+        && !is_new_publication
+        && !loss.is_some_and(|loss| loss.needs_new_slot);
+    let mut position = Position { lsn: confirmed, ..Position::default() };
+    if !is_usable {
+        if slot.is_some() {
+            link.drop_slot().await?;
+        }
+        position = Position::at(link.create_slot().await?);
+        // The stream lacks the rows of a table that was created meanwhile.
+        let inventory = Inventory::take(catalog, &|topic| tracker.owner(topic)).await?;
+        tracker.newest_oid = None;
+        tracker.update(inventory, Stage::Running, &catalog.filters);
+    }
+    if loss.is_some() || catalog.context.has_published && !is_usable {
+        tracker.lose_changes();
+    }
+    Ok((position, position.lsn))
+}
+
+pub(super) async fn start<E: Env>(env: E, context: Context) -> Result<PostgresSource<E>> {
+    let (mut source, config) = (open(env, &context).await?, &context.config);
+    let (stored, requests) =
+        (Stored::read(context.offset(&source.partition).unwrap_or(&Json::Null))?, request::stored(&context)?);
+    let (capture, checkpoint) = (&mut source.capture, &mut source.checkpoint);
+    if let Stored::Own(own) = &stored {
+        checkpoint.clone_from(own);
+    }
+    let (slot, server) = (Slot::find(&capture.catalog).await?, capture.link.identify().await?);
+    let finding = find_loss(&mut capture.link, &server, &stored, slot).await?;
+    let is_requested =
+        requests.iter().any(|(_, Request { topics, dismiss, .. })| topics.is_empty() && !dismiss);
+    let is_automatic = config.is("snapshot.mode", "when_needed");
+    let loss = match finding {
+        Some(Finding { loss, is_stored, .. }) if is_requested || is_automatic && is_stored => Some(loss),
+        // The offset has to say so first. A new slot, or a longer log, would hide the loss from a later task.
+        Some(Finding { loss, is_fleeting, .. }) if is_automatic || is_fleeting => {
+            checkpoint.loss = Some(loss);
+            return Ok(source);
+        }
+        Some(Finding { loss, .. }) => return Err(loss.error(&context.name)),
+        None => None,
+    };
+    capture.tracker.newest_oid = checkpoint.newest_oid.filter(|_| loss.is_none());
+    // The operator has not seen the notices that this start raises.
+    requests
+        .iter()
+        .filter(|(_, request)| request.dismiss)
+        .for_each(|(_, request)| capture.tracker.apply(request));
+    let (mut position, confirmed) = prepare(capture, &stored, slot, loss.as_ref()).await?;
+    let publication = Some(config.text("publication.name").to_owned());
+    if checkpoint.publication.as_ref().is_some_and(|earlier| Some(earlier) != publication.as_ref()) {
+        // Another publication sends other transactions.
+        (position.last, position.partial) = (None, None);
+    }
+    (checkpoint.system_id, checkpoint.timeline) = (Some(server.system_id), Some(server.timeline));
+    (checkpoint.publication, checkpoint.loss) = (publication, None);
+    for (id, request) in &requests {
+        if !request.dismiss {
+            capture.tracker.apply(request);
+        }
+        source
+            .unstored
+            .get_or_insert_default()
+            .push((request::partition(config.text("topic.prefix"), id), Json::Null));
+    }
+    capture.tracker.show_notices();
+    source.stream = Some(Stream::begin(&mut capture.link, position, confirmed, source.env.now()).await?);
+    Ok(source)
+}

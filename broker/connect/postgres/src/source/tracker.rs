@@ -1,0 +1,433 @@
+//! Follows the tables through their migrations: plans their snapshots, and raises notices for what a snapshot cannot repair.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_connect::{Context, Error, Result, SourceBatch};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{
+    definition::Definition,
+    inventory::{Captured, Inventory},
+    pgoutput::Relation,
+    settings::Filters,
+    state::{self, Notice, Progress, Request, TableState},
+    table::topic_of,
+};
+use crate::{headers, listed};
+
+/// How many tables that no longer exist are remembered. One of them may come back under its name.
+const GONE_MAX: usize = 1_000;
+
+/// What a table without a state means.
+#[derive(Clone, Copy)]
+pub(super) enum Stage {
+    /// The connector has no offset.
+    Fresh,
+    /// The offset is from Debezium or an earlier release, which has captured the published tables under their own names.
+    Adopted,
+    Running,
+}
+
+pub(super) struct Tracker {
+    context: Context,
+    /// Tables get a snapshot when they are first captured.
+    pub(super) snapshots_new_tables: bool,
+    snapshots_migrations: bool,
+    sends_truncates: bool,
+    pub(super) inventory: Inventory,
+    /// The highest oid of a table so far.
+    pub(super) newest_oid: Option<u32>,
+    /// By topic.
+    states: BTreeMap<String, TableState>,
+    /// The topics whose states are still to be stored.
+    changed: BTreeSet<String>,
+    /// The topics with an unfinished snapshot.
+    pub(super) pending: BTreeSet<String>,
+}
+
+impl Tracker {
+    pub(super) fn new(context: &Context) -> Result<Tracker> {
+        let (config, mut states) = (&context.config, BTreeMap::new());
+        for (topic, offset) in state::stored(context, "topic") {
+            let invalid = |e| {
+                Error::task(format_args!(
+                    "the offset for {topic} is invalid ({e}): reset the connector's offsets"
+                ))
+            };
+            states.insert(topic.clone(), TableState::deserialize(offset).map_err(invalid)?);
+        }
+        let snapshots_new_tables =
+            ["initial", "when_needed"].iter().any(|mode| config.is("snapshot.mode", mode));
+        // A snapshot of an outbox would send its messages again.
+        let by_default =
+            snapshots_new_tables && headers::transforms(config).all(|class| class != "EventRouter");
+        Ok(Tracker {
+            context: context.clone(),
+            snapshots_new_tables,
+            snapshots_migrations: config
+                .get("snapshot.on.migration")
+                .map_or(by_default, |_| config.flag("snapshot.on.migration")),
+            sends_truncates: !config.list("skipped.operations").contains(&"t")
+                && headers::keeps_truncates(config),
+            inventory: Inventory::default(),
+            newest_oid: None,
+            pending: states
+                .iter()
+                .filter(|(_, state)| state.snapshot.is_some())
+                .map(|(topic, _)| topic.clone())
+                .collect(),
+            states,
+            changed: BTreeSet::new(),
+        })
+    }
+
+    pub(super) fn owner(&self, topic: &str) -> Option<u32> {
+        self.states.get(topic).filter(|state| !state.is_gone).map(|state| state.table.oid)
+    }
+
+    pub(super) fn state(&self, topic: &str) -> &TableState {
+        &self.states[topic]
+    }
+
+    pub(super) fn states(&self) -> impl Iterator<Item = (&String, &TableState)> {
+        self.states.iter()
+    }
+
+    /// The state is stored with the next batch.
+    fn edit(&mut self, topic: &str) -> &mut TableState {
+        self.changed.insert(topic.into());
+        self.states.entry(topic.into()).or_default()
+    }
+
+    pub(super) fn progress(&mut self, topic: &str) -> &mut Progress {
+        self.edit(topic).snapshot.get_or_insert_default()
+    }
+
+    pub(super) fn notify(&mut self, topic: &str, notice: Notice) {
+        if !self.states[topic].notices.contains(&notice) {
+            self.edit(topic).notices.insert(notice);
+        }
+    }
+
+    fn start(&mut self, topic: &str, progress: Progress) {
+        let state = self.edit(topic);
+        (state.snapshot, state.snapshots) = (Some(progress), state.snapshots.wrapping_add(1));
+        self.pending.insert(topic.into());
+    }
+
+    /// Plans a snapshot of the whole table, in place of an unfinished one.
+    fn plan(&mut self, topic: &str, new: Progress) {
+        let lsn = self.inventory.lsn;
+        let state = self.edit(topic);
+        let earlier = state.snapshot.take().unwrap_or_default();
+        let truncates = new.truncates || earlier.truncates;
+        let is_first = new.is_first || truncates || earlier.is_first && !earlier.has_begun();
+        state.notices.remove(&Notice::Stale);
+        state.notices.extend((!is_first && !state.table.has_key()).then_some(Notice::Duplicates));
+        (state.planned, state.queued) = (lsn, Vec::new());
+        self.start(
+            topic,
+            Progress { is_initial: new.is_initial || earlier.is_initial, is_first, truncates, ..new },
+        );
+    }
+
+    /// Ends a table's snapshot, and plans that of its new partitions.
+    pub(super) fn finish(&mut self, topic: &str) {
+        let state = self.edit(topic);
+        state.snapshot = None;
+        match std::mem::take(&mut state.queued) {
+            partitions if partitions.is_empty() => _ = self.pending.remove(topic),
+            partitions => self.start(topic, Progress { partitions, ..Progress::default() }),
+        }
+    }
+
+    /// Deals with an incomplete event, unless a snapshot is to follow its transaction anyway.
+    pub(super) fn repair_after(&mut self, topic: &str, lsn: u64) {
+        if self.states.get(topic).is_some_and(|state| state.planned < lsn) {
+            self.repair(topic);
+            self.edit(topic).planned = self.inventory.lsn.max(lsn);
+        }
+    }
+
+    /// Deals with existing rows that have changed without events.
+    fn repair(&mut self, topic: &str) {
+        let (state, lsn) = (&self.states[topic], self.inventory.lsn);
+        if state.is_gone {
+            return;
+        } else if state.snapshot.is_some() || self.snapshots_migrations && state.table.has_key() {
+            return self.plan(topic, Progress::default());
+        }
+        self.edit(topic).planned = lsn;
+        self.notify(topic, Notice::Stale);
+    }
+
+    /// The same if deletes may be missing too.
+    fn repair_gap(&mut self, topic: &str) {
+        if self.states[topic].snapshot.as_ref().is_none_or(|progress| !progress.truncates) {
+            self.notify(topic, Notice::Removed);
+        }
+        self.repair(topic);
+    }
+
+    /// Notes that any changes may have been lost.
+    pub(super) fn lose_changes(&mut self) {
+        for topic in Vec::from_iter(self.inventory.captured.keys().cloned()) {
+            self.notify(&topic, Notice::Removed);
+            if self.snapshots_new_tables {
+                self.plan(&topic, Progress::default());
+            }
+        }
+    }
+
+    /// Whether a table was created after the last inventory, and no migration has changed its rows.
+    fn is_new(&self, oid: u32) -> bool {
+        let table = &self.inventory.tables.0[&oid];
+        self.newest_oid.is_some_and(|newest| newest < oid) && table.is_unaltered && table.filled.is_empty()
+    }
+
+    fn add(&mut self, topic: &str, captured: &Captured, stage: Stage) {
+        let (table, first) = (&captured.definition, Progress { is_first: true, ..Progress::default() });
+        let is_renamed =
+            matches!(stage, Stage::Running) && self.states.values().any(|state| state.table.oid == table.oid);
+        *self.edit(topic) =
+            TableState { table: table.clone(), since: self.inventory.lsn, ..TableState::default() };
+        let is_in_stream = captured.is_published_implicitly
+            && table.partitions.iter().map(|(oid, _)| oid).chain([&table.oid]).all(|oid| self.is_new(*oid));
+        match stage {
+            _ if !self.snapshots_new_tables => {}
+            Stage::Fresh => self
+                .plan(topic, Progress { is_initial: true, is_first: !self.context.has_published, ..first }),
+            Stage::Adopted if !captured.is_sent_by_partition => {}
+            Stage::Running if is_in_stream => {}
+            Stage::Running if is_renamed && !self.snapshots_migrations => self.notify(topic, Notice::Stale),
+            _ => self.plan(topic, first),
+        }
+    }
+
+    /// Another table has taken over the topic.
+    fn replace(&mut self, topic: &str) {
+        let truncates = self.sends_truncates && self.snapshots_migrations;
+        let lsn = self.inventory.lsn;
+        self.edit(topic).since = lsn;
+        if !truncates {
+            self.notify(topic, Notice::Removed);
+        }
+        match self.snapshots_migrations {
+            true => self.plan(topic, Progress { is_first: true, truncates, ..Progress::default() }),
+            false => self.repair(topic),
+        }
+    }
+
+    fn add_partitions(&mut self, topic: &str, old: &Definition, captured: &Captured) {
+        let has_key = captured.definition.has_key();
+        let is_in_stream = |oid: u32| {
+            let is_new = self.newest_oid.is_some_and(|newest| newest < oid);
+            captured.is_published_implicitly && captured.is_sent_by_partition && self.is_new(oid)
+                || is_new
+                    && !(has_key && self.snapshots_new_tables)
+                    && self.inventory.tables.0[&oid].was_always_partition
+        };
+        let oids = captured.definition.partitions.iter().map(|(oid, _)| *oid);
+        let added = Vec::from_iter(oids.filter(|oid| old.file_of(*oid).is_none() && !is_in_stream(*oid)));
+        if added.is_empty() {
+            return;
+        } else if !has_key || !self.snapshots_new_tables {
+            return self.repair(topic);
+        }
+        self.edit(topic).queued.extend(added);
+        if self.states[topic].snapshot.is_none() {
+            self.finish(topic);
+        }
+    }
+
+    fn migrate(&mut self, topic: &str, captured: &Captured) {
+        let (new, state) = (&captured.definition, self.edit(topic));
+        let (old, was_gone) =
+            (std::mem::replace(&mut state.table, new.clone()), std::mem::take(&mut state.is_gone));
+        let effect = old.effect(new, &state.former_columns, &captured.filled);
+        state.former_columns.extend(old.columns.iter().map(|column| column.name.clone()));
+        state.former_columns.retain(|name| !new.has_column(name));
+        state.notices.remove(&Notice::Gone);
+        // The place of an unfinished snapshot is lost if the rows have another order.
+        let is_reordered = state
+            .snapshot
+            .as_ref()
+            .is_some_and(|progress| progress.after.is_some() || progress.end.is_some())
+            && if new.has_key() { old.key() != new.key() } else { old.is_rewritten(new) };
+        if old.oid != new.oid {
+            return self.replace(topic);
+        } else if was_gone || old.publication != new.publication {
+            return self.repair_gap(topic);
+        }
+        // The server sends nothing for the TRUNCATE of a single partition that it publishes under its root.
+
+        let may_be_truncated =
+            !captured.is_sent_by_partition && !effect.changes_rows && 0 < old.rewritten_partitions(new);
+        if effect.removes_rows || may_be_truncated {
+            self.notify(topic, Notice::Removed);
+        }
+        if effect.changes_rows || is_reordered {
+            self.repair(topic);
+        } else {
+            self.add_partitions(topic, &old, captured);
+        }
+    }
+
+    fn remove(&mut self, topic: &str, is_included: bool) {
+        let lsn = self.inventory.lsn;
+        let state = self.edit(topic);
+        (state.is_gone, state.snapshot, state.planned) = (true, None, lsn);
+        state.queued.clear();
+        state.notices = is_included.then_some(Notice::Gone).into_iter().collect();
+        self.pending.remove(topic);
+        let gone = || self.states.iter().filter(|(_, state)| state.is_gone);
+        if let Some((oldest, _)) =
+            gone().min_by_key(|(_, state)| state.planned).filter(|_| GONE_MAX < gone().count())
+        {
+            let oldest = oldest.clone();
+            self.states.remove(&oldest);
+            self.changed.insert(oldest);
+        }
+    }
+
+    /// Compares the states with a new inventory, and returns whether a table has changed.
+    pub(super) fn update(&mut self, mut inventory: Inventory, stage: Stage, filters: &Filters) -> bool {
+        for (subject, warning) in std::mem::take(&mut inventory.warnings) {
+            self.context.warn(subject, warning);
+        }
+        if matches!(stage, Stage::Fresh) {
+            self.changed.extend(std::mem::take(&mut self.states).into_keys());
+            self.pending.clear();
+        }
+        self.inventory = inventory;
+        let is_same = |topic: &String, captured: &Captured| {
+            self.states.get(topic).is_some_and(|state| !state.is_gone && state.table == captured.definition)
+        };
+        let different = self.inventory.captured.iter().filter(|(topic, captured)| !is_same(topic, captured));
+        let mut different =
+            Vec::from_iter(different.map(|(topic, captured)| (topic.clone(), captured.clone())));
+        let gone = self
+            .states
+            .iter()
+            .filter(|(topic, state)| !state.is_gone && !self.inventory.captured.contains_key(*topic));
+        let gone =
+            Vec::from_iter(gone.map(|(topic, state)| {
+                (topic.clone(), filters.allow(&[&state.table.schema, &state.table.name]))
+            }));
+        // A schema may have joined the publication after its tables were filled.
+        let entries = BTreeSet::from_iter(self.states.values().map(|state| state.table.publication));
+        for (topic, captured) in &mut different {
+            let publication = captured.definition.publication;
+            captured.is_published_implicitly &= publication[1] == 0 || entries.contains(&publication);
+            if self.states.contains_key(topic) {
+                self.migrate(topic, captured)
+            } else {
+                self.add(topic, captured, stage)
+            }
+        }
+        for (topic, is_included) in &gone {
+            self.remove(topic, *is_included);
+        }
+        self.newest_oid =
+            self.newest_oid.max(Some(self.inventory.tables.0.keys().next_back().copied().unwrap_or(0)));
+        !different.is_empty() || !gone.is_empty()
+    }
+
+    /// Gives a relation of the stream the name of its topic's table, or returns `None` if it is not captured.
+    ///
+    /// The stream also shows what has happened between two inventories, such as a table that was renamed and renamed back. `lsn`
+    /// is where the transaction of the change commits.
+    pub(super) fn route(&mut self, relation: &Relation, lsn: u64, filters: &Filters) -> Option<Relation> {
+        let (mut relation, present) = (relation.clone(), self.inventory.topics.get(&relation.oid).cloned());
+        let root =
+            present.as_ref().map(|topic| &self.states[topic].table).filter(|root| root.oid != relation.oid);
+        let oid = root.map_or(relation.oid, |root| root.oid);
+        if let Some(root) = root {
+            (relation.schema, relation.name) = (root.schema.clone(), root.name.clone());
+        }
+        let (schema, name) = (&relation.schema, &relation.name);
+        let topic = topic_of(self.context.config.text("topic.prefix"), schema, name);
+        let is_included = filters.allow(&[schema, name]);
+        if let Some(missed) = present.filter(|present| *present != topic || !is_included) {
+            match &self.states[&missed] {
+                state if state.since < lsn => self.repair_gap(&missed),
+                state if state.planned < lsn && self.snapshots_new_tables => self.repair(&missed),
+                _ => {}
+            }
+        }
+        if !is_included {
+            return None;
+        }
+        let Some(state) = self.states.get(&topic) else {
+            self.edit(&topic).table =
+                Definition { schema: schema.clone(), name: name.clone(), oid, ..Definition::default() };
+            self.remove(&topic, true);
+            return Some(relation);
+        };
+        let sent = relation.columns.iter().filter(|column| {
+            state.table.has_column(&column.name) || filters.allow(&[schema, name, &column.name])
+        });
+        let former = Vec::from_iter(
+            sent.clone().map(|column| column.name.clone()).filter(|name| !state.table.has_column(name)),
+        );
+        if state.is_gone {
+            return Some(relation);
+        } else if state.table.oid != oid && (&state.table.schema, &state.table.name) != (schema, name) {
+            // The inventory reports the collision.
+            return None;
+        } else if state.table.oid != oid
+            && (state.planned < lsn || state.snapshot.as_ref().is_none_or(|progress| !progress.truncates))
+        {
+            self.notify(&topic, Notice::Removed);
+            if self.states[&topic].planned < lsn {
+                self.repair(&topic);
+            }
+        } else if state.planned < lsn && !state.table.fits(sent) {
+            self.repair(&topic);
+        }
+        if former.iter().any(|name| !self.states[&topic].former_columns.contains(name)) {
+            self.edit(&topic).former_columns.extend(former);
+        }
+        Some(relation)
+    }
+
+    /// Carries out an operator's request.
+    pub(super) fn apply(&mut self, request: &Request) {
+        let topics =
+            self.states.keys().filter(|topic| request.topics.is_empty() || request.topics.contains(*topic));
+        for topic in Vec::from_iter(topics.cloned()) {
+            if request.dismiss || request.truncate && !self.states[&topic].is_gone {
+                self.edit(&topic).notices.clear();
+            }
+            if !request.dismiss && !self.states[&topic].is_gone {
+                self.plan(&topic, Progress { truncates: request.truncate, ..Progress::default() });
+            }
+        }
+    }
+
+    pub(super) fn show_notices(&self) {
+        for notice in Notice::ALL {
+            let tables = self
+                .states
+                .values()
+                .filter(|state| state.notices.contains(&notice))
+                .map(|state| state.table.label());
+            let warning = listed(tables).map(|tables| notice.warning(&self.context.name, &tables));
+            self.context.warn(&format!("{notice:?}"), warning);
+        }
+    }
+
+    /// Adds the states that have changed to a batch, and returns whether there are any.
+    pub(super) fn store(&mut self, batch: &mut SourceBatch) -> bool {
+        if self.changed.is_empty() {
+            return false;
+        }
+        for topic in std::mem::take(&mut self.changed) {
+            let partition = state::partition(self.context.config.text("topic.prefix"), &topic);
+            batch.set_offset(&partition, json!(self.states.get(&topic)));
+        }
+        self.show_notices();
+        true
+    }
+}

@@ -1,0 +1,28 @@
+//! A task's warnings, each with the tables or columns that it concerns.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_connect::Context;
+
+use crate::listed;
+
+const NAMES_MAX: usize = 1_000;
+
+pub(crate) struct Warnings {
+    context: Context,
+    names: BTreeMap<&'static str, BTreeSet<String>>,
+}
+
+impl Warnings {
+    pub(crate) fn new(context: &Context) -> Warnings {
+        Warnings { context: context.clone(), names: BTreeMap::new() }
+    }
+
+    pub(crate) fn add(&mut self, warning: &'static str, name: &str) {
+        let names = self.names.entry(warning).or_default();
+        if names.len() < NAMES_MAX && !names.contains(name) {
+            names.insert(name.into());
+            self.context.warn(warning, listed(&*names).map(|names| format!("{warning}: {names}")));
+        }
+    }
+}
