@@ -13,6 +13,8 @@ class Inputs:
     file: Path | None
     count: int
     seed: int = 1
+    # For each version of PostgreSQL.
+    histories: int = 6
 
     def flights(self) -> list[flights.Row]:
         return flights.read(self.file, self.count) if self.file else flights.generate(self.count)

@@ -1,4 +1,4 @@
-"""Starts Debian's PostgreSQL on a free port, and runs statements in its databases."""
+"""Starts PostgreSQL on a free port, and runs statements in its databases."""
 
 from __future__ import annotations
 
@@ -7,14 +7,18 @@ import os
 import shutil
 import signal
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import psycopg
 from support import flights
-from support.processes import Processes
+from support.processes import Process, Processes
 
+from connecting import install
+
+# Debian's and conda-forge's.
+VERSIONS = (15, 18)
 USER = "postgres"
 PASSWORD = "right-Zq7-secret"
 SETTINGS = {
@@ -24,7 +28,7 @@ SETTINGS = {
     "max_replication_slots": 20,
     "max_wal_senders": 20,
     "timezone": "UTC",
-    # The server is never killed.
+    # Only processes are killed, so the kernel still has what they wrote.
     "fsync": "off",
 }
 
@@ -81,45 +85,90 @@ def assert_equal_tables(source: Database, target: Database, table: str) -> int:
     return len(wanted)
 
 
+def as_owner() -> list[str]:
+    """The start of a command that runs as the server's user. PostgreSQL refuses to run as root."""
+    return ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] if os.geteuid() == 0 else []
+
+
 class Postgres:
-    def __init__(self, port: int) -> None:
-        self.port = port
-        self.main = Database(port, "postgres")
+    """A server, which `started` creates. Its user can write in `folder`, which has the data directory `data`."""
+
+    def __init__(
+        self, processes: Processes, version: int, programs: Path, folder: Path, settings: Mapping[str, object]
+    ) -> None:
+        self.processes = processes
+        self.version = version
+        self.programs = programs
+        self.folder = folder
+        self.data = folder / "data"
+        self.port = processes.ports.take()
+        self.main = Database(self.port, "postgres")
+        options = [f"--{name}={value}" for name, value in {"port": self.port, **settings}.items()]
+        self.process = Process(
+            f"postgres-{version}", [*as_owner(), programs / "postgres", "-D", self.data, *options], processes
+        )
+        processes.watched.append(self.process)
 
     def create(self, name: str) -> Database:
         self.main.run(f"create database {name}")
         return Database(self.port, name)
 
+    def run_program(self, name: str, *arguments: object) -> str:
+        """Runs a program such as pg_basebackup as the server's user, and returns its output. Clients log in to this server."""
+        login = {"PGHOST": "127.0.0.1", "PGPORT": str(self.port), "PGUSER": USER, "PGPASSWORD": PASSWORD}
+        return self.processes.output(
+            *as_owner(), self.programs / name, *arguments, cwd=self.folder, env={**os.environ, **login}
+        )
+
+    def start(self) -> None:
+        """Starts the server on whatever is in `data` now, and waits until it accepts logins."""
+        self.process.start()
+        self.processes.eventually(lambda: self.main.run("select"))
+
+    def stop(self, signal: int = signal.SIGINT) -> None:
+        """SIGINT is a fast shutdown. SIGQUIT is an immediate one, so the next start recovers as after a crash."""
+        self.process.must_run = False
+        self.process.child.send_signal(signal)
+        self.process.join()
+
+
+def programs_of(version: int, folder: Path) -> Path:
+    """Version 15 stands for Debian's newest, which is 15 in Debian 12. Version 18 is installed in `folder`."""
+    assert version in VERSIONS, f"there is no PostgreSQL {version}"
+    if version == 18:
+        return install.postgres_18(folder / "programs")
+    found = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
+    assert found, "PostgreSQL is missing: run .ci/install"
+    return found[-1].parent
+
 
 @contextlib.contextmanager
-def started(processes: Processes, certificate: Path | None = None) -> Iterator[Postgres]:
-    """Logins use SCRAM. With a certificate, which is a PEM file that also has the key, the user `secure` must use TLS."""
-    versions = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
-    assert versions, "PostgreSQL is missing: run .ci/install"
-    programs, port = versions[-1].parent, processes.ports.take()
-    # PostgreSQL refuses to run as root, and its own user may not be able to enter the work directory.
-    is_root = os.geteuid() == 0
-    as_owner = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] if is_root else []
+def started(
+    processes: Processes, certificate: Path | None = None, version: int = 15, settings: Mapping[str, object] | None = None
+) -> Iterator[Postgres]:
+    """Logins use SCRAM. With a certificate, which is a PEM file that also has the key, the user `secure` must use TLS.
+
+    `settings` override SETTINGS."""
+    # The server's user may not be able to enter the work directory.
     with tempfile.TemporaryDirectory() as temporary:
-        folder, settings = Path(temporary), {**SETTINGS, "port": port, "hba_file": f"{temporary}/hba"}
+        folder, chosen = Path(temporary), {**SETTINGS, "hba_file": f"{temporary}/hba", **(settings or {})}
         (folder / "password").write_text(PASSWORD)
-        (folder / "hba").write_text("hostnossl all secure all reject\nhost all all 127.0.0.1/32 scram-sha-256\n")
+        logins = "".join(f"host {databases} all 127.0.0.1/32 scram-sha-256\n" for databases in ("all", "replication"))
+        (folder / "hba").write_text(f"hostnossl all secure all reject\n{logins}")
         if certificate:
             pem = shutil.copy(certificate, folder)
             os.chmod(pem, 0o600)
-            settings.update(ssl="on", ssl_cert_file=pem, ssl_key_file=pem)
-        if is_root:
+            chosen.update(ssl="on", ssl_cert_file=pem, ssl_key_file=pem)
+        if as_owner():
             for path in (folder, *folder.iterdir()):
                 shutil.chown(path, "postgres")
+        server = Postgres(processes, version, programs_of(version, folder), folder, chosen)
         options = ["--no-sync", "--encoding=UTF8", "--locale=C", f"--username={USER}", f"--pwfile={folder}/password"]
-        processes.output(*as_owner, programs / "initdb", "--auth=scram-sha-256", *options, folder / "data")
-        options = [f"--{name}={value}" for name, value in settings.items()]
-        server = processes.start("postgres", [*as_owner, programs / "postgres", "-D", folder / "data", *options])
+        server.run_program("initdb", "--auth=scram-sha-256", *options, server.data)
         try:
-            postgres = Postgres(port)
-            processes.eventually(lambda: postgres.main.run("select"))
-            yield postgres
+            server.start()
+            yield server
         finally:
-            # Unlike SIGKILL, this frees the shared memory and ends the child processes.
-            server.child.send_signal(signal.SIGQUIT)
-            server.join()
+            if server.process.must_run:
+                # Unlike SIGKILL, this frees the shared memory and ends the child processes.
+                server.stop(signal.SIGQUIT)
