@@ -16,8 +16,8 @@ UUID = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
 class Column(NamedTuple):
     type: str
     value: str
-    # What the sink's column holds if an event cannot carry the value as it is. It is read as `arrives_as`, or else as `type`.
-    arrives: str | None = ""
+    # The value in the sink's column and the type to read it as, if the event has a different type than the table.
+    arrives: str = ""
     arrives_as: str = ""
 
 
@@ -34,10 +34,10 @@ COLUMNS = {
     "numeric_scaled": Column("numeric(10, 2)", "-123.4"),
     "numeric_whole": Column("numeric(5)", "128"),
     "numeric_wide": Column("numeric(60, 10)", "-12345678901234567890123456789012345678901234567890.0123456789"),
-    "numeric_free": Column("numeric", "1.500", "1.5"),
+    "numeric_free": Column("numeric", "1.500"),
     "numeric_small": Column("numeric", "0.000000012"),
-    "numeric_nan": Column("numeric", "NaN", None),
-    "numeric_scaled_nan": Column("numeric(10, 2)", "NaN", None),
+    "numeric_nan": Column("numeric", "NaN"),
+    "numeric_scaled_nan": Column("numeric(10, 2)", "NaN"),
     "money": Column("money", "-1234.56"),
     "text": Column("text", "Zürich 🛫 \"a\" 'b' \\ \t\n\x01"),
     "text_empty": Column("text", ""),
@@ -51,22 +51,25 @@ COLUMNS = {
     "xml": Column("xml", "<a/>"),
     "date": Column("date", "2013-01-02"),
     "date_bc": Column("date", "0044-03-15 BC"),
+    "date_far": Column("date", "20231-01-05"),
     "time": Column("time", "01:02:03.456789"),
     "time_end": Column("time", "24:00"),
     "time3": Column("time(3)", "01:02:03.456"),
-    "timetz": Column("timetz", "01:02:03.45+02", "23:02:03.45+00"),
+    "timetz": Column("timetz", "01:02:03.45+02"),
     "timestamp": Column("timestamp", "2013-01-02 03:04:05.678901"),
     "timestamp_old": Column("timestamp", "1969-12-31 23:59:59.5"),
     "timestamp_bc": Column("timestamp", "0044-03-15 01:02:03 BC"),
+    "timestamp_far": Column("timestamp", "20231-01-05 01:02:03"),
     "timestamp_infinity": Column("timestamp", "infinity"),
     "timestamp_minus_infinity": Column("timestamp", "-infinity"),
     "timestamp3": Column("timestamp(3)", "2013-01-02 03:04:05.678"),
     "timestamp3_infinity": Column("timestamp(3)", "infinity"),
     "timestamptz": Column("timestamptz", "2013-01-02 03:04:05.67+02"),
     "timestamptz_bc": Column("timestamptz", "0044-03-15 01:02:03+00 BC"),
+    "timestamptz_far": Column("timestamptz", "9999-12-31 23:59:59 America/New_York"),
     "timestamptz_infinity": Column("timestamptz", "infinity"),
     "timestamptz3": Column("timestamptz(3)", "2013-01-02 03:04:05.67+02"),
-    "interval": Column("interval", "1 year 2 mons 3 days 04:05:06.78", "10303:05:06.78"),
+    "interval": Column("interval", "1 year 2 mons 3 days 04:05:06.78"),
     "interval_negative": Column("interval", "-00:00:01.5"),
     "enum": Column("mood", "ok"),
     "domain": Column("positive", "5"),
@@ -77,6 +80,7 @@ COLUMNS = {
     "bit1": Column("bit(1)", "1", "true", "boolean"),
     "bit10": Column("bit(10)", "1000000011"),
     "varbit": Column("varbit", "101"),
+    "varbit_zeros": Column("varbit", "0011"),
     "point": Column("point", "(1.5,2)"),
     "int4range": Column("int4range", "[1,5)"),
     "tstzrange": Column("tstzrange", "[2013-01-01 00:00+02,)"),
@@ -84,6 +88,8 @@ COLUMNS = {
     "ltree": Column("ltree", "a.b"),
     "hstore": Column("hstore", "a=>1,b=>NULL", '{"a": "1", "b": null}', "jsonb"),
     "int_array": Column("integer[]", "{1,NULL}"),
+    "nested_array": Column("integer[]", "{{1,2},{3,NULL}}"),
+    "shifted_array": Column("integer[]", "[0:1]={1,2}"),
     "empty_array": Column("integer[]", "{}"),
     "text_array": Column("text[]", r'{"a b",NULL,"NULL","","\"{,}\\"}'),
     "numeric_array": Column("numeric(5, 2)[]", "{1.5}"),

@@ -20,7 +20,9 @@ ABSENT = "(absent)"
 VARYING = ("ts_ms", "ts_us", "ts_ns")
 VARYING_IN_SOURCE = ("version", "sequence")
 VARYING_IN_SNAPSHOT = ("lsn", *VARYING)
-# Intended differences: the path of a field, and what Ottla has there.
+# Intended: only Ottla has these headers. They let its sink restore what an event cannot express.
+OWN_HEADERS = ("/headers/__ottla.exact", "/headers/__ottla.padded")
+# Other intended differences: the path of a field, and what Ottla has there.
 INTENDED = {
     # These headers repeat `source` in every record.
     r"/headers/__debezium\.context\.\w+": ABSENT,
@@ -30,6 +32,8 @@ INTENDED = {
     r"/value schema/fields/(before|after)/fields/required_with_default/optional": True,
     # An array of an enum can hold nulls, like any other.
     r"/value schema/fields/(before|after)/fields/enum_array/items/optional": True,
+    # Debezium has a null for each inner array. Ottla keeps their items.
+    r"/value/(before|after)/nested_array": [1, 2, 3, None],
 }
 
 
@@ -59,6 +63,11 @@ def mask(fields: dict[str, Any], names: Sequence[str]) -> None:
     fields.update({name: type(fields[name]).__name__ for name in names if name in fields})
 
 
+def is_change(value: object) -> bool:
+    """Whether a record's value is a change event, rather than null or the message of an outbox."""
+    return isinstance(value, dict) and "op" in value
+
+
 def read(server: Server, topic: str) -> list[Event]:
     """The events of a topic in JSON with schemas, by partition and offset. What varies between runs is masked."""
     events: list[Event] = []
@@ -71,7 +80,7 @@ def read(server: Server, topic: str) -> list[Event]:
             parsed = {"schema": None, "payload": None} if data is None else json.loads(data)
             event[part] = parsed["payload"]
             event[f"{part} schema"] = schemas.setdefault(repr(parsed["schema"]), parsed["schema"])
-        if value := event["value"]:
+        if is_change(value := event["value"]):
             mask(value, VARYING)
             mask(value["source"], VARYING_IN_SOURCE)
             if value["op"] == "r":
@@ -97,12 +106,14 @@ def wait_for(server: Server, topic: str, wanted: int) -> list[Event]:
 
 
 def operation(event: Event) -> str:
-    return event["value"]["op"] if event["value"] else "tombstone"
+    if event["value"] is None:
+        return "tombstone"
+    return event["value"]["op"] if is_change(event["value"]) else "message"
 
 
 def differences(path: str, ours: Any, theirs: Any) -> Iterator[tuple[str, str]]:
     """Yields where two JSON values differ, and how."""
-    if ours == theirs:
+    if ours == theirs or path in OWN_HEADERS:
         return
     if path.endswith("/fields") and isinstance(ours, list) and isinstance(theirs, list):
         ours, theirs = ({field["field"]: field for field in fields} for fields in (ours, theirs))

@@ -42,9 +42,7 @@ class Faults:
         assert status["state"] == "RUNNING" and "trace" not in status, f"another connector is disturbed: {status}"
 
     def assert_trace(self, connector: str, state: str, *patterns: str) -> None:
-        trace = self.worker.task(connector, state, has_trace=True)["trace"]
-        for pattern in patterns:
-            assert re.search(pattern, trace, re.IGNORECASE), f"the trace of {connector} lacks '{pattern}': {trace}"
+        self.worker.wait_for_trace(connector, state, *patterns)
         self.assert_bystander_runs()
 
     def rows(self, topic: str, count: int) -> list[object]:
@@ -59,40 +57,51 @@ class Faults:
         assert keys == [None, None], f"a table without a key has the keys {keys}"
 
     def unknown_type(self) -> None:
-        """One connector meets the column in its snapshot, and one in the stream."""
+        """One connector meets the column in the stream, and the others in their snapshots."""
         database = self.database("unknown", f"create type pair as (a int, b text); {ITEMS}")
-        late, early = workers.source(database, "late"), workers.source(database, "early")
-        self.worker.put("late", late)
+        self.worker.put("late", workers.source(database, "late"))
         self.rows("late.public.items", 1)
         database.run("alter table items add column odd pair; insert into items values (2, '(1,x)')")
-        self.worker.put("early", early)
-        for connector in ("late", "early"):
-            self.assert_trace(connector, "FAILED", "items", "odd", "pair", "include.unknown.datatypes", "column.exclude.list")
-        self.worker.put("late", {**late, "include.unknown.datatypes": "true"})
-        self.worker.put("early", {**early, "column.exclude.list": "public.items.odd"})
         rows = self.rows("late.public.items", 2)
-        assert rows == [{"id": 1}, {"id": 2, "odd": "KDEseCk="}], f"with the column's text as bytes: {rows}"
-        rows = self.rows("early.public.items", 2)
-        assert rows == [{"id": 1}, {"id": 2}], f"without the column: {rows}"
+        assert rows == [{"id": 1}, {"id": 2, "odd": "(1,x)"}], f"in the stream: {rows}"
+        snapshots: dict[str, tuple[Config, object]] = {
+            "as_text": ({}, [{"id": 1, "odd": None}, {"id": 2, "odd": "(1,x)"}]),
+            "as_bytes": ({"include.unknown.datatypes": "true"}, [{"id": 1, "odd": None}, {"id": 2, "odd": "KDEseCk="}]),
+            "excluded": ({"column.exclude.list": "public.items.odd"}, [{"id": 1}, {"id": 2}]),
+        }
+        for name, (settings, wanted) in snapshots.items():
+            self.worker.put(name, {**workers.source(database, name), **settings})
+            rows = self.rows(f"{name}.public.items", 2)
+            assert rows == wanted, f"in the snapshot of {name}: {rows}"
+
+    def lose_slot(self, name: str) -> None:
+        """A new slot would silently skip the second row."""
+        database, slot = self.database(name, ITEMS), f"slot_of_{name}"
+        self.worker.put(name, workers.source(database, name, slot))
+        self.rows(f"{name}.public.items", 1)
+        # After a reset, only this list tells the source that copies of its tables may exist.
+        self.processes.wait(
+            f"the topic of {name} is not tracked", lambda: self.worker.ask("GET", f"/connectors/{name}/topics")[name]["topics"]
+        )
+        self.worker.stop_connector(name)
+        self.processes.eventually(lambda: database.run("select pg_drop_replication_slot(%s)", slot))
+        database.run("insert into items values (2)")
+        self.worker.ask("PUT", f"/connectors/{name}/resume")
+        self.assert_trace(name, "FAILED", slot, f"ottla connect snapshot {name}")
+        assert not database.run("select from pg_replication_slots where slot_name = %s", slot), "the slot is made again"
 
     def dropped_slot(self) -> None:
-        """A new slot would silently skip the second row."""
-        database = self.database("dropped", ITEMS)
-        self.worker.put("dropped", workers.source(database, "dropped", "lost_slot"))
-        self.rows("dropped.public.items", 1)
-        self.worker.stop_connector("dropped")
-        self.processes.eventually(lambda: database.run("select pg_drop_replication_slot('lost_slot')"))
-        database.run("insert into items values (2)")
-        self.worker.ask("PUT", "/connectors/dropped/resume")
-        self.assert_trace("dropped", "FAILED", "lost_slot", "offsets")
-        assert not database.run("select slot_name from pg_replication_slots where slot_name = 'lost_slot'"), (
-            "the slot is made again"
-        )
-        self.worker.stop_connector("dropped")
-        self.worker.ask("DELETE", "/connectors/dropped/offsets")
-        self.worker.ask("PUT", "/connectors/dropped/resume")
-        rows = self.rows("dropped.public.items", 3)
-        assert rows == [{"id": 1}, {"id": 1}, {"id": 2}], f"after a second snapshot: {rows}"
+        """The remedy in the status works, and so does a reset of the offsets."""
+        self.lose_slot("dropped")
+        self.processes.output(*self.worker.tool("snapshot", "dropped"))
+        self.lose_slot("reset")
+        self.worker.stop_connector("reset")
+        self.worker.ask("DELETE", "/connectors/reset/offsets")
+        self.worker.ask("PUT", "/connectors/reset/resume")
+        for name in ("dropped", "reset"):
+            rows = self.rows(f"{name}.public.items", 3)
+            assert rows == [{"id": 1}, {"id": 1}, {"id": 2}], f"after the second snapshot of {name}: {rows}"
+            self.assert_trace(name, "RUNNING", r"public\.items: copies may keep rows")
 
     def wrong_password(self) -> None:
         """The password is then changed in the database, and the tasks recover without a request."""

@@ -10,13 +10,15 @@ import random
 import time
 from collections.abc import Sequence
 
-from support import records
+from support import flights, records
 from support.processes import Process, Processes
 from support.servers import Ottla
+from support.waiting import DEADLINE_SECONDS
 
 from connecting import events, postgres, workers
 from connecting.events import Event
 from connecting.gate import Gate
+from connecting.held import HeldSnapshot
 from connecting.inputs import Inputs
 from connecting.load import Change, Load
 from connecting.postgres import Database
@@ -25,8 +27,8 @@ from connecting.workers import Debezium, Worker
 PREFIX = "air"
 TOPIC = f"{PREFIX}.public.flights"
 PARTITIONED = {"topic.creation.default.partitions": 3}
-# Less than any flight takes in PostgreSQL's protocol.
-ROW_BYTES = 60
+# The load never changes this flight, so the snapshot has a last row that no change takes from it.
+LAST_ID = 10**12
 
 
 class Pipeline:
@@ -41,39 +43,30 @@ class Pipeline:
         address = self.workers[0].task(connector, "RUNNING")["worker_id"]
         return next(worker for worker in self.workers if worker.address == address)
 
-    def wait_for_open_snapshot(self, beyond: int) -> int:
-        """Waits until the topic has more records than `beyond` and no more arrive. Returns how many it has."""
-        seen = [0]
-
-        def is_held() -> None:
-            seen.append(sum(self.cluster.admin.high_watermarks(TOPIC)))
-            assert beyond < seen[-1] and len(set(seen[-4:])) == 1, f"the snapshot is not held beyond {beyond}: {seen[-4:]}"
-
-        self.processes.eventually(is_held)
-        assert events.count(self.cluster, TOPIC) == 0, "a part of the snapshot is committed"
-        return seen[-1]
-
     def wait_for_target(self, load: Load) -> None:
         """Waits until a row arrives that is yet to be inserted."""
         wanted = load.next_id
 
         def has_arrived() -> None:
-            assert self.target.run("select id from flights where id >= %s limit 1", wanted), f"flight {wanted} does not arrive"
+            found = self.target.run("select from flights where id >= %s and id < %s limit 1", wanted, LAST_ID)
+            assert found, f"flight {wanted} does not arrive"
 
         self.processes.eventually(has_arrived)
 
-    def kill_twice_in_snapshot(self, gate: Gate) -> None:
-        written = self.wait_for_open_snapshot(0)
+    def kill_twice_in_snapshot(self, snapshot: HeldSnapshot, rows: int) -> None:
+        snapshot.advance(rows // 4)
+        assert events.count(self.cluster, TOPIC), "no part of the snapshot is committed"
         self.workers[1].put("sink", {**workers.sink(self.target, TOPIC), "tasks.max": 2})
         worker = self.owner("source").process
         worker.kill()
         worker.start()
-        # The markers of the abort take offsets too.
-        self.wait_for_open_snapshot(written + 20)
+        snapshot.assert_resumes()
+        snapshot.advance(rows // 4)
         broker = self.draw.choice(self.cluster.nodes)
         broker.kill()
-        gate.open()
+        snapshot.gate.open()
         broker.start()
+        snapshot.wait_until_finished(DEADLINE_SECONDS)
 
     def kill_eight_times(self, load: Load) -> None:
         """A victim is a broker, or the worker that runs a connector's first task."""
@@ -117,54 +110,83 @@ def split(all_events: Sequence[Event], first: int) -> tuple[list[Event], list[Ev
     return parts
 
 
-def as_snapshot(history: Sequence[Event]) -> list[Event]:
-    """The snapshot that Debezium would take after these events of its own, by id."""
-    model = history[0]
-    last = {event["key"]["id"]: event for event in history}
-    return [
-        {**event, "headers": model["headers"], "value": {**model["value"], "after": event["value"]["after"]}}
-        for _, event in sorted(last.items())
-        if event["value"]
-    ]
-
-
-def assert_once_and_like_debezium(ours: list[Event], theirs: list[Event], committed: list[Change]) -> None:
-    """Debezium's snapshot is older than the load. Ours was taken under the load, and must end where our stream begins."""
-    snapshot, streamed = split(ours, 0)
+def assert_changes_once(streamed: Sequence[Event], committed: Sequence[Change]) -> int:
+    """Returns the first transaction of the stream, which began under the load."""
     changes = changes_of(streamed)
     first = min(change.transaction for change in changes)
     assert committed[0].transaction < first, "the snapshot was not taken under load"
     wanted = [change for change in committed if change.transaction >= first]
     records.assert_same(TOPIC, sorted(changes, key=lambda change: change.id), sorted(wanted, key=lambda change: change.id))
-    in_order = sorted(ours, key=lambda event: (event["partition"], events.operation(event) != "r"))
-    assert ours == in_order, "a change comes before the end of the snapshot"
+    return first
 
+
+def assert_marked(ours: Sequence[Event]) -> None:
+    """The snapshot has one first and one last row, and changes come between them."""
+    snapshot = [event for event in ours if events.operation(event) == "r"]
     marks = collections.Counter(event["value"]["source"]["snapshot"] for event in snapshot)
     assert marks == {"first": 1, "true": len(snapshot) - 2, "last": 1}, f"the snapshot's rows are marked {marks}"
-    history, later = split(theirs, first)
+    for mark, end in (("first", 0), ("last", -1)):
+        marked = next(event for event in snapshot if event["value"]["source"]["snapshot"] == mark)
+        neighbours = [event for event in snapshot if event["partition"] == marked["partition"]]
+        assert neighbours[end] is marked, f"flight {marked['key']['id']} is not the {mark} row of its partition"
+    rows_first = sorted(ours, key=lambda event: (event["partition"], events.operation(event) != "r"))
+    assert list(ours) != rows_first, "no change comes before the end of the snapshot"
+
+
+def expected_snapshot(ours: Sequence[Event], history: Sequence[Event]) -> list[Event]:
+    """For each row of our snapshot, Debezium's event for the values that the row has at that place in our topic.
+
+    `history` has Debezium's events from before our stream. A row must thus be neither older nor newer than the changes before it."""
+    model, latest = history[0], {event["key"]["id"]: event for event in history}
+    unread = {key for key, event in latest.items() if event["value"]}
+    expected, unchanged = [], set()
+    for event in ours:
+        key, operation = event["key"]["id"], events.operation(event)
+        if operation in ("r", "d"):
+            unread.discard(key)
+        if operation != "r":
+            latest[key] = event
+            unchanged.discard(key)
+            continue
+        # A row that is sent ahead of its chunk, because a change follows, is read again if the task dies before the rest.
+        assert key not in unchanged, f"the snapshot has flight {key} twice"
+        assert key in latest and latest[key]["value"], f"the snapshot has flight {key}, which does not exist at that point"
+        unchanged.add(key)
+        value = {**model["value"], "after": latest[key]["value"]["after"]}
+        expected.append({**latest[key], "headers": model["headers"], "value": value})
+    assert not unread, f"the snapshot lacks {len(unread)} flights, such as {min(unread)}"
+    return expected
+
+
+def assert_once_and_like_debezium(ours: list[Event], theirs: list[Event], committed: list[Change]) -> None:
+    """Debezium's snapshot is older than the load. Ours was taken under the load, between the changes of our stream."""
+    snapshot, streamed = split(ours, 0)
+    history, later = split(theirs, assert_changes_once(streamed, committed))
+    assert_marked(ours)
     for event in (*snapshot, history[0]):
         event["value"]["source"]["snapshot"] = "true"
-    snapshot.sort(key=lambda event: event["key"]["id"])
     events.assert_none(
-        events.disagreements(TOPIC, snapshot, as_snapshot(history)) + events.disagreements(TOPIC, streamed, later)
+        events.disagreements(TOPIC, snapshot, expected_snapshot(ours, history)) + events.disagreements(TOPIC, streamed, later)
     )
 
 
 def check(processes: Processes, inputs: Inputs) -> str:
     rows = inputs.flights()
     debezium = Debezium(Ottla(processes, "reference"))
-    with postgres.started(processes) as server, contextlib.closing(Gate(server.port, len(rows) * ROW_BYTES)) as gate:
+    with postgres.started(processes) as server, contextlib.closing(Gate(processes, server.port)) as gate:
         origin, target = server.create("origin"), server.create("target")
         origin.create_flights(rows)
+        origin.run(f"insert into flights select {LAST_ID}, {', '.join(flights.COLUMNS)} from flights limit 1")
         pipeline = Pipeline(processes, target, inputs.seed)
         debezium.put("source", {**workers.source(origin, PREFIX, "debezium"), **PARTITIONED})
-        events.wait_for(debezium.server, TOPIC, len(rows))
+        events.wait_for(debezium.server, TOPIC, len(rows) + 1)
 
-        load = Load(origin, rows, inputs.seed)
+        load = Load(origin, rows, inputs.seed, len(rows))
         try:
             processes.wait("the load does not start", lambda: load.committed)
-            pipeline.workers[0].put("source", {**workers.source(origin, PREFIX), **PARTITIONED, "database.port": gate.port})
-            pipeline.kill_twice_in_snapshot(gate)
+            snapshot = HeldSnapshot(pipeline.workers[0], "source", gate, load, len(rows))
+            pipeline.workers[0].put("source", {**workers.source(origin, PREFIX), **PARTITIONED, **snapshot.settings()})
+            pipeline.kill_twice_in_snapshot(snapshot, len(rows))
             pipeline.kill_eight_times(load)
         finally:
             load.stop()
@@ -177,8 +199,8 @@ def check(processes: Processes, inputs: Inputs) -> str:
         processes.wait("a transaction stays open", lambda: admin.end_offsets(TOPIC) == admin.high_watermarks(TOPIC))
         processes.eventually(lambda: postgres.assert_equal_tables(origin, target, "flights"))
         assert target.value("select count(gate) from flights"), "the new column has no values"
-        theirs = events.wait_for(debezium.server, TOPIC, len(rows) + len(load.committed))
+        theirs = events.wait_for(debezium.server, TOPIC, len(rows) + 1 + len(load.committed))
         for worker in pipeline.workers:
             worker.terminate()
         assert_once_and_like_debezium(events.read(pipeline.cluster, TOPIC), theirs, load.committed)
-    return f"{len(load.ids)} rows are equal after {len(load.committed)} events and 10 kills with seed {inputs.seed}; Debezium agrees"
+    return f"{len(load.ids) + 1} rows are equal after {len(load.committed)} events and 10 kills with seed {inputs.seed}; Debezium agrees"

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import bisect
 import random
 import threading
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
-from support import flights
+from support import flights, waiting
 
 from connecting.postgres import Database
 
 PAUSE_SECONDS = 0.05
+FOCUS_ROWS = 20
 
 
 class Change(NamedTuple):
@@ -22,12 +24,15 @@ class Change(NamedTuple):
 
 
 class Load:
-    def __init__(self, database: Database, rows: Sequence[flights.Row], seed: int) -> None:
+    def __init__(self, database: Database, rows: Sequence[flights.Row], seed: int, count: int) -> None:
+        """The table has the ids below `count`. New flights are drawn from `rows`."""
         self.database = database
         self.rows = rows
         self.draw = random.Random(seed)
-        self.ids = list(range(len(rows)))
-        self.next_id = len(rows)
+        self.ids = list(range(count))
+        self.next_id = count
+        # Updates and deletes go to the flights around this id, if it is set.
+        self.focus: int | None = None
         self.committed: list[Change] = []
         self.wants_column = False
         self.has_column = False
@@ -37,6 +42,17 @@ class Load:
     def stop(self) -> None:
         self.stopping.set()
         self.running.result()
+
+    def change_around(self, flight: int) -> None:
+        """Returns once several flights just before or after this one have been changed."""
+        self.focus, before = flight, len(self.committed)
+
+        def has_changed() -> bool:
+            assert not self.running.done(), f"the load has ended: {self.running.exception()}"
+            return len({change.id for change in self.committed[before:] if change.operation != "c"}) >= FOCUS_ROWS // 2
+
+        waiting.wait("the load changes no flights", has_changed)
+        self.focus = None
 
     def run(self) -> None:
         with self.database.connect() as connection:
@@ -65,6 +81,9 @@ class Load:
 
     def pick(self) -> int:
         """Often a recent row, so that changes of one row follow each other closely."""
+        if (focus := self.focus) is not None:
+            first = max(0, bisect.bisect(self.ids, focus) - FOCUS_ROWS // 2)
+            return self.draw.choice(self.ids[first : first + FOCUS_ROWS])
         return self.draw.choice(self.draw.choice([self.ids, self.ids[-10:]]))
 
     def insert(self, connection: Any, count: int) -> list[tuple[str, int]]:

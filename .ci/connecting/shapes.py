@@ -12,6 +12,7 @@ from connecting import events, postgres, workers
 from connecting.columns import COLUMNS, DEFINITIONS
 from connecting.inputs import Inputs
 from connecting.postgres import Database, quoted
+from connecting.routing import Routing
 from connecting.workers import Config, Debezium, Worker
 
 TABLES = """
@@ -52,12 +53,6 @@ MODES: dict[str, Config] = {
 }
 
 
-class WithRegistry(OttlaWithRegistry):
-    def avro(self) -> Config:
-        settings = {"converter": "io.confluent.connect.avro.AvroConverter", "converter.schema.registry.url": self.registry}
-        return {f"{part}.{name}": value for part in ("key", "value") for name, value in settings.items()}
-
-
 def insert_types(origin: Database, first: int) -> None:
     """A row with values, and one without."""
     values = [column.value for column in COLUMNS.values()]
@@ -79,7 +74,7 @@ def wrong_values(origin: Database, target: Database) -> list[str]:
     wrong = [] if set(empty) == {None} else [f"{target.name}: nulls arrive as {empty}"]
     with origin.connect() as connection:
         for (name, column), *copies in zip(COLUMNS.items(), snapshot, streamed):
-            kind, wanted = column.arrives_as or column.type, column.value if column.arrives == "" else column.arrives
+            kind, wanted = column.arrives_as or column.type, column.arrives or column.value
             for got, value in zip(copies, (wanted, "7" if name == "int4" else wanted)):
                 same = f"select %s::text::{kind}::text is not distinct from %s::text::{kind}::text"
                 try:
@@ -100,7 +95,7 @@ def assert_arrived(origin: Database, target: Database) -> None:
 
 
 def check(processes: Processes, _: Inputs) -> str:
-    debezium, broker = Debezium(Ottla(processes, "reference")), WithRegistry(processes, "broker")
+    debezium, broker = Debezium(Ottla(processes, "reference")), OttlaWithRegistry(processes, "broker")
     worker = Worker(broker, "worker")
     with postgres.started(processes) as server:
         origin = server.create("origin")
@@ -108,9 +103,10 @@ def check(processes: Processes, _: Inputs) -> str:
         for prefix, mode in MODES.items():
             debezium.put(prefix, {**workers.source(origin, prefix, f"debezium_{prefix}"), **mode})
             worker.put(prefix, {**workers.source(origin, prefix), **mode})
+        routing = Routing(server, worker, debezium)
         sunk = ("types", "toasted", "defaults")
         tables = ",".join(f"public.{table}" for table in sunk)
-        worker.put("avro", {**workers.source(origin, "avro"), **broker.avro(), "table.include.list": tables})
+        worker.put("avro", {**workers.source(origin, "avro"), **workers.avro(broker), "table.include.list": tables})
         for prefix in MODES:
             for each in (debezium, worker):
                 events.wait_for(each.server, f"{prefix}.public.types", 2)
@@ -125,13 +121,14 @@ def check(processes: Processes, _: Inputs) -> str:
             # Intended: Ottla writes no tombstone without a key, which could delete nothing.
             theirs = [event for event in events.wait_for(debezium.server, topic, count) if event["key"] or event["value"]]
             wrong += events.disagreements(topic, events.wait_for(broker, topic, len(theirs)), theirs)
+        wrong += routing.disagreements()
         debezium.process.kill()
 
-        for prefix, converters in (("plain", {}), ("avro", broker.avro())):
+        for prefix, converters in (("plain", {}), ("avro", workers.avro(broker))):
             target = server.create(f"from_{prefix}")
             worker.put(target.name, {**workers.sink(target, *(f"{prefix}.public.{table}" for table in sunk)), **converters})
             processes.eventually(functools.partial(assert_arrived, origin, target))
             wrong += wrong_values(origin, target)
         assert not wrong, "\n".join(["events differ from Debezium's, or values from the originals:", *wrong])
         worker.terminate()
-    return f"{len(counts)} topics are like Debezium's; {len(COLUMNS)} columns arrive through JSON and Avro"
+    return f"{len(counts)} topics and the routed ones are like Debezium's; {len(COLUMNS)} columns arrive through JSON and Avro"

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import http.client
 import json
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from support import waiting
 from support.java import JAVA
-from support.servers import Server
+from support.servers import OttlaWithRegistry, Server
 
 from connecting.postgres import PASSWORD, USER, Database
 
@@ -20,6 +22,13 @@ WITHOUT_SCHEMAS: Config = {
     "value.converter": JSON,
     "value.converter.schemas.enable": "false",
 }
+UNWRAP: Config = {"transforms": "unwrap", "transforms.unwrap.type": "io.debezium.transforms.ExtractNewRecordState"}
+
+
+def avro(server: Server) -> Config:
+    assert isinstance(server, OttlaWithRegistry), f"{server.name} has no schema registry"
+    settings = {"converter": "io.confluent.connect.avro.AvroConverter", "converter.schema.registry.url": server.registry}
+    return {f"{part}.{name}": value for part in ("key", "value") for name, value in settings.items()}
 
 
 def source(database: Database, prefix: str, slot: str = "") -> Config:
@@ -54,15 +63,20 @@ def sink(database: Database, *topics: str) -> Config:
 class Worker:
     """A process of `ottla connect`. All workers of a cluster are in one group."""
 
-    def __init__(self, server: Server, name: str) -> None:
+    def __init__(self, server: Server, name: str, overrides: Mapping[str, object] | None = None) -> None:
         self.server = server
         self.processes = server.processes
         self.address = self.processes.free_address()
         self.responses: list[str] = []
-        self.process = self.processes.start(name, [*self.command(), self.processes.properties(name, self.settings())])
+        file = self.processes.properties(name, {**self.settings(), **(overrides or {})})
+        self.process = self.processes.start(name, [*self.command(), file])
 
     def command(self) -> list[object]:
         return [self.processes.programs.ottla, "connect"]
+
+    def tool(self, *arguments: str) -> list[object]:
+        """The command line of a subcommand of `ottla connect` that talks to this worker."""
+        return [self.processes.programs.ottla, "connect", *arguments, "--url", f"http://{self.address}"]
 
     def settings(self) -> Config:
         topics = ("config", "offset", "status")
@@ -112,6 +126,28 @@ class Worker:
 
         self.processes.eventually(look)
         return found
+
+    def wait_for_trace(self, connector: str, state: str, *patterns: str) -> None:
+        """Waits until the first task is in this state, with a trace that matches all these regular expressions."""
+
+        def look() -> None:
+            status = self.ask("GET", f"/connectors/{connector}/tasks/0/status")
+            assert status["state"] == state, f"{connector} is not {state}: {status}"
+            for pattern in patterns:
+                assert re.search(pattern, status.get("trace", ""), re.IGNORECASE), f"{connector} lacks '{pattern}': {status}"
+
+        self.processes.eventually(look)
+
+    def wait_until_healthy(self, connector: str) -> None:
+        """Waits until the first task runs without a warning."""
+        self.wait_for_trace(connector, "RUNNING", r"\A\Z")
+
+    def offsets(self, connector: str) -> list[tuple[Any, Any]]:
+        """Each partition with its committed offset."""
+        found = waiting.eventually(
+            lambda: self.ask("GET", f"/connectors/{connector}/offsets"), guard=self.processes.assert_alive
+        )
+        return [(entry["partition"], entry["offset"]) for entry in found["offsets"]]
 
     def stop_connector(self, connector: str) -> None:
         self.ask("PUT", f"/connectors/{connector}/stop")
