@@ -2,8 +2,11 @@
 
 mod files;
 mod http;
+mod losses;
+mod replaced;
 mod rest;
 mod schemas;
+mod settings;
 
 use std::{
     fs,

@@ -3,6 +3,8 @@
 //! The first line of `transforms.jsonl` has the records. Each other line has a configuration and, for each record, the members that
 //! Kafka has changed, `null` if it has dropped the record, or `"error"`.
 
+mod debezium;
+
 use ottla_connect::{
     Config, Plugins, Result,
     converters::Converter,
