@@ -8,13 +8,13 @@ from functools import partial
 from support.processes import Processes
 from support.servers import OttlaWithRegistry
 
-from connecting import command_cases, jdbc_cases, postgres, sink_cases, source_cases
+from connecting import command_cases, jdbc_cases, notice_cases, postgres, sink_cases, source_cases
 from connecting.copies import Copy, run_cases, run_on_copy
 from connecting.inputs import Inputs
 from connecting.workers import Worker
 
-ON_15 = (*jdbc_cases.CASES, *command_cases.CASES, *source_cases.CASES, *sink_cases.CASES)
-ON_18 = (source_cases.published_generated, sink_cases.narrow_domain)
+ON_15 = (*jdbc_cases.CASES, *command_cases.CASES, *source_cases.CASES, *sink_cases.CASES, *notice_cases.CASES)
+ON_18 = (source_cases.published_generated, source_cases.failover_slot, sink_cases.narrow_domain)
 
 
 def crash_target(worker: Worker) -> None:

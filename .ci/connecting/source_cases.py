@@ -138,7 +138,57 @@ def published_generated(copy: Copy) -> None:
     copy.wait_until_equal()
 
 
+def nested_enum(copy: Copy) -> None:
+    copy.start(
+        """create type state as enum ('new'); create type step as (s state, n int);
+        create table items (id int primary key, v step); insert into items values (1, '(new,1)')"""
+    )
+    copy.wait_for_rows("select v from items", [("(new,1)",)])
+    copy.origin.run("alter type state rename value 'new' to 'open'")
+    copy.wait_for_rows("select v from items", [("(open,1)",)])
+
+
+def unusual_keys(copy: Copy) -> None:
+    """Each row is a chunk, so the snapshot has to compare keys of these types."""
+    copy.start(
+        """create extension ltree; create type pair as (a int, b int); create type state as enum ('z', 'a');
+        create domain own as state; create table items (p pair, s own, t ltree, j jsonb, primary key (p, s, t, j));
+        insert into items values ('(1,2)', 'z', 'a.b', '1'), ('(1,2)', 'a', 'a.b', '1'), ('(1,2)', 'a', 'a.c', '[]')""",
+        {"incremental.snapshot.chunk.size": 1},
+    )
+    copy.wait_until_equal()
+
+
+def keyless_partitions(copy: Copy) -> None:
+    copy.start(
+        """create table items (id int) partition by range (id);
+        create table high partition of items for values from (5) to (10);
+        create table low partition of items for values from (0) to (5); insert into items select generate_series(0, 9)""",
+        {"table.include.list": "public.items", "incremental.snapshot.chunk.size": 3},
+        {"insert.mode": "insert", "primary.key.mode": "none"},
+    )
+    copy.wait_until_equal()
+
+
+def dots_and_underscores(copy: Copy) -> None:
+    """A broker refuses the second topic."""
+    copy.start(f"{ITEMS}; create schema a; create schema a_b; create table a.b_c (id int); create table a_b.c (id int)")
+    copy.origin.run("insert into a.b_c values (1); insert into a_b.c values (1); insert into items values (2)")
+    copy.wait_until_equal()
+    copy.worker.wait_for_trace(copy.source, "RUNNING", r"the same topic.*a_b\.c")
+
+
+def failover_slot(copy: Copy) -> None:
+    """Needs PostgreSQL 17."""
+    copy.start(source={"slot.failover": "true"})
+    assert copy.origin.value("select failover from pg_replication_slots where slot_name = %s", copy.source)
+
+
 CASES = (
+    nested_enum,
+    unusual_keys,
+    keyless_partitions,
+    dots_and_underscores,
     partitioned_table,
     partitioned_filtered,
     via_partition_root,

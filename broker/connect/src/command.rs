@@ -33,8 +33,9 @@ impl Instance {
 pub struct Command {
     /// The connector in the path.
     pub source: Instance,
-    /// The connector that the body's member `sink` names.
-    pub sink: Option<Instance>,
+
+    /// The worker's sinks, as far as their configurations can be used.
+    pub sinks: Vec<Instance>,
     /// The body.
     pub body: Json,
 }

@@ -93,11 +93,16 @@ pub trait Rejections: Send {
 
     /// Says that the records before `index` are stored durably, so that they are not repeated if the rest of the batch fails.
     fn stored_before(&mut self, index: usize);
+
+    /// What [`SinkBatch::ends`] would be for only the records before `index`, if that is known.
+    fn ends_before(&self, _index: usize) -> Option<BTreeMap<Partition, i64>> {
+        None
+    }
 }
 
 pub(crate) type Warn = Arc<dyn Fn(&str, Option<String>) + Send + Sync>;
 
-/// A topic that a sink reads.
+/// A topic that a task uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TopicInfo {
@@ -140,7 +145,7 @@ impl Context {
         self.offsets.iter().filter_map(|(partition, offset)| Some((partition.parse().ok()?, offset)))
     }
 
-    /// A topic of which this sink has been assigned a partition.
+    /// A topic of which this sink has been assigned a partition, or to which this source has committed records.
     pub fn topic(&self, name: &str) -> Option<TopicInfo> {
         self.topics.lock().get(name).cloned()
     }

@@ -123,8 +123,20 @@ impl<'a> Unknown<'a> {
                 Some(part) => unknown.check(name, part),
                 None => {
                     let known = connector.settings.iter().map(|setting| &*setting.name);
-                    let meant = misspelt(name, known.filter(|known| known.ends_with(".list")));
-                    unknown.add(name, meant.map(|meant| format!("did you mean {meant}?")));
+                    let lists = Vec::from_iter(known.filter(|known| known.ends_with("list")));
+                    let meant =
+                        misspelt(name, lists.iter().copied()).map(|meant| format!("did you mean {meant}?"));
+                    let is_list =
+                        ["table", "column", "field", "schema"].iter().any(|word| name.starts_with(word))
+                            && ["exclude", "include", "blacklist", "whitelist"]
+                                .iter()
+                                .any(|word| name.contains(word))
+                            && BUILT_IN
+                                .iter()
+                                .chain(&["PostgresSink"])
+                                .any(|package| connector.class.starts_with(package));
+                    let others = || format!("use {}", lists.join(", "));
+                    unknown.add(name, meant.or_else(|| (is_list && !lists.is_empty()).then(others)));
                 }
             }
         }

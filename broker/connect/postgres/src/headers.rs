@@ -51,5 +51,6 @@ pub(crate) fn read(record: &Record, name: &str) -> Option<Value> {
 
 /// Whether a truncate event passes a connector's transforms.
 pub(crate) fn keeps_truncates(config: &Config) -> bool {
-    transforms(config).all(|class| !["ExtractNewRecordState", "EventRouter"].contains(&class))
+    transforms(config)
+        .all(|class| !["ExtractNewRecordState", "EventRouter", "ByLogicalTableRouter"].contains(&class))
 }

@@ -43,7 +43,7 @@ fn listed<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> Option<String> {
     for name in names {
         match text.len() {
             0 => text += name.as_ref(),
-            ..SHOWN_BYTES => text += &format!(", {}", name.as_ref()),
+            1..SHOWN_BYTES => text += &format!(", {}", name.as_ref()),
             _ => more += 1,
         }
     }

@@ -55,12 +55,24 @@ impl<E: Env> Api<E> {
         };
         let outcome = async {
             let source = self.instance(name).await?;
-            let sink = match &sink_name {
-                Some(sink) => Some(self.instance(sink).await?),
-                None => None,
+            // A sink that the request names must be usable.
+            if let Some(sink) = &sink_name {
+                self.instance(sink).await?;
+            }
+            let is_sink = |config: &Config| {
+                self.worker.connector(config).is_some_and(|connector| !connector.is_source())
             };
+            let names = self.worker.configs.read(|configs| {
+                Vec::from_iter(
+                    configs.iter().filter(|(_, config, _)| is_sink(config)).map(|(name, ..)| name.clone()),
+                )
+            });
+            let mut sinks = Vec::new();
+            for sink in names {
+                sinks.extend(self.instance(&sink).await);
+            }
             let config = source.context.config.clone();
-            let outcome = run(Command { source, sink, body }).await.map_err(|e| Refusal::new(400, e))?;
+            let outcome = run(Command { source, sinks, body }).await.map_err(|e| Refusal::new(400, e))?;
             self.pass_on(name, &stored, &config, &outcome, call).await.map(|()| outcome)
         };
         let mut response = Box::pin(outcome).await.map_err(scrubbed)?.response;

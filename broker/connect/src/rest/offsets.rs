@@ -172,17 +172,19 @@ impl<E: Env> Api<E> {
         let stored = self.source_offsets(name, config).await?;
         let offsets =
             offsets.unwrap_or_else(|| stored.into_keys().map(|partition| (partition, Json::Null)).collect());
-        producer.begin()?;
+        // A reader of the store waits for open transactions, so nothing here may wait for it within this one.
+        let mut records = Vec::new();
         for store in self.worker.offset_stores(config).await? {
             for (partition, offset) in &offsets {
-                let records = match offset {
+                records.extend(match offset {
                     Json::Null => store.tombstones(name, partition).await,
                     offset => vec![store.record(name, partition, offset)],
-                };
-                for record in records {
-                    producer.send(record).await.map_err(Error::from)?;
-                }
+                });
             }
+        }
+        producer.begin()?;
+        for record in records {
+            producer.send(record).await.map_err(Error::from)?;
         }
         Ok(producer.commit().await.map_err(Error::from)?)
     }

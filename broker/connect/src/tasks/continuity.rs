@@ -3,16 +3,16 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
-use ottla_base::{env::Env, types::Uuid};
+use ottla_base::env::Env;
 use ottla_client::{Client, Str, offsets::EARLIEST};
 
-use super::Report;
-use crate::{Partition, Result, TopicInfo, connector::Topics};
-
-const ASK_WITHIN: Duration = Duration::from_secs(5);
+use super::{
+    Report,
+    topic_info::{ASK_WITHIN, look_up},
+};
+use crate::{Partition, Result, connector::Topics};
 
 pub(super) struct Continuity<E: Env> {
     client: Client<E>,
@@ -47,16 +47,9 @@ impl<E: Env> Continuity<E> {
     /// Looks the topics of these partitions up, and returns those that have another id than before.
     pub(super) async fn identify(&mut self, partitions: &[Partition]) -> Result<Vec<String>> {
         let names = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|(topic, _)| &**topic)));
-        if names.is_empty() {
-            return Ok(Vec::new());
-        }
-        let described =
-            self.client.retry_for(ASK_WITHIN, || self.client.describe_topics(Some(&names))).await?;
         let mut changed = Vec::new();
-        for topic in described.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
-            let name = topic.name.as_deref().unwrap_or_default().to_owned();
-            let id = (topic.topic_id != Uuid::ZERO).then(|| topic.topic_id.to_string());
-            let info = TopicInfo { id: id.clone(), partitions: topic.partitions.len() };
+        for (name, info) in look_up(&self.client, &names).await? {
+            let id = info.id.clone();
             if self.topics.lock().insert(name.clone(), info).is_some_and(|earlier| earlier.id != id) {
                 self.expected.retain(|(topic, _), _| *topic != name);
                 changed.push(name);

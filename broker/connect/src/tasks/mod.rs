@@ -7,6 +7,7 @@ mod sink;
 mod source;
 mod tolerance;
 mod topic_creation;
+mod topic_info;
 
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 

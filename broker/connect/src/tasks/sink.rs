@@ -382,6 +382,10 @@ impl<E: Env> Rejections for Rejecter<'_, E> {
         self.stored = index;
     }
 
+    fn ends_before(&self, index: usize) -> Option<BTreeMap<Partition, i64>> {
+        Some(self.originals.iter().take(index).map(|record| record.done()).collect())
+    }
+
     async fn reject(&mut self, index: usize, why: String) -> Result<()> {
         let original = self
             .originals

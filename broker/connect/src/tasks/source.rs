@@ -162,9 +162,8 @@ pub(super) async fn run<E: Env>(
     };
     // This is not cancelled at once, because it would leave a transaction open in the offsets topic.
     let (mut writer, offsets) = Box::pin(prepare).await?;
-    let Some(source) =
-        attempt.stop.run_until_cancelled(start(attempt.context(offsets, Default::default()))).await
-    else {
+    let context = attempt.context(offsets, writer.topics.shared.clone());
+    let Some(source) = attempt.stop.run_until_cancelled(start(context)).await else {
         return Ok(());
     };
     let mut source = source?;
@@ -239,6 +238,7 @@ impl<E: Env> Writer<'_, E> {
                     self.commit(std::mem::take(&mut batch.offsets)).await?;
                     attempt.succeeded(std::mem::take(&mut records), ready_at);
                     source.committed().await?;
+                    self.topics.refresh(&self.client).await;
                 }
             }
             env.yield_now().await;

@@ -6,8 +6,8 @@ use crate::{
     json::Dialect,
 };
 
-/// The schema that fits all of `values`, or `None` if they are all null.
-fn infer(values: &[&Value], keeps_nulls: bool) -> Result<Option<Schema>> {
+/// The schema that fits all of `values`, or `None` if they are all null. A struct is named by its `path`.
+fn infer(path: &str, values: &[&Value], keeps_nulls: bool) -> Result<Option<Schema>> {
     let values = Vec::from_iter(values.iter().copied().filter(|value| **value != Value::Null));
     let all = |is: fn(&Value) -> bool| values.iter().all(|value| is(value));
     let kind = if values.is_empty() {
@@ -27,17 +27,19 @@ fn infer(values: &[&Value], keeps_nulls: bool) -> Result<Option<Schema>> {
     } else if all(|value| matches!(value, Value::Array(_))) {
         let items =
             values.iter().flat_map(|value| if let Value::Array(items) = value { &items[..] } else { &[] });
-        let of = infer(&Vec::from_iter(items), keeps_nulls)?;
+        let of = infer(path, &Vec::from_iter(items), keeps_nulls)?;
         Kind::Array(of.unwrap_or_else(|| Schema::new(Kind::String).optional()).into())
     } else if all(|value| matches!(value, Value::Map(_))) {
-        Kind::Struct(infer_fields(&values, keeps_nulls)?)
+        return Ok(Some(
+            Schema::new(Kind::Struct(infer_fields(path, &values, keeps_nulls)?)).named(path).optional(),
+        ));
     } else {
         return Err(Error::record("an array has items of different types"));
     };
     Ok(Some(Schema::new(kind).optional()))
 }
 
-fn infer_fields(objects: &[&Value], keeps_nulls: bool) -> Result<Vec<Field>> {
+fn infer_fields(path: &str, objects: &[&Value], keeps_nulls: bool) -> Result<Vec<Field>> {
     let mut members: Vec<(&str, Vec<&Value>)> = Vec::new();
     for (name, value) in
         objects.iter().flat_map(|value| if let Value::Map(entries) = value { &entries[..] } else { &[] })
@@ -50,8 +52,8 @@ fn infer_fields(objects: &[&Value], keeps_nulls: bool) -> Result<Vec<Field>> {
     }
     let mut fields = Vec::new();
     for (name, values) in members {
-        let schema =
-            infer(&values, keeps_nulls)?.or(keeps_nulls.then(|| Schema::new(Kind::Bytes).optional()));
+        let schema = infer(&format!("{path}.{name}"), &values, keeps_nulls)?
+            .or(keeps_nulls.then(|| Schema::new(Kind::Bytes).optional()));
         fields.extend(schema.map(|schema| Field::new(name, schema)));
     }
     Ok(fields)
@@ -77,7 +79,7 @@ fn conform(value: Value, schema: &Schema) -> Value {
 /// A member that is null has no type. It is left out, or with `keeps_nulls` becomes optional bytes.
 pub(super) fn expand(json: &str, keeps_nulls: bool) -> Result<Data> {
     let value = Dialect::default().read(None, json)?;
-    Ok(match infer(&[&value], keeps_nulls)? {
+    Ok(match infer("payload", &[&value], keeps_nulls)? {
         Some(schema) => Data { value: conform(value, &schema), schema: Some(schema.into()) },
         None => Data::default(),
     })

@@ -60,8 +60,12 @@ impl Router {
         })
     }
 
-    fn apply(&mut self, mut record: Record) -> Result<Record> {
-        let Some(topic) = self.topics.rename(&record.topic)? else { return Ok(record) };
+    fn apply(&mut self, mut record: Record) -> Result<Option<Record>> {
+        let Some(topic) = self.topics.rename(&record.topic)? else { return Ok(Some(record)) };
+        // It would empty a copy of the other tables' rows too.
+        if record.value.field("op").is_some_and(|op| op.value.as_str() == Some("t")) {
+            return Ok(None);
+        }
         let renamed = self.identifiers.as_mut().map(|renamer| renamer.rename(&record.topic)).transpose()?;
         let identifier = Value::String(renamed.flatten().unwrap_or(record.topic));
         let ([keys, envelopes], added) = (&mut self.schemas, self.key_field.as_ref());
@@ -81,7 +85,7 @@ impl Router {
             replace(envelopes, schema, &topic, |old| envelope_schema(old, &topic))?;
         }
         record.topic = topic;
-        Ok(record)
+        Ok(Some(record))
     }
 }
 
@@ -102,6 +106,6 @@ pub(super) fn register(plugins: &mut Plugins) {
     ];
     plugins.add_transform("io.debezium.transforms.ByLogicalTableRouter", settings, |config| {
         let mut router = Router::new(config)?;
-        Ok(Box::new(move |record| router.apply(record).map(Some)))
+        Ok(Box::new(move |record| router.apply(record)))
     });
 }

@@ -94,10 +94,11 @@ impl Outbox {
         let Value::String(route) = self.column(&row, "route.by.field")?.value else {
             return Err(Error::record("the column of route.by.field is null, or not text"));
         };
-        record.topic = self.topics.rename(&route)?.unwrap_or(route);
+
         record.key = self.column(&row, "table.field.event.key")?;
         record.headers.push(("id".into(), self.column(&row, "table.field.event.id")?));
         record.value = self.value(&row, &mut record)?;
+        record.topic = self.topics.rename(&route)?.unwrap_or(route);
         Ok(Some(record))
     }
 
@@ -140,7 +141,7 @@ impl Outbox {
             Some(_) => self.column(row, "table.field.event.schema.version")?.to_string().parse().ok(),
             None => None,
         };
-        let name = format!("{}.Value", self.column(row, "route.by.field")?);
+        let name = format!("{}.{}.Value", record.topic, self.column(row, "route.by.field")?);
         let Data { schema, value } = Object::new(row.schema.is_some(), envelope).into_data()?;
         Ok(Data {
             schema: schema.map(|schema| Schema { version, ..Schema::clone(&schema) }.named(name).into()),

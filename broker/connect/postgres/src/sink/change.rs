@@ -18,6 +18,7 @@ use crate::{
     warnings::Warnings,
 };
 
+pub(super) const INCOMPLETE: &str = "rows were inserted without a large value, which an update had left unchanged and therefore lacked: give the source table REPLICA IDENTITY FULL, and see `ottla connect snapshot`. The tables";
 const TOPICS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +87,8 @@ pub(super) struct Changes {
     warnings: Warnings,
     /// For each topic, whether its last value was a change event.
     has_events: BTreeMap<Str, bool>,
+    /// The topic that has last written to each table.
+    origins: BTreeMap<String, Str>,
 }
 
 impl Changes {
@@ -95,6 +98,7 @@ impl Changes {
             context: context.clone(),
             warnings: Warnings::new(context),
             has_events: BTreeMap::new(),
+            origins: BTreeMap::new(),
         }
     }
 
@@ -120,6 +124,19 @@ impl Changes {
         }
         let (table, row) = (names::table(&self.options, record, None)?, fields_of(value)?);
         self.write(record, table, row, false).map(out)
+    }
+
+    /// Warns if two topics share a table, unless `table.name.format` names that one table.
+    fn note_origin(&mut self, record: &Record, table: &str) {
+        if !self.options.table_format.contains("${") || self.origins.get(table) == Some(&record.topic) {
+            return;
+        }
+        if TOPICS_MAX <= self.origins.len() {
+            self.origins.clear();
+        }
+        if self.origins.insert(table.into(), Str::from(&*record.topic)).is_some() {
+            self.warnings.add("several topics write to each of these tables, and rows with equal keys replace each other: add ${source.schema} to table.name.format", table);
+        }
     }
 
     fn can_delete(&self) -> bool {
@@ -236,6 +253,10 @@ impl Changes {
         let mut fields = self.fields(record, key, row)?;
         let count = fields.len();
         fields.retain(|field| field.is_key || field.exact.is_some() || !is_unavailable(&field.data.value));
+        if fields.len() < count && self.options.insert_mode == InsertMode::Insert {
+            self.warnings.add(INCOMPLETE, &table);
+        }
+        self.note_origin(record, &table);
         let action = match self.options.insert_mode {
             InsertMode::Insert if is_snapshot => Action::Load,
             InsertMode::Insert => Action::Insert,

@@ -23,7 +23,8 @@ const COLUMNS: &str = "
     SELECT DISTINCT ON (name, attnum) name, attrelid, relnamespace::regnamespace::text ~ '^(pg_|information_schema$)',
         relpersistence = 'u', attname::text, pg_catalog.format_type(type, -1), pg_catalog.format_type(type, modifier), modifier >= 0,
         is_array, attgenerated <> '',
-        EXISTS (SELECT FROM pg_catalog.pg_constraint WHERE conrelid = attrelid AND contype = 'p' AND attnum = ANY (conkey))
+        EXISTS (SELECT FROM pg_catalog.pg_constraint WHERE conrelid = attrelid AND contype = 'p' AND attnum = ANY (conkey)),
+        pg_catalog.row_security_active(attrelid)
     FROM columns JOIN pg_catalog.pg_class ON oid = attrelid ORDER BY name, attnum, depth DESC";
 
 #[derive(Clone, PartialEq)]
@@ -42,6 +43,8 @@ pub(super) struct Table {
     pub(super) oid: u32,
     pub(super) is_system: bool,
     pub(super) is_unlogged: bool,
+    /// Row security policies apply to the role.
+    pub(super) has_policies: bool,
     pub(super) columns: BTreeMap<String, Column>,
 }
 
@@ -83,6 +86,7 @@ pub(super) async fn describe(session: &Session, names: &[&str]) -> Result<BTreeM
     for row in session.query_for(COLUMNS, &names, Type::TEXT_ARRAY).await? {
         let table = tables.entry(row.get(0)).or_default();
         (table.oid, table.is_system, table.is_unlogged) = (row.get(1), row.get(2), row.get(3));
+        table.has_policies = row.get(11);
         let [base, declared] = [5, 6].map(|at| row.get::<_, String>(at) + if row.get(8) { "[]" } else { "" });
         let column = Column {
             base,

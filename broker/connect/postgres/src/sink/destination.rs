@@ -11,7 +11,7 @@ use super::{
     options::{Class, Options},
     tables::column_of,
 };
-use crate::connection::Session;
+use crate::{connection::Session, headers};
 
 /// The table for a record.
 pub(crate) struct Destination {
@@ -30,6 +30,13 @@ impl Destination {
         let plain = names::in_avro(column);
         [column, &column.to_ascii_lowercase(), &plain].into_iter().find_map(|name| self.fields.get(name))
     }
+}
+
+/// Whether this is a sink for PostgreSQL that would not apply a truncate event.
+pub(crate) fn ignores_truncates(sink: &Instance) -> bool {
+    let config = &sink.context.config;
+    Class::ALL.iter().any(|class| class.name() == sink.class)
+        && !(config.flag("truncate.enabled") && headers::keeps_truncates(config))
 }
 
 /// A sink, and a connection to its database.

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_base::env::Env;
 use ottla_connect::{Config, Connector, Context, Error, Partition, Result, Sink, SinkBatch, async_trait};
 
-pub(crate) use self::destination::{Destination, Target};
+pub(crate) use self::destination::{Destination, Target, ignores_truncates};
 use self::{
     change::{Change, Changes},
     offsets::Offsets,
@@ -92,7 +92,7 @@ impl PostgresSink {
             session,
             changes: Changes::new(&options, &context),
             tables: Tables::new(&options, &context),
-            statements: Statements::default(),
+            statements: Statements::new(&context),
             offsets,
         })
     }
@@ -109,12 +109,19 @@ impl PostgresSink {
         }
     }
 
-    /// Applies the changes in a transaction that stays open.
-    async fn write(&mut self, changes: &[(usize, Change)]) -> Result<Rejected> {
+    /// Applies the changes in a transaction that stays open. If one needs another table, it applies only those before, and also
+    /// returns that one's index and error: they may need the table as it is now.
+    async fn write(&mut self, changes: &[(usize, Change)]) -> Result<(Rejected, Option<(usize, Error)>)> {
+        let mut obstacle = None;
         let (mut rows, mut rejected) = (Vec::with_capacity(changes.len()), Rejected::new());
         for (index, change) in changes {
             match self.tables.prepare(&self.session, *index, change).await {
                 Err(Error::Record(why)) => _ = rejected.insert(*index, why),
+                Err(e) if changes[0].0 < *index => {
+                    rows.retain(|row: &Row| row.index < *index);
+                    obstacle = Some((*index, e));
+                    break;
+                }
                 row => rows.extend(row?),
             }
         }
@@ -130,7 +137,7 @@ impl PostgresSink {
                 (Some(_), _) => pending.extend([&some[some.len() / 2..], &some[..some.len() / 2]]),
             }
         }
-        Ok(rejected)
+        Ok((rejected, obstacle))
     }
 
     async fn store(&mut self, batch: SinkBatch<'_>) -> Result<()> {
@@ -148,20 +155,27 @@ impl PostgresSink {
         self.tables.trim();
         self.tables.reload(&self.session, &names).await?;
         // Only the statements lock the tables, so one may have been altered just before them.
-        let rejected = loop {
-            let rejected = self.write(&changes).await?;
+        let (rejected, obstacle) = loop {
+            let written = self.write(&changes).await?;
             if !self.tables.reload(&self.session, &names).await? {
-                break rejected;
+                break written;
             }
             self.session.run("ROLLBACK").await?;
         };
         if let Some(offsets) = &mut self.offsets {
-            offsets.advance(&self.session, batch.ends).await?;
+            let ends = obstacle
+                .as_ref()
+                .map(|(index, e)| batch.rejections.ends_before(*index).ok_or_else(|| e.clone()))
+                .transpose()?;
+            offsets.advance(&self.session, ends.as_ref().unwrap_or(batch.ends)).await?;
         }
         for (index, why) in rejected {
             batch.rejections.reject(index, self.class.in_own_terms(&why)).await?;
         }
-        self.session.run("COMMIT").await
+        self.session.run("COMMIT").await?;
+        let Some((index, e)) = obstacle else { return Ok(()) };
+        batch.rejections.stored_before(index);
+        Err(e)
     }
 }
 

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_connect::{Error, Result, data::Str};
+use ottla_connect::{Context, Error, Result, data::Str};
 use tokio_postgres::{Statement, types::ToSql};
 
 use super::{
-    change::Action,
+    change::{Action, INCOMPLETE},
     tables::{Row, Shape, Tables},
 };
-use crate::{connection::Session, quoted};
+use crate::{connection::Session, quoted, warnings::Warnings};
 
 const PREPARED_MAX: usize = 256;
 
@@ -99,18 +99,24 @@ fn run_length(rows: &[Row]) -> usize {
         .count()
 }
 
-#[derive(Default)]
-pub(super) struct Statements(BTreeMap<String, Statement>);
+pub(super) struct Statements {
+    prepared: BTreeMap<String, Statement>,
+    warnings: Warnings,
+}
 
 impl Statements {
+    pub(super) fn new(context: &Context) -> Statements {
+        Statements { prepared: BTreeMap::new(), warnings: Warnings::new(context) }
+    }
+
     async fn prepared(&mut self, session: &Session, sql: String) -> Result<Statement> {
-        if let Some(statement) = self.0.get(&sql) {
+        if let Some(statement) = self.prepared.get(&sql) {
             return Ok(statement.clone());
-        } else if PREPARED_MAX <= self.0.len() {
-            self.0.clear();
+        } else if PREPARED_MAX <= self.prepared.len() {
+            self.prepared.clear();
         }
         let statement = session.wait(session.client.prepare(&sql)).await?;
-        self.0.insert(sql, statement.clone());
+        self.prepared.insert(sql, statement.clone());
         Ok(statement)
     }
 
@@ -146,8 +152,11 @@ impl Statements {
             }
         }
         for sql in sql(tables, shape)? {
+            let is_incomplete = shape.action == Action::Patch && sql.starts_with("INSERT");
             let statement = self.prepared(session, sql).await?;
-            session.wait(session.client.execute(&statement, &parameters)).await?;
+            if 0 < session.wait(session.client.execute(&statement, &parameters)).await? && is_incomplete {
+                self.warnings.add(INCOMPLETE, &shape.table);
+            }
         }
         Ok(())
     }

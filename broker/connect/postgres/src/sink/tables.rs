@@ -1,6 +1,6 @@
 //! The target's tables, which gain the columns that records bring.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_connect::{Context, Error, Result, data::Str};
 
@@ -65,6 +65,12 @@ fn definition(field: &Field) -> Option<Result<String>> {
     let kind = column_type(&field.data)?;
     let kind =
         if field.is_padded && kind.starts_with("text") { kind.replace("text", "bpchar") } else { kind };
+    // `json` cannot be compared.
+    let kind = if field.is_key && ["json", "json[]"].contains(&&*kind) {
+        kind.replace("json", "jsonb")
+    } else {
+        kind
+    };
     Some(identifier(&field.name).map(|name| format!("{name} {kind}")))
 }
 
@@ -72,17 +78,25 @@ pub(super) struct Tables {
     options: Options,
     warnings: Warnings,
     known: BTreeMap<String, Table>,
+    /// The columns that the target has lost while this task has run.
+    dropped: BTreeSet<String>,
 }
 
 impl Tables {
     pub(super) fn new(options: &Options, context: &Context) -> Tables {
-        Tables { options: options.clone(), warnings: Warnings::new(context), known: BTreeMap::new() }
+        Tables {
+            options: options.clone(),
+            warnings: Warnings::new(context),
+            known: BTreeMap::new(),
+            dropped: BTreeSet::new(),
+        }
     }
 
     /// Forgets all tables if there are too many. Rows that were prepared before must be written by then.
     pub(super) fn trim(&mut self) {
         if TABLES_MAX < self.known.len() {
             self.known.clear();
+            self.dropped.clear();
         }
     }
 
@@ -110,6 +124,13 @@ impl Tables {
                     "a crash of the server empties unlogged tables: use ALTER TABLE ... SET LOGGED",
                     name,
                 );
+            }
+            if new.as_ref().is_some_and(|new| new.has_policies) {
+                self.warnings.add("row security policies can hide rows from the sink's updates and deletes: give its role BYPASSRLS. The tables", name);
+            }
+            if let Some((old, new)) = old.as_ref().zip(new.as_ref()) {
+                let dropped = old.columns.keys().filter(|column| !new.columns.contains_key(*column));
+                self.dropped.extend(dropped.map(|column| format!("{name}.{}", quoted(column))));
             }
             has_changed |= old != new;
             self.known.extend(new.map(|new| ((*name).to_owned(), new)));
@@ -170,6 +191,11 @@ impl Tables {
                 "the table {table} lacks {}: create that, or set schema.evolution=basic",
                 definitions.join(", ")
             )));
+        }
+        for column in missing.iter().map(|(field, _)| format!("{table}.{}", quoted(&field.name))) {
+            if self.dropped.remove(&column) {
+                self.warnings.add("these columns were dropped in the target and added again, and are null in earlier rows: see `ottla connect snapshot`", &column);
+            }
         }
         let columns = definitions.join(", ADD COLUMN IF NOT EXISTS ");
         session.run(&format!("{TAKE_TURNS}; ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {columns}")).await?;

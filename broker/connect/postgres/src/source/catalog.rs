@@ -18,16 +18,26 @@ const CATALOG_WITHIN: Duration = Duration::from_secs(60);
 
 /// The columns of tables, each with its place in the key. The key is the index of the replica identity, the primary key, or
 /// another unique index of required columns. A column with a default does not count as required in events, so that adding one
-/// is a compatible change of their schema.
+/// is a compatible change of their schema. Oids from 16384 on are those of users' types, which can be altered.
 const COLUMNS: &str = "
     SELECT relid, attnum, attname::text, atttypid, atttypmod, a.xmin::text::int8, array_position(key.columns, attnum),
-        CASE WHEN base.typtype IN ('e', 'c') OR item.typtype IN ('e', 'c', 'd') THEN ARRAY(
-            SELECT hashtext(e.oid || enumlabel::text) FROM pg_enum e WHERE enumtypid IN (base.oid, item.oid, item.typbasetype)
+        CASE WHEN atttypid < 16384 THEN '{}' ELSE ARRAY(
+            WITH RECURSIVE parts (oid) AS (
+                SELECT a.atttypid
+                UNION
+                SELECT part FROM parts JOIN pg_type p USING (oid), LATERAL (
+                    VALUES (p.typbasetype), (p.typelem)
+                    UNION ALL SELECT rngsubtype FROM pg_range r WHERE p.oid::text IN (rngtypid::text, to_jsonb(r) ->> 'rngmultitypid')
+                    UNION ALL SELECT f.atttypid FROM pg_attribute f WHERE f.attrelid = p.typrelid AND f.attnum > 0
+                ) AS contained (part) WHERE part >= 16384
+            )
+            SELECT hashtext(e.oid || enumlabel::text) FROM parts JOIN pg_enum e ON enumtypid = parts.oid
             UNION ALL
-            SELECT hashtext(string_agg(f.attnum::text, ',' ORDER BY f.attnum)) FROM pg_attribute f
-            WHERE f.attrelid IN (base.typrelid, item.typrelid) AND NOT f.attisdropped HAVING count(*) > 0
+            SELECT hashtext(string_agg(f.attnum::text, ',' ORDER BY f.attnum) || p.oid)
+            FROM parts JOIN pg_type p USING (oid) JOIN pg_attribute f ON f.attrelid = p.typrelid
+            WHERE f.attnum > 0 AND NOT f.attisdropped GROUP BY p.oid
             ORDER BY 1
-        ) ELSE '{}' END,
+        ) END,
         attnotnull AND NOT atthasdef, attgenerated::text, format_type(base.oid, -1),
         CASE WHEN base.typtype = 'b' AND base.typnamespace <> 'pg_catalog'::regnamespace THEN base.typnamespace::regnamespace::text END
     FROM unnest($1::oid[]) AS given (relid) LEFT JOIN LATERAL (
@@ -42,7 +52,6 @@ const COLUMNS: &str = "
     JOIN pg_attribute a ON attrelid = relid AND attnum > 0 AND NOT attisdropped
     JOIN pg_type t ON t.oid = atttypid
     JOIN pg_type base ON base.oid = CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.oid END
-    LEFT JOIN pg_type item ON item.oid = base.typelem
     ORDER BY relid, attnum";
 const TYPE: &str = "
     SELECT typname::text, typtype::text, typbasetype, typtypmod,
@@ -151,14 +160,25 @@ impl Catalog {
 
     /// Adds what the stream does not say: the types' meanings, the order of the key, and which columns are required. Those are
     /// as of now, which may be later than the changes.
-    pub(super) async fn describe(&mut self, relation: &Relation) -> Result<Table> {
+    ///
+    /// If the table or its key has gone since, the first of `known_keys` that the relation has is the key.
+    pub(super) async fn describe(
+        &mut self,
+        relation: &Relation,
+        known_keys: &[Vec<String>],
+    ) -> Result<Table> {
         let Relation { oid, schema, name, identity, columns: sent } = relation;
         let now = self.columns(&[*oid]).await?.remove(oid).unwrap_or_default();
         let marks_key = *identity != b'f' && sent.iter().any(|column| column.is_identity);
-        let has_whole_key = now
-            .iter()
-            .filter(|column| column.definition.key.is_some())
-            .all(|own| sent.iter().any(|column| column.name == own.definition.name));
+        let has_whole_key = !now.is_empty()
+            && now
+                .iter()
+                .filter(|column| column.definition.key.is_some())
+                .all(|own| sent.iter().any(|column| column.name == own.definition.name));
+        let is_sent = |key: &&Vec<String>| {
+            !key.is_empty() && key.iter().all(|name| sent.iter().any(|column| column.name == *name))
+        };
+        let known_key = known_keys.iter().find(is_sent);
         let mut columns = Vec::new();
         for (at, RelationColumn { name: column, type_oid, modifier, is_identity }) in sent.iter().enumerate()
         {
@@ -166,8 +186,12 @@ impl Catalog {
             let place = own.and_then(|own| own.definition.key);
             let key_place = if marks_key {
                 is_identity.then_some(place.unwrap_or(i32::MAX))
+            } else if has_whole_key {
+                place
             } else {
-                place.filter(|_| has_whole_key)
+                known_key
+                    .and_then(|key| key.iter().zip(1..).find(|(name, _)| *name == column))
+                    .map(|(_, place)| place)
             };
             let is_in_row = self.filters.allow(&[schema, name, column]);
             if !is_in_row && key_place.is_none() {

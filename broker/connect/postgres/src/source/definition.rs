@@ -24,7 +24,7 @@ pub(super) struct ColumnDefinition {
     /// Its place in the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) key: Option<i32>,
-    /// A hash of each label of an enum, or one of the fields of a composite type.
+    /// A hash of each label of an enum, and of the fields of each composite type, that its type contains.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) labels: Vec<i32>,
 }
@@ -36,15 +36,26 @@ pub(super) struct Definition {
     pub(super) oid: u32,
     /// The oids of the publication, and of its entry for the table or its schema. The second is 0 if it needs none.
     pub(super) publication: [u32; 2],
+    /// The operations that the publication does not send, although they are wanted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) omitted: Vec<String>,
     /// It changes when the table is rewritten or truncated.
     pub(super) file: u32,
     /// The highest number of a column, also of a dropped one.
     pub(super) attributes: i16,
     /// Those that events have.
     pub(super) columns: Vec<ColumnDefinition>,
-    /// The oid and the file of each partition whose changes go to this table's topic.
+    /// Those whose changes go to this table's topic, in the order of their oids.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) partitions: Vec<(u32, u32)>,
+    pub(super) partitions: Vec<Partition>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Partition {
+    pub(super) oid: u32,
+    pub(super) file: u32,
+    /// The sum of the transactions that have attached it and its ancestors.
+    pub(super) attachment: u32,
 }
 
 /// What has happened to existing rows without events.
@@ -78,13 +89,32 @@ impl Definition {
         self.columns.iter().any(|column| column.name == name)
     }
 
-    pub(super) fn file_of(&self, partition: u32) -> Option<u32> {
-        self.partitions.binary_search_by_key(&partition, |(oid, _)| *oid).ok().map(|at| self.partitions[at].1)
+    pub(super) fn key_names(&self) -> Vec<String> {
+        self.key().iter().map(|column| column.name.clone()).collect()
+    }
+
+    pub(super) fn partition_oids(&self) -> impl Iterator<Item = u32> {
+        self.partitions.iter().map(|partition| partition.oid)
+    }
+
+    pub(super) fn partition(&self, oid: u32) -> Option<&Partition> {
+        self.partitions
+            .binary_search_by_key(&oid, |partition| partition.oid)
+            .ok()
+            .map(|at| &self.partitions[at])
+    }
+
+    /// Whether it has that partition too, which has not been detached in between.
+    pub(super) fn has_kept(&self, partition: &Partition) -> bool {
+        self.partition(partition.oid).is_some_and(|own| own.attachment == partition.attachment)
     }
 
     /// How many of its partitions have another file in `new`.
     pub(super) fn rewritten_partitions(&self, new: &Definition) -> usize {
-        self.partitions.iter().filter(|(oid, file)| new.file_of(*oid).is_some_and(|own| own != *file)).count()
+        self.partitions
+            .iter()
+            .filter(|old| new.partition(old.oid).is_some_and(|own| own.file != old.file))
+            .count()
     }
 
     pub(super) fn is_rewritten(&self, new: &Definition) -> bool {
@@ -130,7 +160,7 @@ impl Definition {
                 || new.columns.iter().any(|column| is_renamed(column) || has_other_values(column)),
             // A row whose key has another value is, for a copy, another row.
             removes_rows: self.has_key() && (has_other_key || new.key().into_iter().any(has_other_values))
-                || self.partitions.iter().any(|(oid, _)| new.file_of(*oid).is_none()),
+                || self.partitions.iter().any(|partition| !new.has_kept(partition)),
         }
     }
 
@@ -172,9 +202,14 @@ mod tests {
     #[test]
     fn only_migrations_that_touch_existing_rows_have_an_effect() {
         let columns = vec![column(1, "id"), column(2, "v")];
-        let old = Definition { attributes: 2, columns, partitions: vec![(7, 7)], ..Default::default() };
+        let old = Definition {
+            attributes: 2,
+            columns,
+            partitions: vec![Partition::default()],
+            ..Default::default()
+        };
         type Migration = fn(&mut Definition);
-        let cases: [(&str, Migration, [bool; 2]); 13] = [
+        let cases: [(&str, Migration, [bool; 2]); 14] = [
             ("add", |table| add(table, "new"), [false, false]),
             ("add with a default", |table| add(table, "filled"), [true, false]),
             ("add a former name", |table| add(table, "former"), [true, false]),
@@ -195,6 +230,7 @@ mod tests {
             ("rewrite the key", |table| (table.file, table.columns[0].version) = (9, 9), [true, true]),
             ("add a label", |table| table.columns[1].labels.push(2), [false, false]),
             ("rename a label", |table| table.columns[1].labels = vec![2], [true, false]),
+            ("attach again", |table| table.partitions[0].attachment = 9, [false, true]),
             ("detach", |table| table.partitions.clear(), [false, true]),
         ];
         for (name, migrate, [changes_rows, removes_rows]) in cases {

@@ -7,7 +7,7 @@ use postgres_protocol::escape::escape_literal;
 
 use super::{
     catalog::{Catalog, CatalogColumn},
-    definition::Definition,
+    definition::{Definition, Partition},
     hierarchy::{Hierarchy, Node},
     pgoutput::{Relation, RelationColumn},
     publication::{Entry, Publication},
@@ -70,8 +70,7 @@ impl Captured {
 
     /// The condition for the rows that belong to its topic. Some partitions may have their own, or not be published.
     pub(super) fn condition(&self, row_filter: Option<&str>) -> String {
-        let oids =
-            Vec::from_iter(self.definition.partitions.iter().map(|(oid, _)| oid.to_string())).join(",");
+        let oids = Vec::from_iter(self.definition.partition_oids().map(|oid| oid.to_string())).join(",");
         let partitions = self.is_partitioned.then(|| format!(" AND tableoid = ANY ('{{{oids}}}')"));
         format!("({}){}", row_filter.unwrap_or("true"), partitions.unwrap_or_default())
     }
@@ -99,6 +98,8 @@ pub(super) struct Inventory {
     pub(super) captured: BTreeMap<String, Captured>,
     /// The topic for each captured table and each of its partitions, by oid.
     pub(super) topics: BTreeMap<u32, String>,
+    /// The tables that are not captured because another has their topic, by oid.
+    pub(super) colliding: BTreeSet<u32>,
     /// The included tables that the publication lacks and could have, by oid.
     pub(super) unpublished: BTreeSet<u32>,
     /// By subject.
@@ -174,6 +175,7 @@ impl<'a> Survey<'a> {
                 name: target.name.clone(),
                 oid: target.oid,
                 publication: [self.publication.oid, entry],
+                omitted: self.publication.omitted.clone(),
                 file: target.file,
                 attributes: target.attributes,
                 ..Definition::default()
@@ -198,10 +200,16 @@ impl<'a> Survey<'a> {
                 sent_as.and_then(|sent_as| Some((sent_as, self.target_of_sent(sent_as)?)))
             {
                 let captured = selected.entry(target.oid).or_insert_with(|| self.capture(target, sent_as));
-                captured
-                    .definition
-                    .partitions
-                    .extend(target.is_partitioned.then_some((table.oid, table.file)));
+                if target.is_partitioned {
+                    let below =
+                        self.tables.lineage(table).into_iter().take_while(|own| own.oid != target.oid);
+                    let attachment = below.fold(0, |sum, own| own.attached_by.wrapping_add(sum));
+                    captured.definition.partitions.push(Partition {
+                        oid: table.oid,
+                        file: table.file,
+                        attachment,
+                    });
+                }
                 captured.filled.extend(table.filled.iter().cloned());
             } else if let Some(target) = self.target(table) {
                 inventory.unpublished.extend((sent_as.is_none() && table.is_logged).then_some(target.oid));
@@ -248,7 +256,7 @@ impl<'a> Survey<'a> {
     }
 
     fn warnings(&self, inventory: &Inventory, findings: Findings) -> Vec<(&'static str, Option<String>)> {
-        let (name, config) = (self.catalog.publication_name(), &self.catalog.context.config);
+        let name = self.catalog.publication_name();
         let warning = |text: &str, names: Option<String>| names.map(|names| format!("{text}: {names}"));
         let captured = || inventory.captured.values();
         let keyless =
@@ -256,10 +264,6 @@ impl<'a> Survey<'a> {
         let unsent = captured().flat_map(|table| {
             table.unsent.iter().map(|column| format!("{}.{column}", table.definition.label()))
         });
-        let is_wanted = |operation: &&&str| {
-            let letter = if **operation == "insert" { "c" } else { &operation[..1] };
-            !config.list("skipped.operations").contains(&letter)
-        };
         let labels = Vec::from_iter(self.tables.0.values().map(Node::label));
         vec![
             ("identity", warning(&format!("PostgreSQL refuses updates and deletes in published tables without a primary key or replica identity: add a key, set REPLICA IDENTITY FULL, or remove them from the publication {name}"), listed(findings.without_identity))),
@@ -268,7 +272,7 @@ impl<'a> Survey<'a> {
             ("unmatched", warning("these items of table.include.list match no table; write SCHEMA.TABLE", listed(self.catalog.filters.unmatched(&labels)))),
             ("collision", warning("these tables are not captured, because another one has the same topic: rename them, or capture them with a second connector and another topic.prefix", listed(findings.colliding))),
             ("generated", warning("events lack these generated columns: add them to column.exclude.list, or, from PostgreSQL 18 on, set the publication's publish_generated_columns=stored", listed(unsent))),
-            ("operations", warning(&format!("the publication {name} does not send these operations: change its parameter publish, or add them to skipped.operations"), listed(self.publication.omitted.iter().filter(is_wanted)))),
+            ("operations", warning(&format!("the publication {name} does not send these operations: change its parameter publish, or add them to skipped.operations"), listed(&self.publication.omitted))),
             ("tables", inventory.captured.is_empty().then(|| format!("no table of the publication {name} is captured: check table.include.list, which names SCHEMA.TABLE"))),
         ]
     }
@@ -299,14 +303,17 @@ impl Inventory {
         let mut selected =
             Vec::from_iter(selected.into_values().map(|captured| (topic(&captured), captured)));
         selected.sort_by_cached_key(|(topic, captured)| owners(topic) != Some(captured.definition.oid));
+        let mut taken = BTreeSet::new();
         for (topic, mut captured) in selected {
             let oid = captured.definition.oid;
-            if inventory.captured.contains_key(&topic) {
+            // A broker refuses a topic that differs from another only in dots and underscores.
+            if !taken.insert(topic.replace('.', "_")) {
+                inventory.colliding.extend(captured.definition.partition_oids().chain([oid]));
                 findings.colliding.insert(format!("{} ({topic})", captured.definition.label()));
                 continue;
             }
             survey.add_columns(&mut captured, columns.remove(&oid).unwrap_or_default());
-            let partitions = captured.definition.partitions.iter().map(|(oid, _)| *oid);
+            let partitions = captured.definition.partition_oids();
             inventory.topics.extend(partitions.chain([oid]).map(|oid| (oid, topic.clone())));
             inventory.captured.insert(topic, captured);
         }

@@ -86,6 +86,12 @@ impl Link {
         field(&self.query(&command, waiting).await?, 1, lsn)
     }
 
+    /// Lets standbys with `sync_replication_slots` copy the slot.
+    pub(super) async fn enable_failover(&mut self) -> Result<()> {
+        let command = format!("ALTER_REPLICATION_SLOT {} (FAILOVER true)", self.slot());
+        self.query(&command, "the server does not alter the slot").await.map(drop)
+    }
+
     pub(super) async fn drop_slot(&mut self) -> Result<()> {
         self.query(&format!("DROP_REPLICATION_SLOT {}", self.slot()), "the server does not drop the slot")
             .await

@@ -124,6 +124,7 @@ impl<E: Env> PostgresSource<E> {
             if capture.take_inventory().await? {
                 stream.forget_tables();
             }
+            capture.tracker.check_topics();
             self.inventory_at = self.env.now() + INVENTORY_EVERY.max(50 * self.env.now().since(now));
         }
         let wait = match self.pace {

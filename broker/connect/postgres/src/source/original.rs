@@ -84,7 +84,7 @@ impl Originals {
 
     pub(crate) async fn describe(&mut self, topic: &str) -> Result<Original> {
         let captured = &self.inventory.captured[topic];
-        let (table, oid) = (self.catalog.describe(&captured.relation()).await?, captured.definition.oid);
+        let (table, oid) = (self.catalog.describe(&captured.relation(), &[]).await?, captured.definition.oid);
         let types = self.catalog.columns(&[oid]).await?.remove(&oid).unwrap_or_default();
         let columns = table.columns.iter().map(|column| OriginalColumn {
             name: column.name.clone(),

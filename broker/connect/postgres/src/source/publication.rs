@@ -31,8 +31,8 @@ pub(super) struct Publication {
     /// The server sends the changes of a partition as those of its root.
     pub(super) is_via_root: bool,
     pub(super) has_generated_columns: bool,
-    /// The operations that it does not send.
-    pub(super) omitted: Vec<&'static str>,
+    /// The operations that it does not send, unless the connector skips them anyway.
+    pub(super) omitted: Vec<String>,
     /// By the oid of the table.
     pub(super) entries: BTreeMap<u32, Entry>,
     /// The oid of the entry for each schema, by the oid of that.
@@ -56,14 +56,16 @@ impl Catalog {
         };
         let schemas =
             if 15 <= self.version { self.session.query(SCHEMAS, &[&oid]).await? } else { Vec::new() };
+        let skipped = self.context.config.list("skipped.operations");
         Ok(Some(Publication {
             oid,
             is_for_all: options["puballtables"] == true,
             is_via_root: options["pubviaroot"] == true,
             has_generated_columns: options["pubgencols"] == "s",
-            omitted: ["insert", "update", "delete", "truncate"]
+            omitted: [("insert", "c"), ("update", "u"), ("delete", "d"), ("truncate", "t")]
                 .into_iter()
-                .filter(|operation| options[format!("pub{operation}")] == false)
+                .filter(|(name, letter)| options[format!("pub{name}")] == false && !skipped.contains(letter))
+                .map(|(name, _)| name.into())
                 .collect(),
             entries: self.session.query(ENTRIES, &[&oid]).await?.iter().map(entry).collect(),
             schemas: schemas.iter().map(|row| (row.get(0), row.get(1))).collect(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_base::env::Env;
-use ottla_connect::{Command, Context, Error, Outcome, Result};
+use ottla_connect::{Command, Context, Error, Instance, Outcome, Result};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -14,7 +14,7 @@ use super::{
     table::topic_of,
     tracker::Tracker,
 };
-use crate::headers;
+use crate::{headers, sink::ignores_truncates};
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -108,6 +108,18 @@ pub(super) async fn run<E: Env>(env: E, command: Command) -> Result<Outcome> {
             }
             topics.extend(captured);
         }
+    }
+    let is_affected =
+        |topic: &&String| tracker.owner(topic).is_some() && (tables.is_empty() || topics.contains(*topic));
+    let affected = Vec::from_iter(tracker.states().map(|(topic, _)| topic).filter(is_affected));
+    let is_obstacle = |sink: &&Instance| {
+        truncate && ignores_truncates(sink) && affected.iter().any(|topic| sink.reads(topic))
+    };
+    if let Some(sink) = command.sinks.iter().find(is_obstacle) {
+        return Err(Error::task(format_args!(
+            "the sink {} would ignore the truncate event: set its truncate.enabled=true. If one of its transforms drops the event, empty its tables yourself, take a snapshot without it, and dismiss the warning",
+            sink.context.name
+        )));
     }
     outcome.response = json!({"message": "The request is stored"});
     if tables.is_empty() || !topics.is_empty() {

@@ -49,7 +49,8 @@ pub(super) fn all() -> Vec<Setting> {
         Setting::new("database.sslpassword", Type::Password, "The password of that key."),
         Setting::choice("plugin.name", &["pgoutput"], "The server's output plugin."),
         text("slot.name", "The replication slot. Each connector needs its own.").default("debezium"),
-        text("publication.name", "The publication that lists the tables.").default("dbz_publication"),
+        flag("slot.failover", "From PostgreSQL 17 on, standbys with sync_replication_slots=on get the slot, so that the source can continue after a failover.").default("false"),
+text("publication.name", "The publication that lists the tables.").default("dbz_publication"),
         Setting::choice(
             "publication.autocreate.mode",
             &["all_tables", "filtered", "disabled"],

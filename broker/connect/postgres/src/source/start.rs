@@ -1,5 +1,7 @@
 //! Starts a task: from its offset, from a new slot, or after a loss of changes.
 
+use std::collections::BTreeSet;
+
 use futures_util::FutureExt;
 use ottla_base::env::Env;
 use ottla_connect::{Context, Result};
@@ -15,7 +17,7 @@ use super::{
     request, settings,
     slot::{Finding, Slot, find_loss},
     snapshot::{Connect, Pace, Snapshots},
-    state::Request,
+    state::{Notice, Request},
     stream::Stream,
     tracker::{Stage, Tracker},
 };
@@ -95,6 +97,8 @@ async fn prepare(
     }
     if loss.is_some() || catalog.context.has_published && !is_usable {
         tracker.lose_changes();
+    } else if catalog.context.has_published {
+        tracker.notify_all(Notice::Reset);
     }
     Ok((position, position.lsn))
 }
@@ -109,8 +113,13 @@ pub(super) async fn start<E: Env>(env: E, context: Context) -> Result<PostgresSo
     }
     let (slot, server) = (Slot::find(&capture.catalog).await?, capture.link.identify().await?);
     let finding = find_loss(&mut capture.link, &server, &stored, slot).await?;
-    let is_requested =
-        requests.iter().any(|(_, Request { topics, dismiss, .. })| topics.is_empty() && !dismiss);
+    let is_all = |topics: &BTreeSet<String>| {
+        capture.tracker.states().all(|(topic, state)| state.is_gone || topics.contains(topic))
+            && capture.tracker.states().next().is_some()
+    };
+    let is_requested = requests
+        .iter()
+        .any(|(_, Request { topics, dismiss, .. })| !dismiss && (topics.is_empty() || is_all(topics)));
     let is_automatic = config.is("snapshot.mode", "when_needed");
     let loss = match finding {
         Some(Finding { loss, is_stored, .. }) if is_requested || is_automatic && is_stored => Some(loss),
@@ -144,6 +153,16 @@ pub(super) async fn start<E: Env>(env: E, context: Context) -> Result<PostgresSo
             .unstored
             .get_or_insert_default()
             .push((request::partition(config.text("topic.prefix"), id), Json::Null));
+    }
+    if config.flag("slot.failover") {
+        let is_supported = 17 <= capture.catalog.version;
+        context.warn(
+            "failover",
+            (!is_supported).then(|| "slot.failover has no effect before PostgreSQL 17".into()),
+        );
+        if is_supported {
+            capture.link.enable_failover().await?;
+        }
     }
     capture.tracker.show_notices();
     source.stream = Some(Stream::begin(&mut capture.link, position, confirmed, source.env.now()).await?);

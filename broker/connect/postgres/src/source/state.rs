@@ -17,11 +17,20 @@ pub(super) enum Notice {
     Truncated,
     Stale,
     Duplicates,
+    Reset,
+    Reordered,
 }
 
 impl Notice {
-    pub(super) const ALL: [Notice; 5] =
-        [Notice::Gone, Notice::Removed, Notice::Truncated, Notice::Stale, Notice::Duplicates];
+    pub(super) const ALL: [Notice; 7] = [
+        Notice::Gone,
+        Notice::Removed,
+        Notice::Truncated,
+        Notice::Stale,
+        Notice::Duplicates,
+        Notice::Reset,
+        Notice::Reordered,
+    ];
 
     pub(super) fn warning(self, connector: &str, tables: &str) -> String {
         let command = format!("ottla connect snapshot {connector} TABLE");
@@ -40,6 +49,12 @@ impl Notice {
             ),
             Notice::Stale => format!(
                 "{tables}: existing rows have changed without events, as in a migration. `{command}` sends them again, and `--dismiss` only clears this warning"
+            ),
+            Notice::Reset => format!(
+                "{tables}: the offsets were reset, so it is not known whether a migration has removed rows that copies keep: see `ottla connect verify`. {refill}"
+            ),
+            Notice::Reordered => format!(
+                "{tables}: the topic has gained partitions, so a consumer that was behind may apply a row's older events after its newer ones. Once the sinks have caught up, see `ottla connect verify`. {refill}"
             ),
             Notice::Duplicates => format!(
                 "{tables}: rows may have been sent twice, and have no key by which a copy could tell. {refill}"
@@ -91,6 +106,12 @@ pub(super) struct TableState {
     /// New partitions that are read after the present snapshot.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) queued: Vec<u32>,
+    /// The id of the topic, and the number of its partitions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) topic: Option<(Option<String>, usize)>,
+    /// The columns of the key before the present one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) former_key: Vec<String>,
     /// The columns that events have had, and no longer have.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) former_columns: BTreeSet<String>,

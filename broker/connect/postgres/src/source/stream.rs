@@ -216,7 +216,9 @@ impl Stream {
             .get(&oid)
             .ok_or_else(|| Error::task("PostgreSQL has sent a change before its table"))?;
         let table = match capture.tracker.route(relation, self.commit_lsn(), &capture.catalog.filters) {
-            Some(relation) => Some(capture.catalog.describe(&relation).await?),
+            Some(relation) => {
+                Some(capture.catalog.describe(&relation, &capture.tracker.known_keys(&relation)).await?)
+            }
             None => None,
         };
         self.tables.insert(oid, table);
@@ -232,14 +234,11 @@ impl Stream {
             let Some(table) = &self.tables[oid] else { continue };
             let definition = &capture.tracker.state(&table.topic).table;
             // One event stands for all partitions, and there is none for only some.
-            let mut partitions = definition
-                .partitions
-                .iter()
-                .map(|(oid, _)| oid)
-                .filter(|_| definition.file_of(*oid).is_some());
+            let partitions =
+                Vec::from_iter(definition.partition_oids().filter(|_| definition.partition(*oid).is_some()));
             let (is_first, is_whole) = (
-                partitions.clone().next().is_none_or(|first| first == oid),
-                partitions.all(|own| oids.contains(own)),
+                partitions.first().is_none_or(|first| first == oid),
+                partitions.iter().all(|own| oids.contains(own)),
             );
             let observed = Observed { topic: &table.topic, xid, commit_lsn, keys: None, is_insert: false };
             if capture.tracker.pending.contains(&*table.topic)

@@ -1,6 +1,9 @@
 //! Follows the tables through their migrations: plans their snapshots, and raises notices for what a snapshot cannot repair.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
 
 use ottla_connect::{Context, Error, Result, SourceBatch};
 use serde::Deserialize;
@@ -86,8 +89,11 @@ impl Tracker {
         self.states.get(topic).filter(|state| !state.is_gone).map(|state| state.table.oid)
     }
 
+    /// That of a table that is long gone may have been removed, while the stream still has its changes.
     pub(super) fn state(&self, topic: &str) -> &TableState {
-        &self.states[topic]
+        static FORGOTTEN: LazyLock<TableState> =
+            LazyLock::new(|| TableState { is_gone: true, ..TableState::default() });
+        self.states.get(topic).unwrap_or(&FORGOTTEN)
     }
 
     pub(super) fn states(&self) -> impl Iterator<Item = (&String, &TableState)> {
@@ -105,9 +111,22 @@ impl Tracker {
     }
 
     pub(super) fn notify(&mut self, topic: &str, notice: Notice) {
-        if !self.states[topic].notices.contains(&notice) {
+        if self.states.get(topic).is_some_and(|state| !state.notices.contains(&notice)) {
             self.edit(topic).notices.insert(notice);
         }
+    }
+
+    pub(super) fn notify_all(&mut self, notice: Notice) {
+        Vec::from_iter(self.inventory.captured.keys().cloned())
+            .iter()
+            .for_each(|topic| self.notify(topic, notice));
+    }
+
+    /// The present and the former key of the topic for a relation that has been [routed](Self::route).
+    pub(super) fn known_keys(&self, relation: &Relation) -> [Vec<String>; 2] {
+        let state =
+            self.state(&topic_of(self.context.config.text("topic.prefix"), &relation.schema, &relation.name));
+        [state.table.key_names(), state.former_key.clone()]
     }
 
     fn start(&mut self, topic: &str, progress: Progress) {
@@ -193,7 +212,7 @@ impl Tracker {
         *self.edit(topic) =
             TableState { table: table.clone(), since: self.inventory.lsn, ..TableState::default() };
         let is_in_stream = captured.is_published_implicitly
-            && table.partitions.iter().map(|(oid, _)| oid).chain([&table.oid]).all(|oid| self.is_new(*oid));
+            && table.partition_oids().chain([table.oid]).all(|oid| self.is_new(oid));
         match stage {
             _ if !self.snapshots_new_tables => {}
             Stage::Fresh => self
@@ -228,8 +247,9 @@ impl Tracker {
                     && !(has_key && self.snapshots_new_tables)
                     && self.inventory.tables.0[&oid].was_always_partition
         };
-        let oids = captured.definition.partitions.iter().map(|(oid, _)| *oid);
-        let added = Vec::from_iter(oids.filter(|oid| old.file_of(*oid).is_none() && !is_in_stream(*oid)));
+        let partitions = captured.definition.partitions.iter().filter(|partition| !old.has_kept(partition));
+        let added =
+            Vec::from_iter(partitions.map(|partition| partition.oid).filter(|oid| !is_in_stream(*oid)));
         if added.is_empty() {
             return;
         } else if !has_key || !self.snapshots_new_tables {
@@ -248,6 +268,9 @@ impl Tracker {
         let effect = old.effect(new, &state.former_columns, &captured.filled);
         state.former_columns.extend(old.columns.iter().map(|column| column.name.clone()));
         state.former_columns.retain(|name| !new.has_column(name));
+        if old.has_key() && old.key_names() != new.key_names() {
+            state.former_key = old.key_names();
+        }
         state.notices.remove(&Notice::Gone);
         // The place of an unfinished snapshot is lost if the rows have another order.
         let is_reordered = state
@@ -257,7 +280,10 @@ impl Tracker {
             && if new.has_key() { old.key() != new.key() } else { old.is_rewritten(new) };
         if old.oid != new.oid {
             return self.replace(topic);
-        } else if was_gone || old.publication != new.publication {
+        } else if was_gone
+            || old.publication != new.publication
+            || old.omitted.iter().any(|operation| !new.omitted.contains(operation))
+        {
             return self.repair_gap(topic);
         }
         // The server sends nothing for the TRUNCATE of a single partition that it publishes under its root.
@@ -288,6 +314,21 @@ impl Tracker {
             let oldest = oldest.clone();
             self.states.remove(&oldest);
             self.changed.insert(oldest);
+        }
+    }
+
+    /// Notices a topic that has lost its records by being recreated, or whose keys have moved to other partitions.
+    pub(super) fn check_topics(&mut self) {
+        let changed = self.states.iter().filter_map(|(topic, state)| {
+            let now = self.context.topic(topic).map(|info| (info.id, info.partitions))?;
+            (state.topic.as_ref() != Some(&now)).then(|| (topic.clone(), now))
+        });
+        for (topic, now) in Vec::from_iter(changed) {
+            match self.edit(&topic).topic.replace(now.clone()) {
+                Some((id, _)) if id != now.0 => self.repair(&topic),
+                Some(_) if self.states[&topic].table.has_key() => self.notify(&topic, Notice::Reordered),
+                _ => {}
+            }
         }
     }
 
@@ -356,7 +397,7 @@ impl Tracker {
                 _ => {}
             }
         }
-        if !is_included {
+        if !is_included || self.inventory.colliding.contains(&relation.oid) {
             return None;
         }
         let Some(state) = self.states.get(&topic) else {

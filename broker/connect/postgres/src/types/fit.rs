@@ -19,15 +19,16 @@ fn is_rounded(text: &str, is_single: bool) -> bool {
 
 /// Whether text that reads as a number has more to it, like a postcode or a telephone number.
 fn is_more_than_a_number(text: &str) -> bool {
-    let digits = text.trim().trim_start_matches('-');
-    digits.contains(['_', 'x', 'X'])
+    let digits = text.trim_start_matches('-');
+    digits.contains(|c: char| c.is_whitespace() || "_xX".contains(c))
         || matches!(digits.as_bytes(), [b'+', ..] | [b'0', b'0'..=b'9' | b'b' | b'o', ..])
 }
 
-/// Whether a time is more precise than microseconds, or depends on when it is read.
+/// Whether a time is more precise than microseconds, is a leap second, or depends on when it is read.
 fn is_inexact_time(text: &str) -> bool {
     let fraction = text.rsplit_once('.').map_or("", |(_, rest)| rest).bytes().take_while(u8::is_ascii_digit);
     fraction.skip(6).any(|digit| digit != b'0')
+        || text.contains(":59:60")
         || ["now", "today", "tomorrow", "yesterday"].iter().any(|word| text.trim().eq_ignore_ascii_case(word))
 }
 
@@ -50,6 +51,12 @@ pub(super) fn is_changed(value: &Value, is_logical: bool, text: &str, target: &s
             is_plain_number || has_date || is_inexact_time(text)
         }
         "interval" => is_plain_number || is_inexact_time(text),
+        "oid" => text.starts_with('-') || is_string && is_more_than_a_number(text),
+        // An offset follows the time of day.
+        "tsrange" | "tsmultirange" => text
+            .split(',')
+            .filter_map(|bound| bound.split_once(':'))
+            .any(|(_, time)| time.replace("+00", "").contains(['+', '-'])),
         "daterange" | "datemultirange" => text.replace("00:00:00", "").contains(':'),
         _ if is_string
             && let Some((item, (items, _))) =

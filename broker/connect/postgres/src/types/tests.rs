@@ -105,6 +105,10 @@ fn a_value_that_its_column_would_change_is_refused() {
     for (value, target, fits) in [
         (Value::text("742"), "integer", true),
         (Value::text("00742"), "integer", false),
+        (Value::Int(-1), "oid", false),
+        (Value::text("[2024-01-01 10:00+02,)"), "tsrange", false),
+        (Value::text("[2024-01-01 10:00,2024-01-02)"), "tsrange", true),
+        (Value::text(" 7"), "integer", false),
         (Value::text("+4917"), "numeric", false),
         (Value::text("0.50"), "numeric", true),
         (Value::Float(1.1), "real", true),

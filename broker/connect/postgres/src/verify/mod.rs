@@ -154,10 +154,13 @@ impl<E: Env> Comparison<'_, E> {
 }
 
 pub(crate) async fn run<E: Env>(env: E, command: Command) -> Result<Outcome> {
-    let Command { source, sink, body, .. } = command;
+    let Command { source, sinks, body, .. } = command;
     let Body { sink: name, tables, cursor } =
         Body::deserialize(&body).map_err(|e| format!("The request is invalid: {e}"))?;
-    let sink = sink.ok_or_else(|| Error::task(format_args!("there is no sink {name}")))?;
+    let sink = sinks
+        .into_iter()
+        .find(|sink| sink.context.name == name)
+        .ok_or_else(|| Error::task(format_args!("there is no sink {name}")))?;
     let changing = [&source, &sink]
         .into_iter()
         .find_map(|connector| headers::changing_transform(&connector.context.config));

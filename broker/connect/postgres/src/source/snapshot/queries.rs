@@ -59,7 +59,7 @@ impl Queries {
         format!(
             "SELECT DISTINCT virtualtransaction FROM pg_locks WHERE granted AND mode = 'RowExclusiveLock' AND relation = ANY ('{{{}}}')
                 AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
-            joined(table.partitions.iter().map(|(oid, _)| oid).chain([&table.oid]), ",")
+            joined(table.partition_oids().chain([table.oid]), ",")
         )
     }
 

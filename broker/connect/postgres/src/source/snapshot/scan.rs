@@ -70,7 +70,7 @@ impl Scan {
         Ok(Scan {
             number: state.snapshots,
             queries: Queries::new(captured),
-            table: parts.catalog.describe(&captured.relation()).await?,
+            table: parts.catalog.describe(&captured.relation(), &[]).await?,
             stage: Stage::Writers(None, parts.now, parts.now),
             transactions: Vec::new(),
             moment: None,
@@ -255,7 +255,14 @@ impl Scan {
         self.rows = (rows.len() * CHUNK_MAX_BYTES / bytes.max(1)).clamp(1, 4 * self.rows);
         let next = has_more.then(|| self.queries.position_after(&progress, &rows));
         if let Some(sent) = sent {
+            // A table's last row is needed for its marker.
+            let last = rows.pop_if(|_| !has_more && progress.is_initial && progress.after.is_some());
             rows.retain(|cells| self.table.key_in(cells).is_none_or(|key| !sent.remove(&key)));
+            let is_needed = |cells: &Vec<Cell>| {
+                rows.is_empty() || self.table.key_in(cells).is_none_or(|key| !sent.contains(&key))
+            };
+            let last = last.filter(is_needed);
+            rows.extend(last);
         }
         let mut chunk =
             Chunk::new(rows, next, Origin { time: parts.events.now * 1_000, lsn, ..Origin::default() });
