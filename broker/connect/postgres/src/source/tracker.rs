@@ -420,9 +420,14 @@ impl Tracker {
         } else if state.table.oid != oid
             && (state.planned < lsn || state.snapshot.as_ref().is_none_or(|progress| !progress.truncates))
         {
-            self.notify(&topic, Notice::Removed);
-            if self.states[&topic].planned < lsn {
-                self.repair(&topic);
+            // The topic gets the rows of another table that had this name.
+            if self.sends_truncates && self.snapshots_migrations {
+                self.replace(&topic);
+            } else {
+                self.notify(&topic, Notice::Removed);
+                if self.states[&topic].planned < lsn {
+                    self.repair(&topic);
+                }
             }
         } else if state.planned < lsn && !state.table.fits(sent) {
             self.repair(&topic);

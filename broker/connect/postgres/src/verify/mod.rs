@@ -15,7 +15,7 @@ use serde_json::json;
 
 use self::pair::{Difference, Pair};
 use crate::{
-    connection::SESSION,
+    connection::{SESSION, Session},
     headers,
     sink::{Destination, Target},
     source::{Original, Originals},
@@ -141,14 +141,27 @@ impl<E: Env> Comparison<'_, E> {
             return Ok(true);
         };
         self.finding.copy = Some(destination.table.clone());
+        let count = async |session: &Session, from: &str| {
+            Ok::<_, Error>(
+                session.query(&format!("SELECT count(*) FROM {from}"), &[]).await?.remove(0).get::<_, i64>(0)
+                    as u64,
+            )
+        };
+        let rows = format!("{} WHERE {}", table.source, table.condition);
         if !destination.exists {
-            let sql = format!("SELECT count(*) FROM {} WHERE {}", table.source, table.condition);
-            let rows = originals.session().query(&sql, &[]).await?.remove(0).get::<_, i64>(0) as u64;
+            let rows = count(originals.session(), &rows).await?;
             (self.finding.rows, self.finding.different) = (rows, rows);
             self.finding.notes.extend((0 < rows).then(|| "the copy does not exist".into()));
             return Ok(true);
         }
-        let pair = Pair::new([originals.session(), &target.session], &table, &destination)?;
+        let pair = match Pair::new([originals.session(), &target.session], &table, &destination) {
+            // A copy follows a renamed key only with the next row.
+            Err(_) if count(originals.session(), &rows).await? == 0 => {
+                self.finding.different = count(&target.session, &destination.table).await?;
+                return Ok(true);
+            }
+            pair => pair?,
+        };
         self.compare(pair, &table, &destination, cursor).await
     }
 }

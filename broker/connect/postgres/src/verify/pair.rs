@@ -76,7 +76,11 @@ impl<'a> Pair<'a> {
             let is_jsonb =
                 found.as_ref().is_some_and(|(_, kind)| kind == "jsonb") && column.type_name == "json";
             expressions[0].push(quoted(&column.name) + if is_jsonb { "::jsonb" } else { "" });
-            expressions[1].push(found.as_ref().map_or("NULL::text".into(), |(name, _)| quoted(name)));
+            // A `real` prints fewer digits than the same value as a double.
+            let is_narrowed = found.as_ref().is_some_and(|(_, kind)| kind == "real")
+                && column.type_name == "double precision";
+            let copy = found.as_ref().map_or("NULL::text".into(), |(name, _)| quoted(name));
+            expressions[1].push(copy + if is_narrowed { "::float8" } else { "" });
             columns.push((&*column.name, &column.form));
         }
         let [original_types, copy_types] = key_types;
