@@ -288,6 +288,8 @@ class Steps:
             return
         number, name = self.random.choice(free), self.new_name("p")
         table.partitions[number] = name
+        # A source that is behind cannot tell that an earlier TRUNCATE was of all the partitions there were.
+        table.may_differ |= table.was_truncated and not self.options.has_partition_topics()
         if self.happens(0.5):
             self.sql(f"create table {name} partition of {table.name} {bounds(number)}")
             self.sql(table.insert(self.random, self.some(rows_of(number), 5)))
@@ -326,6 +328,7 @@ class Steps:
             self.sql(f"truncate {table.partitions[number]}")
         else:
             table.rows.clear()
+            table.was_truncated = True
             self.sql(f"truncate {table.name}")
         self.insert(table)
 

@@ -89,7 +89,7 @@ SUITES = [
     Suite(
         "connect",
         "python3 .ci/connect",
-        4,
+        7,
         f"{SERVICE} .ci/connect .ci/connecting broker/connect broker/ottla/src/cli/connectors net/access net/input",
     ),
     Suite(

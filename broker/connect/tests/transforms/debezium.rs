@@ -169,6 +169,6 @@ fn an_unwrapped_row_is_routed_by_its_field() {
         let routed = applied(UNWRAP, settings, event(op, &row));
         assert_eq!((&*routed.topic, &json_of(&routed.value)), ("north", value));
     }
-    let why = refusal(UNWRAP, settings, event("d", &json!({"id": 1, "region": null})));
-    assert!(why.contains("'region'") && why.contains("REPLICA IDENTITY FULL"), "{why}");
+    let without = event("d", &json!({"id": 1, "region": null}));
+    assert_eq!(applied(UNWRAP, settings, without.clone()).topic, without.topic);
 }

@@ -103,10 +103,6 @@ pub(super) fn check(class: Class, config: &Config) -> Result<(), (&'static str, 
         )
     } else if let Some((name, defaults)) = DEFAULT_ONLY.iter().find(is_changed) {
         (*name, format!("only {} is supported: remove the setting", defaults[0]))
-    } else if let Some(name) =
-        ["table.whitelist", "field.blacklist"].into_iter().find(|name| config.get(name).is_some())
-    {
-        (name, "it is not supported: use topics or field.exclude.list".into())
     } else {
         return server(class, config).map(drop);
     };

@@ -6,7 +6,7 @@ use ottla_connect::{Config, Result, Setting, Type};
 use crate::connection::{SSL_MODES, Server};
 
 /// Without these, other data or other keys would be published than the user has asked for.
-const UNSUPPORTED: [&str; 9] = [
+const UNSUPPORTED: [&str; 8] = [
     "column.mask.",
     "column.truncate.",
     "snapshot.select.statement.overrides",
@@ -14,11 +14,8 @@ const UNSUPPORTED: [&str; 9] = [
     "message.key.columns",
     "topic.naming.strategy",
     "topic.delimiter",
-    "field.exclude.list",
     "field.renames",
 ];
-/// Debezium's names for the lists until its version 1.3.
-const FORMER: [(&str, &str); 2] = [("whitelist", "include.list"), ("blacklist", "exclude.list")];
 const LISTS: [&str; 3] = ["schema", "table", "column"];
 
 pub(super) fn all() -> Vec<Setting> {
@@ -136,14 +133,6 @@ pub(super) fn check(config: &Config) -> Result<(), (&'static str, String)> {
         config.iter().find(|(name, _)| UNSUPPORTED.iter().any(|prefix| name.starts_with(prefix)))
     {
         ("connector.class", format!("{name} is not supported: use a transform, or Debezium in Kafka Connect"))
-    } else if let Some(why) =
-        LISTS.iter().flat_map(|list| FORMER.map(|pair| (list, pair))).find_map(|(list, (former, name))| {
-            config
-                .get(&format!("{list}.{former}"))
-                .map(|_| format!("{list}.{former} is obsolete: rename it to {list}.{name}"))
-        })
-    {
-        ("connector.class", why)
     } else {
         return Ok(());
     })

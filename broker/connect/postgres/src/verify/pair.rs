@@ -37,12 +37,26 @@ pub(super) struct Page {
     pub(super) next: Option<Vec<String>>,
 }
 
+struct Compared<'a> {
+    name: &'a str,
+    form: &'a Form,
+    /// The copy's type is `real`, which prints fewer digits than the same value as a double.
+    is_real: bool,
+}
+
+impl Compared<'_> {
+    fn is_same(&self, original: &str, copy: &str) -> bool {
+        let is_widened = || matches!((original.parse::<f64>(), copy.parse::<f32>()), (Ok(wide), Ok(own)) if wide == f64::from(own));
+        is_same(self.form, original, copy) || self.is_real && *self.form == Form::Float64 && is_widened()
+    }
+}
+
 pub(super) struct Pair<'a> {
     session: &'a Session,
     pub(super) original: Side<'a>,
     pub(super) copy: Side<'a>,
     /// Those of the key come first. A column that the copy lacks is compared with null.
-    columns: Vec<(&'a str, &'a Form)>,
+    columns: Vec<Compared<'a>>,
     key_length: usize,
     /// The columns that the sink gets no field for.
     pub(super) omitted: Vec<&'a str>,
@@ -76,12 +90,9 @@ impl<'a> Pair<'a> {
             let is_jsonb =
                 found.as_ref().is_some_and(|(_, kind)| kind == "jsonb") && column.type_name == "json";
             expressions[0].push(quoted(&column.name) + if is_jsonb { "::jsonb" } else { "" });
-            // A `real` prints fewer digits than the same value as a double.
-            let is_narrowed = found.as_ref().is_some_and(|(_, kind)| kind == "real")
-                && column.type_name == "double precision";
-            let copy = found.as_ref().map_or("NULL::text".into(), |(name, _)| quoted(name));
-            expressions[1].push(copy + if is_narrowed { "::float8" } else { "" });
-            columns.push((&*column.name, &column.form));
+            expressions[1].push(found.as_ref().map_or("NULL::text".into(), |(name, _)| quoted(name)));
+            let is_real = found.as_ref().is_some_and(|(_, kind)| kind == "real");
+            columns.push(Compared { name: &column.name, form: &column.form, is_real });
         }
         let [original_types, copy_types] = key_types;
         Ok(Pair {
@@ -108,11 +119,11 @@ impl<'a> Pair<'a> {
             ([], _) => ("only in the copy", Vec::new()),
             ([original], [copy]) => {
                 let differs = |at: &usize| match (&original[*at], &copy[*at]) {
-                    (Some(original), Some(copy)) => !is_same(self.columns[*at].1, original, copy),
+                    (Some(original), Some(copy)) => !self.columns[*at].is_same(original, copy),
                     (original, copy) => original != copy,
                 };
                 let names = Vec::from_iter(
-                    (0..self.columns.len()).filter(differs).map(|at| self.columns[at].0.to_owned()),
+                    (0..self.columns.len()).filter(differs).map(|at| self.columns[at].name.to_owned()),
                 );
                 ("different", Some(names).filter(|names| !names.is_empty())?)
             }
@@ -123,7 +134,7 @@ impl<'a> Pair<'a> {
             .iter()
             .zip(row)
             .take(self.key_length)
-            .map(|((name, _), value)| ((*name).into(), value.clone().into()));
+            .map(|(column, value)| (column.name.into(), value.clone().into()));
         Some(Difference { key: key.collect(), problem, columns })
     }
 
@@ -144,7 +155,7 @@ impl<'a> Pair<'a> {
         // A key may find a row of the table only after a cast that has rounded it.
         let judge = |row: &Row, originals: &[Row], copies: &[Row]| {
             let has_key = |original: &Row| {
-                (0..self.key_length).all(|at| matches!((&original[at], &row[at]), (Some(a), Some(b)) if is_same(self.columns[at].1, a, b)))
+                (0..self.key_length).all(|at| matches!((&original[at], &row[at]), (Some(a), Some(b)) if self.columns[at].is_same(a, b)))
             };
             match is_copy {
                 true if originals.iter().any(has_key) => None,

@@ -51,7 +51,7 @@ fn a_setting_that_was_meant_to_hide_data_is_refused() {
         ("column.blacklist", "column.exclude.list"),
         ("table.whitelist", "table.include.list"),
         ("colum.exclude.list", "did you mean column.exclude.list"),
-        ("field.exclude.list", "not supported"),
+        ("field.exclude.list", "column.exclude.list"),
     ] {
         let mut config = postgres_source();
         config[name] = json!("public.staff.salary");
