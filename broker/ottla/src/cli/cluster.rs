@@ -86,6 +86,8 @@ enum ClusterCommand {
         #[arg(long, default_value = DIR)]
         dir: PathBuf,
     },
+    /// Makes exactly the given brokers hold the replicas: new ones get their share, and the others are drained and unregistered.
+    Scale(super::scale::ScaleArguments),
     /// Unregisters a broker that has been shut down permanently.
     Unregister {
         #[command(flatten)]
@@ -109,6 +111,7 @@ impl ClusterArguments {
     pub(super) fn connect(&mut self) -> Option<&mut Connect> {
         match &mut self.command {
             Some(ClusterCommand::Status(arguments)) => Some(&mut arguments.connect),
+            Some(ClusterCommand::Scale(arguments)) => Some(&mut arguments.connect),
             Some(
                 ClusterCommand::Unregister { connect, .. }
                 | ClusterCommand::Alter { connect, .. }
@@ -211,6 +214,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             }
             Ok(())
         }
+        Some(ClusterCommand::Scale(arguments)) => super::scale::main(&env, &arguments, output).await,
         Some(ClusterCommand::Start { node, dir }) => start_again(&env, node, &dir).await,
         Some(ClusterCommand::Finalize { connect }) => super::finalize::main(&env, &connect, output).await,
         Some(ClusterCommand::Unregister { connect, node, yes }) => {

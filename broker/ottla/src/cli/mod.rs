@@ -31,6 +31,7 @@ mod quota;
 mod reassign;
 mod registry;
 mod restore;
+mod scale;
 mod schema;
 mod secure;
 mod serve;

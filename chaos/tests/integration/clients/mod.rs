@@ -11,6 +11,7 @@ mod quotas;
 mod recreated;
 mod remote_reads;
 mod rotten;
+mod scaling;
 mod schema_ids;
 mod settings;
 mod share_consumer;

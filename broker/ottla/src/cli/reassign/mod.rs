@@ -1,27 +1,21 @@
 //! `ottla reassign`: changes which brokers and disks hold the replicas of partitions.
 
 mod dirs;
-mod plan;
 mod preview;
 mod progress;
-mod throttle;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io::{IsTerminal, Write, stdin, stdout},
-};
+use std::io::{IsTerminal, Write, stdin, stdout};
 
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
+use ottla_admin::reassign::{Partition, Plan, throttle, topics_of};
 use ottla_client::{Client, cluster_admin::Place};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
 
-use self::plan::{Partition, Plan};
 use super::{
     Connect, Failure, Output, complete, confirm,
     elect::{place, print_outcomes},
-    sizes::Sizes,
     terminal::{interruption, note},
 };
 
@@ -92,7 +86,7 @@ pub(super) struct Pace {
     wait: bool,
 }
 
-fn rate(text: &str) -> Result<u64, &'static str> {
+pub(super) fn rate(text: &str) -> Result<u64, &'static str> {
     let bytes = text.trim_end_matches("/s").parse::<ByteSize>().map_or(0, |size| size.0);
     Some(bytes)
         .filter(|bytes| (1_000..1 << 60).contains(bytes))
@@ -121,7 +115,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
                 return Err(format!("there is no broker {broker}: see `ottla cluster status`").into());
             }
             plan.drain(*broker)?;
-            start(client, &moves_of(&plan), pace, output).await
+            start(client, &plan.moves(), pace, output).await
         }
         ReassignCommand::Cancel { partitions } => {
             let mut moves = partitions
@@ -166,7 +160,7 @@ pub(super) async fn plan_replication(
             return Err(format!("{topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first, or add --yes").into());
         }
     }
-    Ok(moves_of(&plan))
+    Ok(plan.moves())
 }
 
 async fn balance(
@@ -186,7 +180,7 @@ async fn balance(
         .into());
     }
     plan.balance(topics);
-    let (moves, is_text) = (moves_of(&plan), output == Output::Text);
+    let (moves, is_text) = (plan.moves(), output == Output::Text);
     if moves.is_empty() && !execute {
         return submit(client, &[], output, "").await;
     }
@@ -204,46 +198,13 @@ async fn balance(
     start(client, &moves, pace, output).await
 }
 
-/// The cluster as it will be after the reassignments that are under way. Fails unless all `topics` exist.
+/// Fails unless all `topics` exist.
 async fn survey(client: &Client<TokioEnv>, topics: &[String]) -> Result<Plan, Failure> {
-    let (brokers, sizes) = (client.describe_cluster().await?.brokers, Sizes::ask(client).await?);
-    let moving: BTreeMap<Place, _> = client.reassignments().await?.into_iter().collect();
-    let mut partitions = Vec::new();
-    for topic in client.describe_topics(None).await?.topics {
-        for found in topic.partitions {
-            let place = (topic.name.as_deref().unwrap_or_default().to_owned(), found.partition_index);
-            let mut before = found.replica_nodes;
-            before.retain(|broker| {
-                moving.get(&place).is_none_or(|moving| !moving.removing_replicas.contains(broker))
-            });
-            partitions.push(Partition {
-                bytes: sizes.of_partition(&place).unwrap_or(0),
-                place,
-                after: before.clone(),
-                before,
-            });
-        }
+    let plan = ottla_admin::reassign::survey(client).await?;
+    match topics.iter().find(|topic| plan.partitions.iter().all(|p| p.place.0 != **topic)) {
+        Some(topic) => Err(format!("there is no topic {topic}: see `ottla topic list`").into()),
+        None => Ok(plan),
     }
-    partitions.sort_by(|a, b| a.place.cmp(&b.place));
-    if let Some(topic) = topics.iter().find(|topic| partitions.iter().all(|p| p.place.0 != **topic)) {
-        return Err(format!("there is no topic {topic}: see `ottla topic list`").into());
-    }
-    Ok(Plan {
-        racks: brokers
-            .iter()
-            .map(|broker| (broker.broker_id, broker.rack.as_deref().map(str::to_owned)))
-            .collect(),
-        active: brokers.iter().filter(|broker| !broker.is_fenced).map(|broker| broker.broker_id).collect(),
-        partitions,
-    })
-}
-
-fn moves_of(plan: &Plan) -> Vec<Move> {
-    plan.changes().map(|partition| (partition.place.clone(), Some(partition.after.clone()))).collect()
-}
-
-fn topics_of<T>(partitions: &[(Place, T)]) -> Vec<String> {
-    partitions.iter().map(|((topic, _), _)| topic).collect::<BTreeSet<_>>().into_iter().cloned().collect()
 }
 
 /// A name such as `logs-1` is a partition if there is one, and otherwise a topic.

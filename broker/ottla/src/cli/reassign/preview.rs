@@ -2,9 +2,9 @@
 
 use std::io::{self, Write, stdout};
 
+use ottla_admin::reassign::{Partition, Plan};
 use serde_json::{Value, json};
 
-use super::plan::{Partition, Plan};
 use crate::cli::{Output, counted, sizes::readable};
 
 pub(super) fn print(plan: &Plan, output: Output) -> io::Result<()> {

@@ -1,17 +1,19 @@
 //! Kafka's replication throttle: a rate on each broker, and a list of replicas on each topic. In-sync replicas are exempt.
 
-use ottla_client::{Client, ClientError, ErrorCode};
-use ottla_net::env::TokioEnv;
+use ottla_client::{Client, ClientError, Env, ErrorCode};
 
-use crate::cli::{address, client_at};
+use crate::nodes::{address, client_at};
 
 const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const LISTS: [&str; 2] = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 const ALL_REPLICAS: &str = "*";
 
 /// Throttles these topics to a rate in bytes per second and broker, or with `None` removes the throttle.
-pub(super) async fn set(
-    client: &Client<TokioEnv>,
+///
+/// # Errors
+/// An active broker or the controller does not respond, or refuses.
+pub async fn set<E: Env>(
+    client: &Client<E>,
     topics: &[String],
     rate: Option<u64>,
 ) -> Result<(), ClientError> {
@@ -38,9 +40,12 @@ pub(super) async fn set(
 }
 
 /// Removes the throttle that [`set`] has made, if there is one.
-pub(super) async fn remove(client: &Client<TokioEnv>) -> Result<(), ClientError> {
+///
+/// # Errors
+/// As [`set`].
+pub async fn remove<E: Env>(client: &Client<E>) -> Result<(), ClientError> {
     let metadata = client.describe_topics(None).await?;
-    let lists = ottla_admin::configuration::of_topics(client, &metadata, LISTS[0]).await?;
+    let lists = crate::configuration::of_topics(client, &metadata, LISTS[0]).await?;
     let topics: Vec<String> =
         lists.into_iter().filter(|(_, list)| list == ALL_REPLICAS).map(|(topic, _)| topic).collect();
     if topics.is_empty() { Ok(()) } else { set(client, &topics, None).await }

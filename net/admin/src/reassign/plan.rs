@@ -13,26 +13,37 @@ const MEAN_MIN_BYTES: f64 = 1e6;
 const GAIN_MIN: f64 = 0.1;
 const PASSES_MAX: usize = 100;
 
-pub(super) struct Partition {
-    pub(super) place: Place,
-    pub(super) bytes: u64,
-    pub(super) before: Vec<i32>,
-    /// The first is the preferred leader.
-    pub(super) after: Vec<i32>,
+/// A partition's replicas before and after the plan.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Partition {
+    /// Its topic and index.
+    pub place: Place,
+    /// The size of its largest replica, or 0 if that is unknown.
+    pub bytes: u64,
+    /// The brokers that hold it, once a reassignment that is under way has ended.
+    pub before: Vec<i32>,
+    /// The brokers that are to hold it. The first is the preferred leader.
+    pub after: Vec<i32>,
 }
 
 impl Partition {
-    pub(super) fn bytes_to_copy(&self) -> u64 {
+    /// The bytes that its new replicas have to copy.
+    pub fn bytes_to_copy(&self) -> u64 {
         self.bytes * self.after.iter().filter(|broker| !self.before.contains(broker)).count() as u64
     }
 }
 
-pub(super) struct Plan {
+/// An assignment of replicas that is being worked out. It starts from [`survey`](super::survey).
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Plan {
     /// The registered brokers, with their racks.
-    pub(super) racks: BTreeMap<i32, Option<String>>,
+    pub racks: BTreeMap<i32, Option<String>>,
     /// The brokers that can take replicas.
-    pub(super) active: BTreeSet<i32>,
-    pub(super) partitions: Vec<Partition>,
+    pub active: BTreeSet<i32>,
+    /// All partitions, in order.
+    pub partitions: Vec<Partition>,
 }
 
 /// The load of each broker, from all its replicas or only from those that it leads.
@@ -86,8 +97,14 @@ impl Loads {
 }
 
 impl Plan {
-    pub(super) fn changes(&self) -> impl Iterator<Item = &Partition> {
+    /// The partitions whose replicas or preferred leader change.
+    pub fn changes(&self) -> impl Iterator<Item = &Partition> {
         self.partitions.iter().filter(|partition| partition.before != partition.after)
+    }
+
+    /// The changes, as [`Client::reassign`](ottla_client::Client::reassign) takes them.
+    pub fn moves(&self) -> Vec<(Place, Option<Vec<i32>>)> {
+        self.changes().map(|partition| (partition.place.clone(), Some(partition.after.clone()))).collect()
     }
 
     /// How many replicas of a partition are in the rack of `broker`, without the one on `except`.
@@ -112,7 +129,7 @@ impl Plan {
     }
 
     /// Spreads the replicas, and then the preferred leaders, of these topics or of all.
-    pub(super) fn balance(&mut self, topics: &[String]) {
+    pub fn balance(&mut self, topics: &[String]) {
         let selected = self.selected(topics);
         let steps: [fn(&mut Plan, &mut Loads, usize) -> bool; 2] = [Plan::move_replica, Plan::move_leader];
         for (step, slots) in steps.into_iter().zip([usize::MAX, 1]) {
@@ -153,7 +170,10 @@ impl Plan {
     }
 
     /// Moves every replica off a broker.
-    pub(super) fn drain(&mut self, broker: i32) -> Result<(), String> {
+    ///
+    /// # Errors
+    /// Too few other brokers are active.
+    pub fn drain(&mut self, broker: i32) -> Result<(), String> {
         self.active.remove(&broker);
         let mut loads = Loads::of(self, usize::MAX);
         for at in self.selected(&[]) {
@@ -169,7 +189,10 @@ impl Plan {
     }
 
     /// Gives each partition of these topics `count` replicas. Replicas on inactive brokers go first, preferred leaders last.
-    pub(super) fn replicate(&mut self, topics: &[String], count: usize) -> Result<(), String> {
+    ///
+    /// # Errors
+    /// Too few brokers are active.
+    pub fn replicate(&mut self, topics: &[String], count: usize) -> Result<(), String> {
         let mut loads = Loads::of(self, usize::MAX);
         for at in self.selected(topics) {
             while let partition = &self.partitions[at]

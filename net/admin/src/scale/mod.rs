@@ -1,0 +1,249 @@
+//! Changes the set of brokers that hold a cluster's replicas.
+//!
+//! Each round looks at the cluster and takes the next step. Nothing is stored elsewhere, so an interrupted run can be repeated.
+
+mod decide;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
+
+use crate::{
+    configuration, log_dirs,
+    nodes::{Nodes, address, client_at},
+    reassign::{Plan, survey, throttle, topics_of},
+    sizes::{Sizes, readable},
+    words::{counted, partitions_that},
+};
+
+const CORDONED: &str = "cordoned.log.dirs";
+/// With this value the controller places new partitions on other brokers.
+const ALL_DIRS: &str = "*";
+const ROUND_EVERY: Duration = Duration::from_secs(1);
+
+/// The brokers that a cluster is to have, and how to get there.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Scaling {
+    /// The ids of the brokers that are to hold all replicas.
+    pub brokers: BTreeSet<i32>,
+    /// Only empties the other brokers: does not wait for new ones, balance or unregister.
+    pub is_drain_only: bool,
+    /// Limits the copying, in bytes per second and broker.
+    pub throttle: Option<u64>,
+    /// When to give up. Reassignments that have begun go on.
+    pub timeout: Duration,
+}
+
+impl Scaling {
+    /// Scales to these brokers within an hour, without a throttle.
+    pub fn to(brokers: BTreeSet<i32>) -> Scaling {
+        Scaling { brokers, is_drain_only: false, throttle: None, timeout: Duration::from_secs(3_600) }
+    }
+}
+
+/// What a run has changed.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Scaled {
+    /// The partitions whose reassignment it has started.
+    pub reassigned: BTreeSet<Place>,
+    /// The brokers that are empty, cordoned and still registered.
+    pub drained: BTreeSet<i32>,
+    /// The brokers that it has unregistered.
+    pub unregistered: BTreeSet<i32>,
+}
+
+/// Why a round has not finished the work.
+enum Unfinished {
+    /// A later round may get further. The text says what is missing.
+    Waiting(String),
+    Failed(String),
+}
+
+impl From<ClientError> for Unfinished {
+    fn from(error: ClientError) -> Unfinished {
+        let unfinished = if error.is_retriable() { Unfinished::Waiting } else { Unfinished::Failed };
+        unfinished(error.to_string())
+    }
+}
+
+/// Makes exactly the given brokers hold the replicas. `report` gets what each round is waiting for.
+///
+/// # Errors
+/// The brokers cannot hold the replicas, one that is to go is a voter, the cluster refuses a request, or the time is up.
+pub async fn scale<E: Env>(
+    client: &Client<E>,
+    scaling: &Scaling,
+    mut report: impl FnMut(&str),
+) -> Result<Scaled, String> {
+    let (env, began) = (client.env(), client.env().now());
+    let mut run = Run {
+        nodes: Nodes::new(client),
+        scaling,
+        scaled: Scaled::default(),
+        is_balanced: scaling.is_drain_only,
+        has_copied: false,
+    };
+    loop {
+        match run.round().await {
+            Ok(()) => return Ok(run.scaled),
+            Err(Unfinished::Failed(why)) => return Err(why),
+            Err(Unfinished::Waiting(why)) if scaling.timeout <= env.now().since(began) => {
+                return Err(format!(
+                    "not done after {} s: {why}. The same command resumes",
+                    scaling.timeout.as_secs()
+                ));
+            }
+            Err(Unfinished::Waiting(why)) => report(&why),
+        }
+        env.sleep(ROUND_EVERY).await;
+    }
+}
+
+struct Run<'a, E: Env> {
+    nodes: Nodes<E>,
+    scaling: &'a Scaling,
+    scaled: Scaled,
+    /// The shares have been decided. Sizes keep changing, so deciding again might never end.
+    is_balanced: bool,
+    /// Reassignments were under way, and the preferred leaders have not been elected since.
+    has_copied: bool,
+}
+
+impl<E: Env> Run<'_, E> {
+    async fn round(&mut self) -> Result<(), Unfinished> {
+        let (client, wanted) = (&self.nodes.client.clone(), &self.scaling.brokers);
+        let mut plan = survey(client).await?;
+        let leaving = decide::leaving(&plan, wanted);
+        if self.scaling.is_drain_only && leaving.is_empty() {
+            return Ok(());
+        }
+        let quorum = client.describe_quorum().await?;
+        let voters = quorum.topics[0].partitions[0].current_voters.iter().map(|voter| voter.replica_id);
+        decide::check(&plan, wanted, &voters.collect()).map_err(Unfinished::Failed)?;
+        // A drain waits for the registered ones too, or their racks would get no replicas.
+        let is_needed = |broker: &&i32| !self.scaling.is_drain_only || plan.racks.contains_key(broker);
+        if let Some(broker) = wanted.iter().filter(is_needed).find(|broker| !plan.active.contains(broker)) {
+            return Err(Unfinished::Waiting(format!("broker {broker} is not active")));
+        }
+        let brokers = client.describe_cluster().await?.brokers;
+        let active = brokers.iter().filter(|broker| !broker.is_fenced);
+        let active: BTreeMap<i32, String> =
+            active.map(|broker| (broker.broker_id, address(broker))).collect();
+        self.cordon(&active).await?;
+
+        decide::drain(&mut plan, wanted).map_err(Unfinished::Waiting)?;
+        if !self.is_balanced {
+            decide::share(&mut plan);
+        }
+        self.start(&plan).await?;
+        self.is_balanced = true;
+        self.await_copying().await?;
+
+        for (broker, address) in active.iter().filter(|(broker, _)| leaving.contains(broker)) {
+            self.confirm_empty(*broker, address).await?;
+        }
+        // Only a plan without changes shows that no partition names a leaving broker any more.
+        if plan.changes().next().is_some() {
+            return Err(Unfinished::Waiting("the last reassignments are being confirmed".to_owned()));
+        }
+        if self.scaling.is_drain_only {
+            self.scaled.drained = leaving;
+            return Ok(());
+        }
+        for broker in leaving.iter().filter(|broker| !active.contains_key(broker)) {
+            if !self.scaled.unregistered.contains(broker) {
+                match client.unregister_broker(*broker).await {
+                    Ok(()) | Err(ClientError::Broker(ottla_client::ErrorCode::BrokerIdNotRegistered, _)) => {}
+                    Err(error) => return Err(error.into()),
+                }
+                self.scaled.unregistered.insert(*broker);
+            }
+        }
+        match leaving.iter().find(|broker| active.contains_key(broker)) {
+            Some(broker) => {
+                self.scaled.unregistered.remove(broker);
+                Err(Unfinished::Waiting(format!("broker {broker} is drained and still running: stop it")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Cordons the brokers that go, and uncordons those that stay: a cordon outlasts a broker's registration.
+    async fn cordon(&self, active: &BTreeMap<i32, String>) -> Result<(), ClientError> {
+        for (broker, address) in active {
+            let entry = configuration::of_node(&self.nodes, (*broker, address), CORDONED).await?;
+            let is_cordoned = entry.and_then(|entry| entry.value).is_some_and(|dirs| dirs.trim() == ALL_DIRS);
+            let is_leaving = !self.scaling.brokers.contains(broker);
+            if is_cordoned != is_leaving {
+                client_at(&self.nodes.client, address)
+                    .alter_broker_configs(Some(*broker), &[(CORDONED, is_leaving.then_some(ALL_DIRS))])
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn start(&mut self, plan: &Plan) -> Result<(), ClientError> {
+        let (client, moves) = (&self.nodes.client, plan.moves());
+        if moves.is_empty() {
+            return Ok(());
+        }
+        if self.scaling.throttle.is_some() {
+            throttle::set(client, &topics_of(&moves), self.scaling.throttle).await?;
+        }
+        self.has_copied = true;
+        for (place, outcome) in client.reassign(&moves).await? {
+            // A topic that was deleted meanwhile gives a retriable error, and is not in the next plan.
+            outcome?;
+            self.scaled.reassigned.insert(place);
+        }
+        Ok(())
+    }
+
+    /// Passes when no reassignment is left, and cleans up after them.
+    async fn await_copying(&mut self) -> Result<(), Unfinished> {
+        let client = &self.nodes.client;
+        let ongoing = client.reassignments().await?;
+        if let Some(((topic, index), _)) = ongoing.first() {
+            self.has_copied = true;
+            let sizes = Sizes::ask(client).await?;
+            let left = ongoing.iter().map(|(place, state)| sizes.left_to_copy(place, &state.adding_replicas));
+            return Err(Unfinished::Waiting(format!(
+                "{} being reassigned, such as {topic}-{index}, with {} left to copy",
+                partitions_that(ongoing.len(), ["is", "are"]),
+                readable(left.sum::<u64>())
+            )));
+        }
+        // An interrupted run may have left its throttle.
+        if self.has_copied || self.scaling.throttle.is_some() {
+            throttle::remove(client).await?;
+        }
+        if self.has_copied {
+            client.elect(None, false).await?;
+            self.has_copied = false;
+        }
+        Ok(())
+    }
+
+    /// Asks the broker itself. It also lists topics that the user may not describe. Once it knows of its cordon, it knows
+    /// of every partition that was placed before.
+    async fn confirm_empty(&self, broker: i32, address: &str) -> Result<(), Unfinished> {
+        let dirs = log_dirs::describe(&self.nodes, address).await?;
+        if dirs.iter().any(|dir| !dir.is_offline && !dir.is_cordoned) {
+            return Err(Unfinished::Waiting(format!("broker {broker} has not applied {CORDONED}")));
+        }
+        let replicas = Vec::from_iter(dirs.iter().flat_map(|dir| dir.replicas.keys()));
+        match replicas.first() {
+            Some((topic, index)) => Err(Unfinished::Waiting(format!(
+                "broker {broker} still has {}, such as {topic}-{index}",
+                counted(replicas.len(), "replica")
+            ))),
+            None => Ok(()),
+        }
+    }
+}
