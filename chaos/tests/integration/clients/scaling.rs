@@ -46,9 +46,10 @@ fn brokers_get_their_share_are_drained_and_come_back() {
     for seed in 1..=3 {
         simulate(seed, 0, |world| async move {
             let client = cluster(&world, 2).await;
-            let producer = Producer::new(client.clone(), ProducerConfig::default());
+            let producer =
+                Producer::create(client.clone(), ProducerConfig::default()).expect("the defaults are valid");
             for partition in 0..6 {
-                write(&world, &producer, ("t", partition), "before").await;
+                write(&world, &producer, "t", partition, "before").await;
             }
             [4, 5].into_iter().for_each(|node| start_broker(&world, node));
             scale_to(&client, &[1, 2, 3, 4, 5], false).await.expect("it grows");
