@@ -175,6 +175,8 @@ pub(crate) struct QuorumSettings {
     pub(crate) timing: Timing,
     /// A node that may vote asks by itself to become a voter (KIP-1186).
     pub(crate) joins: bool,
+    /// `ottla.form.cluster`.
+    pub(crate) may_form: bool,
     /// How often preferred leaders are let lead again; `None` for never.
     pub(crate) rebalance_every: Option<Duration>,
     /// `min.insync.replicas`, if it is given.
@@ -389,6 +391,7 @@ impl QuorumSettings {
                 fetch_timeout: ms(config, "controller.quorum.fetch.timeout.ms"),
             },
             joins: config.boolean("controller.quorum.auto.join.enable"),
+            may_form: config.boolean("ottla.form.cluster"),
             rebalance_every: config.boolean("auto.leader.rebalance.enable").then_some(rebalance),
             min_in_sync: config.given("min.insync.replicas").map(|_| number("min.insync.replicas") as i32),
             unclean: config.boolean("unclean.leader.election.enable"),

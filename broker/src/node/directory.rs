@@ -342,6 +342,12 @@ const OF_SEVERAL: [&str; 4] = [
 /// Refuses to begin a cluster of one node where the settings are those of several that found each other by ZooKeeper: records
 /// would go to one or another.
 pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str) -> Result<(), StartError> {
+    if topology.is_standalone && !config.boolean("ottla.form.cluster") {
+        return Err(StartError::Refused(format!(
+            "ottla.form.cluster: {dir} has no data, and this node has no cluster to join: mount the disk that has \
+             its data, or use ottla.form.cluster=true to start an empty cluster"
+        )));
+    }
     let hosts = config.list(ZOOKEEPER);
     // Kafka's samples for a node alone have this host and one of these ids.
     let is_several =

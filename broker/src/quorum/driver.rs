@@ -44,7 +44,7 @@ impl<E: Env> Quorum<E> {
         }
         let (mut told, mut told_members, mut known) = (None, 0, self.members());
         let mut queue = VecDeque::from([Input::Start]);
-        if self.members().voters.is_empty() {
+        if self.members().voters.is_empty() && !self.only_joins {
             self.env.spawn("find-voters", self.clone().find_voters());
         }
         while !self.is_over() {
@@ -471,6 +471,14 @@ impl<E: Env> Quorum<E> {
                  without the disks (it may have the same id): stop all its nodes, move their directories \
                  aside, and name this node in their controller.quorum.bootstrap.servers. If this \
                  directory's records are not needed, use an empty one"
+            );
+        }
+        if self.awaits_cluster() {
+            return format!(
+                "there is no active controller {since}: this node has no metadata, and ottla.form.cluster=false \
+                 forbids forming a new cluster. It is contacting {asked}. Start a majority of the controllers \
+                 with their data. If that is lost, see 'Most controllers are lost' in \
+                 docs/operations/repair.md, or set ottla.form.cluster=true to start an empty cluster"
             );
         }
         let changed = self.state.lock().contact.changed_disks.clone();

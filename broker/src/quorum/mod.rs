@@ -37,7 +37,7 @@ use ottla_core::{
         records::{QuorumState, Record},
     },
     env::{Env, disk::read_file, until},
-    raft::{Ballot, ElectionState, Input, Membership, Raft, ReplicaKey, Vote},
+    raft::{Ballot, ElectionState, Input, Membership, Raft, ReplicaKey, Vote, VoterSet},
     types::{ClusterId, LeaderEpoch, NodeId, Offset, Uuid},
 };
 pub(crate) use state::Standing;
@@ -107,6 +107,8 @@ pub(crate) struct Quorum<E: Env> {
     pub(crate) counts: QuorumCounts,
     /// The settings give this node a vote.
     is_named: bool,
+    /// The node started without metadata, and may not form a cluster.
+    only_joins: bool,
     /// The cluster's founder, as the log directory has it.
     founder: Option<Uuid>,
     session_timeout: Duration,
@@ -158,11 +160,16 @@ impl<E: Env> Quorum<E> {
     /// # Errors
     /// The log cannot be read, or says what this release does not know.
     pub(crate) fn new(mut parts: Parts<'_, E>, settings: &Settings) -> Result<Arc<Quorum<E>>, StartError> {
-        let QuorumSettings { timing, joins, snapshots, .. } = settings.quorum;
+        let QuorumSettings { timing, joins, may_form, snapshots, .. } = settings.quorum;
         let (node, topology) = (parts.topology.node, parts.topology);
         parts.partition.serve_quorum();
-        let given = Membership { voters: topology.voters.clone(), ..Membership::default() };
         let newest = parts.found.newest.take();
+        let is_empty =
+            newest.is_none() && parts.partition.follower_position().is_none_or(|at| at.end == Offset(0));
+        // Without voters the node stands for no election, and only looks for a leader.
+        let only_joins = !may_form && is_empty && !topology.is_standalone;
+        let voters = if only_joins { VoterSet::default() } else { topology.voters.clone() };
+        let given = Membership { voters, ..Membership::default() };
         let last = parts.partition.follower_position().map_or(LeaderEpoch(0), |at| at.last_epoch);
         let last = newest.as_ref().map_or(last, |newest| last.max(newest.id.epoch)).max(LeaderEpoch(0));
         // The log is newer than the file if that was removed: epochs never go back.
@@ -208,6 +215,7 @@ impl<E: Env> Quorum<E> {
             committed: Arc::new(Notify::new()),
             counts: QuorumCounts::default(),
             is_named: topology.voters.get(topology.node).is_some() && !topology.is_standalone,
+            only_joins,
             founder: parts.founder,
             session_timeout: settings.intervals.session,
             stopping: parts.stopping,
@@ -320,6 +328,11 @@ impl<E: Env> Quorum<E> {
         state.contact.first_commit.is_some_and(|end| end <= state.replayed.end)
     }
 
+    /// Whether this node may not form a cluster, and has yet to fetch the metadata of one.
+    fn awaits_cluster(&self) -> bool {
+        self.only_joins && self.ends().0 == Offset(0)
+    }
+
     /// The partition of the log.
     pub(crate) fn partition(&self) -> &Arc<Partition<E>> {
         &self.partition
@@ -328,6 +341,10 @@ impl<E: Env> Quorum<E> {
     /// Lets the machine judge a candidate; `None` if it has no answer in time, or a later one of the same candidate
     /// came.
     pub(crate) async fn asked(&self, ballot: Ballot) -> Option<Vote> {
+        // A new cluster needs the vote of every voter, so one node that may not form it prevents it.
+        if self.awaits_cluster() {
+            return None;
+        }
         let (sender, answer) = oneshot::channel();
         self.state.lock().asking.insert((ballot.candidate, ballot.is_pre_vote), sender);
         self.tell(Input::Asked(ballot));

@@ -9,6 +9,7 @@ mod jaas_file;
 pub mod kafka;
 pub mod keys;
 mod listener;
+mod per_node;
 mod protection;
 mod running;
 pub(crate) mod share;

@@ -70,6 +70,9 @@ impl BrokerConfig {
             };
             mistakes.extend(set.err());
         }
+        let has_automatic_roles = config.has_automatic_roles();
+        mistakes.extend(config.resolve_roles().err());
+        mistakes.extend(config.resolve_advertised().err());
         let jvm_options = environment.get(jaas::VARIABLE).map_or("", String::as_str);
         let of_jaas_file = config.read_jaas_file(jvm_options, files, &mut warnings).unwrap_or_else(|why| {
             mistakes.push(why);
@@ -93,7 +96,7 @@ impl BrokerConfig {
                  controller.quorum.bootstrap.servers is not set: a new node forms its own cluster";
             warnings.push(why.to_owned());
         }
-        if config.list("process.roles") == ["broker"] {
+        if config.list("process.roles") == ["broker"] && !has_automatic_roles {
             let by_use = "it applies only to auto-created topics; other topics use the controllers' value";
             let idle = "only controllers use it: set it on the controllers";
             for (name, why) in [

@@ -31,6 +31,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.disk.stall.ms", Int, Some("2000"), AtLeast(100), false)
         .effect(Durability, "How long a disk may complete no sync before other brokers lead its partitions. A second is added for \
             each 8 MiB, and for each 50 files, that are waiting."),
+    row("ottla.form.cluster", Boolean, Some("true"), Any, false)
+        .effect(Node, "Whether a node without metadata may help to form a new cluster. With `false` it only joins an existing \
+            one, so that controllers which have all lost their disks wait instead of starting an empty cluster."),
     row("ottla.format.directory", Boolean, Some("true"), Any, false)
         .effect(Node, "Whether the node may format an empty log directory at startup. Set it to `false` after the first \
             start, so that an unmounted disk stops the node from starting without its data."),
@@ -48,6 +51,11 @@ pub(in crate::config) const OTTLA: &[Key] = &[
             at most 1/64 of its volume. 0 turns the journal off, so that each partition is synced separately."),
     row("ottla.journal.min.partitions", Int, Some("4"), AtLeast(1), false)
         .effect(Durability, "The number of partitions that must wait for a sync at the same time before the journal is used."),
+    row("ottla.kubernetes.node", String, Some(""), Any, false)
+        .effect(Node, "The Kubernetes node on which this broker's pod runs. Unless `broker.rack` is set, the broker reads its \
+            rack from a label of that node, with the pod's service account."),
+    row("ottla.kubernetes.rack.label", String, Some("topology.kubernetes.io/zone"), Any, false)
+        .effect(Node, "The label of `ottla.kubernetes.node` that names the rack."),
     row("ottla.lazy.partitions", Int, Some("1024"), AtLeast(0), false)
         .effect(Node, "The number of partitions above which a broker opens logs in the background after a start, and writes no \
             index, snapshot or epoch file for logs under 4 KiB."),
@@ -56,6 +64,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.link.secret", Password, None, Any, false)
         .effect(Encryption, "The secret with which the credentials of links are encrypted in the metadata: at least 32 random \
             characters, the same on all nodes."),
+    row("ottla.node.advertised.listeners", List, Some(""), Any, false)
+        .effect(Network, "Advertised addresses of single brokers, as in `0@EXTERNAL://a.example.com:9094`, for a file that all \
+            nodes share. A broker adds the entries with its id to `advertised.listeners`, and must have one."),
     row("ottla.node.principal", String, Some(""), Any, false)
         .effect(Authorization, "The principal of each node, with `{id}` in place of its id, as in `User:CN=node-{id}`. These principals \
             are super users, and only they can replicate, vote or register, each under its own id."),
@@ -69,7 +80,8 @@ pub(in crate::config) const OTTLA: &[Key] = &[
         .effect(Tiering, "How far back `ottla restore --until` can go. Deleted records stay in the object store for this \
             long."),
     row("ottla.remote.cache.bytes", Long, Some("268435456"), AtLeast(0), false)
-        .effect(Tiering, "The memory for records and indexes that were read from the object store."),
+        .effect(Tiering, "The memory for records and indexes that were read from the object store. The default is at most an \
+            eighth of the cgroup's memory limit."),
     row("ottla.remote.storage.access.key.id", Password, None, Any, false)
         .effect(Tiering, "The access key for an `s3://` store. Without it, the credentials come from the usual AWS \
             sources."),
@@ -93,7 +105,7 @@ pub(in crate::config) const OTTLA: &[Key] = &[
             which may do everything. With `prepare`, this node still connects to other nodes in plaintext."),
     row("ottla.service.memory.max.bytes", Long, Some("1073741824"), AtLeast(67_108_864), false)
         .effect(Node, "The memory that the schema registry and the console may each use. Each runs in a child process, which is \
-            restarted if it needs more."),
+            restarted if it needs more. The default is at most a quarter of the cgroup's memory limit."),
     row("ottla.validate.compressed", Boolean, Some("false"), Any, false)
         .effect(Records, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. With \
             `false`, most are checked only by header, checksum and counts, which saves CPU."),
@@ -393,7 +405,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Compaction, "How long the log cleaner pauses before it looks again for partitions to compact."),
     row("log.cleaner.dedupe.buffer.size", Long, Some("134217728"), Any, true)
         .effect(Compaction, "The memory for the log cleaner's table of keys, which needs 24 bytes for each key. Keys that do not \
-            fit are left for later runs."),
+            fit are left for later runs. The default is at most a sixteenth of the cgroup's memory limit."),
     row("log.cleaner.delete.retention.ms", Long, Some("86400000"), AtLeast(0), true)
         .effect(Compaction, "The minimum time that a tombstone stays after compaction first reaches it. A consumer or replica \
             that falls further behind can miss the deletion."),
@@ -561,9 +573,10 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Groups, "The segment size with which `__consumer_offsets` is created. The effective size is between 1 and 4 \
             MiB, so that a new coordinator loads quickly."),
     row("principal.builder.class", Class, Some("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"), Any, true).read_at_start(),
-    row("process.roles", List, None, OneOf(&["broker", "controller"]), false).ottla_default("broker,controller")
+    row("process.roles", List, None, OneOf(&["broker", "controller", "auto"]), false).ottla_default("broker,controller")
         .effect(Node, "Whether this node is a `broker`, which stores partitions and serves clients, a `controller`, which \
-            maintains the cluster's metadata, or both."),
+            maintains the cluster's metadata, or both. With `auto` it is a broker, and also a controller if \
+            `controller.quorum.voters` names it."),
     row("producer.id.expiration.ms", Int, Some("86400000"), AtLeast(1), true)
         .effect(Records, "How long a partition remembers the sequence numbers of an idle producer. Keep it above the \
             producers' `delivery.timeout.ms`, or a late retry can be stored twice."),
