@@ -26,7 +26,7 @@ use tokio::{
 use super::{
     TokioRegion,
     descriptors::{Peer, Reserve, is_exhausted},
-    names::Names,
+    names::{Names, Tracked},
 };
 
 /// Chunks of memory in one system call.
@@ -76,7 +76,7 @@ pub struct TokioIncoming {
 /// The event queue watches it for what arrives, not for room to send: with both, each answer that fills the
 /// socket's buffer wakes the core once more when the peer has read it. Room is asked for when there is none.
 #[derive(Debug)]
-pub struct TokioStream(AsyncFd<std::net::TcpStream>);
+pub struct TokioStream(AsyncFd<std::net::TcpStream>, Option<Box<Tracked>>);
 
 impl TokioStream {
     fn new(stream: std::net::TcpStream) -> io::Result<TokioStream> {
@@ -84,7 +84,7 @@ impl TokioStream {
         let socket = SockRef::from(&stream);
         socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(DEAD_PEER))?;
         socket.set_tcp_user_timeout(Some(DEAD_PEER))?;
-        Ok(TokioStream(watch(stream, Interest::READABLE)?))
+        Ok(TokioStream(watch(stream, Interest::READABLE)?, None))
     }
 
     /// Waits until the socket takes bytes again.
@@ -243,6 +243,9 @@ impl Stream for TokioStream {
     }
 
     async fn send(&self, queue: &mut OutQueue<TokioRegion>) -> io::Result<()> {
+        if let Some(tracked) = &self.1 {
+            tracked.check()?;
+        }
         let mut bytes = 0;
         while !queue.is_empty() {
             match self.send_some(queue) {
@@ -366,7 +369,10 @@ impl TokioNetwork {
                 None => tries.join_next().await,
             };
             match result {
-                Some(Ok(Ok(stream))) => return TokioStream::new(stream.into_std()?),
+                Some(Ok(Ok(stream))) => {
+                    let tracked = stream.peer_addr().ok().and_then(|peer| self.names.track(address, peer));
+                    return Ok(TokioStream(TokioStream::new(stream.into_std()?)?.0, tracked));
+                }
                 Some(Ok(Err(e))) => last = e,
                 Some(Err(e)) => last = io::Error::other(e),
                 None => {}
