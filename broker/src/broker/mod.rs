@@ -78,6 +78,8 @@ pub struct Broker<E: Env> {
     pub(crate) pages: std::sync::OnceLock<Box<dyn pages::HttpPages>>,
     /// Clients are served.
     pub(crate) is_ready: AtomicBool,
+    /// `/readyz?caught-up` has succeeded since the start.
+    pub(crate) has_caught_up: AtomicBool,
     /// A registration is on its way: the controller may know a later epoch than the log directory.
     pub(crate) registers: AtomicBool,
     /// The broker is about to stop: from now on every heartbeat asks for that.
@@ -170,6 +172,7 @@ impl<E: Env> Broker<E> {
             taken_in: tokio::sync::Mutex::default(),
             pages: std::sync::OnceLock::new(),
             is_ready: false.into(),
+            has_caught_up: false.into(),
             registers: false.into(),
             is_leaving: false.into(),
             wake_heartbeats: Notify::new(),

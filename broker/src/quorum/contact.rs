@@ -31,6 +31,19 @@ impl<E: Env> Quorum<E> {
         *recent = Some(start..now + self.silence_max());
     }
 
+    /// Why this node cannot stand in for another yet: its metadata is old, or it lacks a vote that it should have.
+    pub(crate) fn why_behind(&self) -> Option<String> {
+        let members = self.members();
+        let has_vote = members.voters.has(self.replica()) && members.at.is_none_or(|at| at < self.ends().1);
+        if !self.has_caught_up() || !self.is_recent() {
+            Some("the metadata is not up to date".to_owned())
+        } else if self.settings.joins && !has_vote {
+            Some("waiting to become a voter".to_owned())
+        } else {
+            self.lost_vote().or_else(|| self.missing_vote())
+        }
+    }
+
     /// Whether this node has applied what was committed until some seconds ago.
     pub(crate) fn is_recent(&self) -> bool {
         let decides_alone = self.is_active() && self.members().voters.len() == 1;

@@ -30,6 +30,9 @@ use crate::{
 /// A node stays ready without a controller for so long: an election takes less.
 const ELECTION_MAX: Duration = Duration::from_secs(10);
 
+/// The parameter with which `/readyz` also waits until the node has caught up.
+const CAUGHT_UP: &str = "caught-up";
+
 /// The time for a request, which is longer than any page takes.
 const REQUEST_MAX: Duration = Duration::from_secs(20);
 /// The largest form that a page accepts.
@@ -109,9 +112,18 @@ impl<E: Env> Endpoints<E> {
         if ![Method::GET, Method::HEAD].contains(request.method()) {
             return text(StatusCode::METHOD_NOT_ALLOWED, "only GET is served here\n");
         }
+        let parameters = || request.uri().query().unwrap_or_default().split('&');
+        let why_not_ready = || {
+            let waits = parameters().any(|parameter| parameter == CAUGHT_UP);
+            self.broker.why_not_ready().or_else(|| waits.then(|| self.broker.why_not_caught_up()).flatten())
+        };
         match request.uri().path() {
             "/healthz" => text(StatusCode::OK, "alive\n"),
-            "/readyz" => match (self.broker.why_not_ready(), may_describe) {
+            // A misspelled probe would let a rolling restart go on too early.
+            "/readyz" if parameters().any(|one| one.starts_with("caught") && one != CAUGHT_UP) => {
+                text(StatusCode::BAD_REQUEST, "use /readyz?caught-up\n")
+            }
+            "/readyz" => match (why_not_ready(), may_describe) {
                 (Some(why), true) => text(StatusCode::SERVICE_UNAVAILABLE, why + "\n"),
                 (Some(_), false) => text(StatusCode::SERVICE_UNAVAILABLE, "not ready\n"),
                 (None, true) => text(StatusCode::OK, format!("ready\n{}", self.broker.amiss())),

@@ -1,6 +1,7 @@
 //! Bytes in, bytes out: listeners, connections, and the operator's endpoints.
 
 mod authentication;
+mod catching_up;
 pub(crate) mod connection;
 mod http;
 pub(crate) mod http_gate;

@@ -13,6 +13,7 @@ pub mod scale;
 pub mod schemas;
 pub mod sizes;
 pub mod status;
+pub mod stopping;
 pub mod tiers;
 pub mod transactions;
 pub mod words;

@@ -78,6 +78,8 @@ enum ClusterCommand {
         #[arg(long = "log-level", value_name = "LEVEL")]
         log_levels: Vec<String>,
     },
+    /// Checks that stopping a node costs no quorum and leaves every partition its min.insync.replicas.
+    CanStop(super::can_stop::CanStopArguments),
     /// Restarts a stopped node of a local cluster.
     Start {
         /// The node id.
@@ -110,6 +112,7 @@ impl ClusterArguments {
     /// The brokers' addresses, where a running cluster is asked.
     pub(super) fn connect(&mut self) -> Option<&mut Connect> {
         match &mut self.command {
+            Some(ClusterCommand::CanStop(arguments)) => Some(&mut arguments.connect),
             Some(ClusterCommand::Status(arguments)) => Some(&mut arguments.connect),
             Some(ClusterCommand::Scale(arguments)) => Some(&mut arguments.connect),
             Some(
@@ -215,6 +218,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             Ok(())
         }
         Some(ClusterCommand::Scale(arguments)) => super::scale::main(&env, &arguments, output).await,
+        Some(ClusterCommand::CanStop(arguments)) => super::can_stop::main(&env, &arguments, output).await,
         Some(ClusterCommand::Start { node, dir }) => start_again(&env, node, &dir).await,
         Some(ClusterCommand::Finalize { connect }) => super::finalize::main(&env, &connect, output).await,
         Some(ClusterCommand::Unregister { connect, node, yes }) => {

@@ -18,7 +18,7 @@ use rustix::{
 };
 use serde_json::json;
 
-use super::{Failure, Output, serve};
+use super::{Failure, Output, cgroup::Limits, resources, serve};
 
 #[derive(Args)]
 pub(super) struct DoctorArguments {
@@ -122,14 +122,16 @@ fn existing(dir: &str) -> PathBuf {
 }
 
 pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) -> Result<(), Failure> {
-    let config = arguments.broker.read().map_err(|mistakes| mistakes.join("\n"))?.config;
-    let mut findings = vec![open_files()];
+    let mut config = arguments.broker.read().map_err(|mistakes| mistakes.join("\n"))?.config;
+    let fit = resources::fit(&mut config, Limits::of_this_process());
+    let mut findings = vec![open_files(), Finding::new(fit.summary, true, "")];
     findings.extend(clock());
     // An open listener may be intended, so these do not fail the command.
-    let (exposures, refusal) = match real::security_warnings(env, &config) {
+    let (mut exposures, refusal) = match real::security_warnings(env, &config) {
         Ok(exposures) => (exposures, real::check_directory(env, &config).err()),
         Err(refusal) => (Vec::new(), Some(refusal)),
     };
+    exposures.extend(fit.warnings);
     // A directory that a start refuses may be another program's: write no test file there.
     let dirs = if refusal.is_none() { config.log_dirs() } else { Vec::new() };
     findings.extend(

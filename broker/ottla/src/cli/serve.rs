@@ -31,9 +31,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     EXIT_USAGE, Output, VERSION,
+    cgroup::Limits,
+    kubernetes,
     log::{Levels, Log, To},
     owner::foreign_file,
     registry::embedded::Embedded,
+    resources,
     service::raise_descriptor_limit,
     supervisor::Supervisor,
 };
@@ -217,7 +220,8 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         Output::Text => log.say(To::Error, format!("ottla: {why}\n")),
         Output::Json => tracing::error!("{why}"),
     };
-    let Read { config, warnings, origins, .. } = match settings(&arguments.settings, arguments.check) {
+    let Read { mut config, mut warnings, origins, .. } = match settings(&arguments.settings, arguments.check)
+    {
         Ok(read) => read,
         Err(mistakes) => {
             mistakes.iter().for_each(|mistake| fail(mistake));
@@ -225,6 +229,8 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
             return ExitCode::from(EXIT_USAGE);
         }
     };
+    let fit = resources::fit(&mut config, Limits::of_this_process());
+    warnings.extend(fit.warnings);
     // A broken invariant stops the process: tokio would swallow a task's panic.
     let last = log.clone();
     std::panic::set_hook(Box::new(move |panic| {
@@ -266,6 +272,7 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         return ExitCode::SUCCESS;
     }
     tracing::info!("ottla {VERSION} starts as node {}", config.number("node.id"));
+    tracing::info!("{}", fit.summary);
     raise_descriptor_limit();
     check_advertised(&config);
     if let Some(link) = config.log_dirs().iter().find_map(|dir| linked_partition(dir)) {
@@ -275,12 +282,8 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
             link.display()
         );
     }
-    let cores = match config.number("ottla.cores") {
-        0 => std::thread::available_parallelism().map_or(1, usize::from),
-        cores => cores as usize,
-    };
     let dirs = config.log_dirs();
-    let result = TokioEnv::run(within_open_files(cores), async |env| {
+    let result = TokioEnv::run(within_open_files(fit.cores), async |env| {
         serve(env, config, registry, &log, levels, arguments).await
     });
     let code = match result {
@@ -388,7 +391,7 @@ fn check_open_files() -> Result<(), StartError> {
 
 async fn serve(
     env: TokioEnv,
-    config: BrokerConfig,
+    mut config: BrokerConfig,
     registry: Option<Embedded>,
     log: &Log,
     levels: Levels,
@@ -453,6 +456,10 @@ async fn serve(
         tracing::info!("{signal}: stopping");
         supervisor.tell("STOPPING=1\nSTATUS=transferring leadership");
     };
+    let Some(found) = until(told(), kubernetes::find_rack(&env, &mut config)).await else {
+        return Ok(code.get());
+    };
+    found?;
     supervisor.tell("STATUS=starting; a node needs a majority of its controllers");
     // In a cluster it waits for a majority, however long: it can be told not to.
     let stop = CancellationToken::new();

@@ -1,0 +1,81 @@
+//! `ottla cluster can-stop`: waits until a node can stop without harm.
+
+use std::{
+    io::{Write as _, stdout},
+    time::Duration,
+};
+
+use clap::Args;
+use ottla_admin::stopping::Impact;
+use ottla_client::{ClientConfig, ClientError};
+use ottla_core::env::{Env, until};
+use ottla_net::env::TokioEnv;
+use serde_json::json;
+
+use super::{Connect, Failure, Output, terminal::note};
+
+const PAUSE: Duration = Duration::from_millis(500);
+/// The time for one request, after which another broker is tried.
+const REQUEST_MAX: Duration = Duration::from_secs(5);
+/// The time for one check. The command can outlast `--wait` by this much.
+const CHECK_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Args)]
+pub(super) struct CanStopArguments {
+    #[command(flatten)]
+    pub(super) connect: Connect,
+    /// The id of a broker or controller.
+    #[arg(env = "OTTLA_NODE_ID")]
+    node: i32,
+    /// Checks again until the node can stop, for at most this long, as in 60s or 5m.
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = humantime::parse_duration)]
+    wait: Duration,
+}
+
+pub(super) async fn main(
+    env: &TokioEnv,
+    arguments: &CanStopArguments,
+    output: Output,
+) -> Result<(), Failure> {
+    let (node, began) = (arguments.node, env.now());
+    let client = arguments.connect.unchecked_client(env)?;
+    let client =
+        client.reconfigured(ClientConfig { request_timeout: REQUEST_MAX, ..client.config().clone() });
+    let mut reported = Vec::new();
+    let (obstacles, unavoidable) = loop {
+        let checked = until(env.sleep(CHECK_MAX), Impact::of(&client, node)).await;
+        let (obstacles, unavoidable) = match checked.unwrap_or(Err(ClientError::Timeout)) {
+            Ok(impact) if !impact.is_known => {
+                return Err(format!("the cluster has no node {node}: see `ottla cluster status`").into());
+            }
+            Ok(impact) => (impact.obstacles, impact.unavoidable),
+            Err(e) if e.is_retriable() => (vec![format!("the cluster's state is unknown: {e}")], Vec::new()),
+            Err(e) => return Err(e.into()),
+        };
+        if obstacles.is_empty() || arguments.wait <= env.now().since(began) {
+            break (obstacles, unavoidable);
+        }
+        if obstacles != reported {
+            note(format_args!("waiting: {}", obstacles.join("; ")));
+            reported = obstacles;
+        }
+        env.sleep(PAUSE).await;
+    };
+    let can_stop = obstacles.is_empty();
+    match output {
+        Output::Json => {
+            let report = json!({ "node": node, "can_stop": can_stop, "obstacles": obstacles, "unavoidable": unavoidable });
+            writeln!(stdout(), "{report}")?;
+        }
+        Output::Text if can_stop => {
+            writeln!(stdout(), "node {node} can stop")?;
+            unavoidable.iter().try_for_each(|what| writeln!(stdout(), "but {what}"))?;
+        }
+        Output::Text => {}
+    }
+    if can_stop {
+        Ok(())
+    } else {
+        Err(format!("node {node} cannot stop now: {}", obstacles.join("; ")).into())
+    }
+}
