@@ -113,6 +113,12 @@ SUITES = [
         "broker/src/backup broker/src/node/restore broker/ottla/src/cli/restore broker/connect/src/connectors/s3",
     ),
     Suite(
+        "kubernetes",
+        "python3 .ci/kubernetes",
+        6,
+        f"{SUPPORT} .ci/kubernetes .ci/deploying broker/chart broker/ottla/package.py docs/operations/kubernetes.md",
+    ),
+    Suite(
         "testing",
         "python3 .ci/testing",
         3,

@@ -20,6 +20,8 @@ from support.paths import ROOT
 CONFLUENT_KAFKA = f"confluent-kafka=={versions.CONFLUENT_KAFKA}"
 KAFKAJS = f"kafkajs@{versions.KAFKAJS}"
 SEAWEEDFS = "seaweedfs=4.18"
+KUBERNETES = ("kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "kubernetes-helm=4.2.0", "etcd=3.4.16")
+KUBERNETES_PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubectl", "helm")
 GO_MODULE = Path(__file__).resolve().parent / "go"
 MAVEN_ATTEMPTS = 3
 # An earlier release only has to work, so it gets the build that compiles fastest.
@@ -172,6 +174,20 @@ def seaweedfs() -> Path:
         shutil.rmtree(root)
 
     return cache.entry("seaweedfs", [SEAWEEDFS], fill) / "weed"
+
+
+def kubernetes() -> Path:
+    """Returns a directory with KUBERNETES_PROGRAMS. Nothing else is kept of conda-forge's packages."""
+
+    def fill(folder: Path) -> None:
+        root = folder / "conda"
+        root.mkdir()
+        micromamba(root, "create", "-y", "-q", "-p", root / "prefix", "-c", "conda-forge", *KUBERNETES)
+        for program in KUBERNETES_PROGRAMS:
+            shutil.copy(root / "prefix/bin" / program, folder)
+        shutil.rmtree(root)
+
+    return cache.entry("kubernetes", [KUBERNETES, KUBERNETES_PROGRAMS], fill)
 
 
 def earlier_ottla(revision: str) -> Path:

@@ -1,0 +1,83 @@
+"""Plays the kubelets of all nodes: runs each pod that the scheduler has placed, and keeps the warnings."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import threading
+import time
+from pathlib import Path
+
+from support.waiting import POLL_SECONDS
+
+from deploying import sandbox
+from deploying.api import Api, ApiError, Object, Watch, path_of, timestamp
+from deploying.images import Images
+from deploying.network import Network
+from deploying.pod import Machine, Pod
+
+
+@dataclasses.dataclass(frozen=True)
+class Incident:
+    namespace: str
+    pod: str
+    uid: str
+    reason: str
+    message: str
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.pod}: {self.reason}: {self.message}"
+
+
+class Kubelet:
+    """Each pod gets a directory in `folder`, which outlasts it."""
+
+    def __init__(self, api: Api, network: Network, images: Images, folder: Path) -> None:
+        self.folder = folder
+        self.machine = Machine(api, Watch(api, "/api/v1/pods"), network, images, sandbox.cgroup(), self.warn)
+        # Also the deleted ones, the oldest first.
+        self.pods: list[Pod] = []
+        self.incidents: list[Incident] = []
+        threading.Thread(target=self.run, name="kubelet", daemon=True).start()
+
+    def run(self) -> None:
+        known = set()
+        while True:
+            for uid, found in self.machine.pods.objects.items():
+                if uid not in known and "nodeName" in found["spec"]:
+                    known.add(uid)
+                    name = f"{found['metadata']['namespace']}.{found['metadata']['name']}.{len(known)}"
+                    self.pods.append(Pod(self.machine, found, self.folder / name))
+                    threading.Thread(target=self.pods[-1].run, name=name, daemon=True).start()
+            time.sleep(POLL_SECONDS)
+
+    def newest(self, namespace: str) -> dict[str, Pod]:
+        """The last pod of each name."""
+        return {pod.name: pod for pod in self.pods if pod.namespace == namespace}
+
+    def warn(self, pod: Object, reason: str, message: str) -> None:
+        """Records a warning, and shows it as an event, unless the pod has had the same before."""
+        metadata = pod["metadata"]
+        incident = Incident(metadata["namespace"], metadata["name"], metadata["uid"], reason, message)
+        if incident in self.incidents:
+            return
+        self.incidents.append(incident)
+        with self.folder.with_name("kubelet.log").open("a") as log:
+            print(timestamp(), incident, file=log)
+        event = {
+            "metadata": {"generateName": f"{incident.pod}."},
+            "involvedObject": {
+                "apiVersion": "v1",
+                "kind": "Pod",
+                **{key: metadata[key] for key in ("namespace", "name", "uid")},
+            },
+            "type": "Warning",
+            "reason": reason,
+            "message": message,
+            "source": {"component": "kubelet"},
+            "firstTimestamp": timestamp(),
+            "lastTimestamp": timestamp(),
+        }
+        # A namespace that is being deleted takes no events.
+        with contextlib.suppress(ApiError):
+            self.machine.api.call("POST", path_of("events", incident.namespace), event)
