@@ -25,6 +25,7 @@ mod lies;
 mod local_cluster;
 mod local_start;
 mod monitoring;
+mod pod;
 mod producer;
 mod promises;
 mod queues;

@@ -6,6 +6,7 @@ mod library;
 mod mishaps;
 mod nodes;
 mod operations;
+mod pods;
 mod queues;
 mod quotas;
 mod recreated;
