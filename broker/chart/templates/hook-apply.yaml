@@ -1,0 +1,74 @@
+{{- $logins := omit (include "ottla.logins" . | fromJson) "admin" }}
+{{- $apply := .Values.apply }}
+{{- if or $logins .Values.topics .Values.acls .Values.quotas $apply.delete }}
+{{- $users := list }}
+{{- $passwords := list }}
+{{- range $name, $login := $logins }}
+  {{- $path := toString (len $users) }}
+  {{- $user := dict "name" $name "passwordFile" (print "/etc/ottla/passwords/" $path) }}
+  {{- with .mechanisms }}{{ $_ := set $user "mechanisms" . }}{{ end }}
+  {{- $users = append $users $user }}
+  {{- $passwords = append $passwords (dict "secret" (dict "name" .secret "items" (list (dict "key" "password" "path" $path)))) }}
+{{- end }}
+{{- $acls := .Values.acls }}
+{{- range list "connect" "mirror" "metrics" }}
+  {{- if hasKey $logins (print "ottla-" .) }}{{ $acls = concat $acls (include (print "ottla.acls." .) $ | fromYamlArray) }}{{ end }}
+{{- end }}
+{{- $ownTopics := list (get .Values.config "schema.registry.topic" | default "_schemas") }}
+{{- if .Values.connect.enabled }}
+  {{- $ownTopics = concat $ownTopics (list "connect-configs" "connect-offsets" "connect-status") }}
+{{- end }}
+{{- if .Values.mirror.enabled }}
+  {{- $ownTopics = concat $ownTopics (list "heartbeats" "mm2-*" (print .Values.mirror.source.name ".*")) }}
+{{- end }}
+{{- $ignore := dict "topics" (concat $ownTopics $apply.ignore.topics) "users" (prepend $apply.ignore.users "admin") }}
+{{- $file := dict "topics" .Values.topics "users" $users "acls" $acls "quotas" .Values.quotas "ignore" $ignore }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "ottla.metadata" (list . "apply" "config") | nindent 2 }}
+data: {{- dict "cluster.json" (toPrettyJson $file) "admin.properties" (include "ottla.adminProperties" .) | toYaml | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "ottla.metadata" (list . "apply" "hook") | nindent 2 }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade,post-rollback
+    helm.sh/hook-weight: "2"
+    # It stays until the next upgrade, since its log says what was changed.
+    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 1
+  template:
+    metadata: {{- include "ottla.podMetadata" (list . "hook" .Values.hooks dict) | nindent 6 }}
+    spec:
+      {{- include "ottla.podSpec" (list . "hook" .Values.hooks) | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: apply
+          {{- include "ottla.container" (list . .Values.hooks) | nindent 10 }}
+          args:
+            - apply
+            - /etc/ottla/config/cluster.json
+            - --execute
+            - --wait=2m
+            {{- with $apply.delete }}
+            - --delete={{ join "," . }}
+            {{- end }}
+            {{- if $apply.allowEmpty }}
+            - --allow-empty
+            {{- end }}
+            - --command-config=/etc/ottla/config/admin.properties
+          volumeMounts: {{- list "config" "admin" "tls-clients" (and $passwords "passwords") | compact | include "ottla.mounts" | trim | nindent 12 }}
+      volumes:
+        - name: config
+          configMap: {name: {{ .Release.Name }}-apply}
+        {{- include "ottla.adminVolumes" . | nindent 8 }}
+        {{- with $passwords }}
+        - name: passwords
+          projected:
+            defaultMode: 288 # 0440
+            sources: {{- toYaml . | nindent 14 }}
+        {{- end }}
+{{- end }}
