@@ -3,7 +3,7 @@
 
 The deb holds the program, a service for systemd, man pages and completions.
 The wheel holds the program, and the Python package with its pytest plug-in.
-The image holds the program, and `bash`, a few core utilities and the C library of the machine that made it.
+The image holds the program, and `bash`, a few core utilities, the C library and the trusted authorities of the machine that made it.
 SIMULATOR is a built `chaos`, which the package then holds for `ottla chaos`."""
 
 from __future__ import annotations
@@ -220,7 +220,9 @@ def layer(program: Path, simulator: Path | None) -> bytes:
         programs[f"usr/lib/ottla/{SIMULATOR}"] = simulator
     libraries = re.findall(r"\s(/\S+) \(0x", said(Path("ldd"), *map(str, programs.values())).decode())
     licenses = [Path("/usr/share/doc", name, "copyright") for name in ("bash", "coreutils", "libc6", "libgcc-s1", "libtinfo6")]
-    copied = programs | {str(path)[1:]: path for path in [*map(Path, libraries), *filter(Path.exists, licenses)]}
+    # Without public authorities, a node could not verify an object store or a token issuer.
+    optional = [*licenses, Path("/etc/ssl/certs/ca-certificates.crt")]
+    copied = programs | {str(path)[1:]: path for path in [*map(Path, libraries), *filter(Path.exists, optional)]}
     files: dict[str, bytes | str] = {place: path.read_bytes() for place, path in copied.items()}
     files |= {
         "bin/sh": "bash",
