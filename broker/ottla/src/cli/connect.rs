@@ -58,7 +58,7 @@ impl Connect {
                 .map(PathBuf::from)
         });
         if let Some(file) = file {
-            self.properties = private_file::read_properties(&file)?;
+            self.properties = private_file::resolve_references(&file, private_file::read_properties(&file)?)?;
         } else if let Some(name) = named.or_else(|| profile::current().filter(|_| !is_given)) {
             self.properties = profile::read(&name)?;
             if source != Some(ValueSource::CommandLine) && !self.properties.contains_key(profile::SERVERS) {

@@ -1,8 +1,6 @@
 //! `ottla mirror`: copies between any two Kafka clusters, by the file of MirrorMaker 2.
 
 use std::{
-    collections::BTreeMap,
-    env,
     io::{Write, stdout},
     path::PathBuf,
     sync::Arc,
@@ -10,10 +8,7 @@ use std::{
 
 use clap::Args;
 use ottla_client::TokioEnv;
-use ottla_core::{
-    config::resolve_providers,
-    env::{Env, Network},
-};
+use ottla_core::env::{Env, Network};
 use ottla_http::server::Server;
 use ottla_mirror::{Config, FlowStatus, Mirror};
 use ottla_net::env::read_config_file;
@@ -64,12 +59,8 @@ impl MirrorArguments {
                 entries.insert(name.into(), topics.join(","));
             }
         }
-        let variables: BTreeMap<_, _> = env::vars_os()
-            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
-            .collect();
-        let config = resolve_providers(entries, &variables, &read_config_file)
-            .and_then(|entries| Config::read(&entries, &read_config_file));
-        let config = config.map_err(|why| format!("{}: {why}", self.file.display()))?;
+        let config = Config::read(&private_file::resolve_references(&self.file, entries)?, &read_config_file)
+            .map_err(|why| format!("{}: {why}", self.file.display()))?;
         config
             .ignored
             .iter()

@@ -2,13 +2,14 @@
 
 use std::{
     collections::BTreeMap,
+    env,
     fs::{self, File, OpenOptions, Permissions},
     io::{self, Write},
     os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
     path::Path,
 };
 
-use ottla_core::config::{decode_text, parse_properties, print_property};
+use ottla_core::config::{decode_text, parse_properties, print_property, resolve_providers};
 use ottla_net::env::read_config_file;
 
 /// Replaces a file in one durable step, with one that only its owner can read.
@@ -94,6 +95,18 @@ pub(super) fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, S
     parse_properties(&read_text(path)?)
         .map(BTreeMap::from_iter)
         .map_err(|line| format!("{}: line {line} is malformed", path.display()))
+}
+
+/// Replaces references such as `${env:PASSWORD}` in the properties of `path`, by the `config.providers` that they declare.
+pub(super) fn resolve_references(
+    path: &Path,
+    properties: BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, String> {
+    let variables = env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .collect();
+    resolve_providers(properties, &variables, &read_config_file)
+        .map_err(|why| format!("{}: {why}", path.display()))
 }
 
 /// A properties file without some keys, and with its comments.

@@ -133,7 +133,8 @@ pub(super) fn main(
             let mut properties = if exists(&name)? { read(&name)? } else { BTreeMap::new() };
             if let Some(file) = file {
                 properties.retain(|key, _| key == SERVERS);
-                properties.extend(private_file::read_properties(&file)?);
+                properties
+                    .extend(private_file::resolve_references(&file, private_file::read_properties(&file)?)?);
                 // A profile is used from any directory.
                 for (_, path) in
                     properties.iter_mut().filter(|(key, path)| key.ends_with(".location") && !path.is_empty())

@@ -87,6 +87,22 @@ fn cve_2019_12399_and_cve_2023_24619_no_output_has_a_secret() {
 }
 
 #[test]
+fn a_client_file_takes_its_password_from_a_provider() {
+    let secured = Secured::start(&[]);
+    let admin = secured.read("admin.properties");
+    let password = admin.split("password=\"").nth(1).unwrap().split('"').next().unwrap();
+    fs::write(secured.path("password"), password).unwrap();
+    let client = "config.providers=dir\nconfig.providers.dir.class=DirectoryConfigProvider\nsasl.jaas.config=\n\
+        sasl.username=admin\nsasl.password=${dir:.:password}\n";
+    fs::write(secured.path("client.properties"), admin + client).unwrap();
+    assert!(secured.run("--command-config client.properties user list").contains("admin"));
+
+    fs::remove_file(secured.path("password")).unwrap();
+    let said = secured.refuses("--command-config client.properties user list");
+    assert!(said.contains("client.properties: sasl.password: ${dir:.:password}"), "{said}");
+}
+
+#[test]
 fn cve_2024_31141_and_cve_2025_27817_a_client_cannot_make_a_node_read_files_or_urls() {
     let secured = Secured::start(&[]);
     for setting in [
