@@ -1,6 +1,7 @@
 //! The command line: one file a command.
 
 mod acl;
+mod apply;
 mod audit_file;
 mod bench;
 mod can_stop;
@@ -159,6 +160,8 @@ enum Command {
     Acl(acl::AclArguments),
     /// Sets, lists and removes client quotas.
     Quota(quota::QuotaArguments),
+    /// Makes the topics, users, ACLs and quotas of any Kafka cluster match a file. Shows the plan first.
+    Apply(apply::ApplyArguments),
     /// Saves the addresses and credentials of clusters under names.
     Profile(profile::ProfileArguments),
     /// Runs a part of the node or test cluster that has started this process.
@@ -205,6 +208,7 @@ impl Command {
             Command::User(arguments) => Some(&mut arguments.connect),
             Command::Acl(arguments) => Some(&mut arguments.connect),
             Command::Quota(arguments) => Some(&mut arguments.connect),
+            Command::Apply(arguments) => Some(&mut arguments.connect),
             Command::Serve(_)
             | Command::Chaos(_)
             | Command::Mirror(_)
@@ -333,6 +337,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Child(Child::Registry) => return registry::child::main(),
         Command::Child(Child::Console) => return console::child::main(),
         Command::Chaos(arguments) => return chaos::misplaced(&arguments, output),
+        Command::Apply(arguments) => return apply::main(&arguments, output),
         Command::Check(arguments) => return check::main(&arguments, output),
         Command::Topic(arguments) => TokioEnv::run(1, async |env| topic::main(env, arguments, output).await),
         Command::Group(arguments) => TokioEnv::run(1, async |env| group::main(env, arguments, output).await),

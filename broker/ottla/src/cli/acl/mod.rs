@@ -1,6 +1,7 @@
 //! `ottla acl`: adds, lists and deletes ACLs.
 
 mod explain;
+pub(super) mod grant;
 mod resources;
 
 use std::{
@@ -11,12 +12,13 @@ use std::{
 
 use clap::{Args, Subcommand};
 use ottla_client::{Client, TokioEnv};
-use ottla_core::acl::{
-    Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
-};
+use ottla_core::acl::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
 use serde_json::{Value, json};
 
-use self::resources::{Resources, principal};
+use self::{
+    grant::Grant,
+    resources::{Resources, principal},
+};
 use super::{Connect, Failure, Output, confirm, counted, printable, table};
 
 #[derive(Args)]
@@ -96,48 +98,17 @@ struct Selection {
 
 impl NewAcls {
     fn acls(&self, permission: Permission) -> Result<Vec<Acl>, Failure> {
-        let mut operations: BTreeSet<Operation> = self.operation.iter().copied().collect();
-        operations.extend(
-            self.producer
-                .then_some(Operation::Write)
-                .into_iter()
-                .chain(self.consumer.then_some(Operation::Read)),
-        );
-        let host = self.host.map_or(WILDCARD.into(), |ip| ip.to_canonical().to_string());
-        let mut acls = Vec::new();
-        for (kind, name) in self.resources.required()? {
-            if name.ends_with('*') && (self.prefixed || name != WILDCARD) {
-                return Err(format!("'{name}' would match only that very text: use '*' alone for all, or a name without * and --prefixed").into());
-            }
-            if kind == ResourceType::Topic
-                && name != WILDCARD
-                && !name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
-            {
-                return Err(format!("no topic can be named '{name}': repeat --topic for each topic").into());
-            }
-            let pattern_type = if self.prefixed && kind != ResourceType::Cluster {
-                PatternType::Prefixed
-            } else {
-                PatternType::Literal
-            };
-            let mut fitting = operations
-                .iter()
-                .filter(|operation| **operation == Operation::All || kind.operations().contains(operation))
-                .peekable();
-            if fitting.peek().is_none() {
-                return Err(resources::misfit(kind));
-            }
-            acls.extend(fitting.map(|operation| Acl {
-                pattern_type,
-                permission,
-                host: host.clone(),
-                ..Acl::allow(&self.principal, *operation, kind, name)
-            }));
-        }
-        match operations.iter().find(|operation| acls.iter().all(|acl| acl.operation != **operation)) {
-            Some(unused) => Err(format!("{unused} applies to none of these resources").into()),
-            None => Ok(acls),
-        }
+        let grant = Grant {
+            principal: &self.principal,
+            permission,
+            resources: &self.resources.required()?,
+            prefixed: self.prefixed,
+            operations: &self.operation,
+            producer: self.producer,
+            consumer: self.consumer,
+            host: self.host,
+        };
+        grant.acls("--prefixed", "repeat --topic for each topic")
     }
 }
 
@@ -239,7 +210,7 @@ async fn delete(client: &Client, selection: &Selection, is_confirmed: bool) -> R
     Ok(client.delete_acls(&filters).await?)
 }
 
-fn to_json(acl: &Acl) -> Value {
+pub(super) fn to_json(acl: &Acl) -> Value {
     json!({
         "principal": acl.principal,
         "permission": acl.permission.to_string(),

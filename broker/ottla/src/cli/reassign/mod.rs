@@ -94,7 +94,7 @@ pub(super) fn rate(text: &str) -> Result<u64, &'static str> {
 }
 
 /// A partition and its new replicas; `None` cancels its reassignment.
-type Move = (Place, Option<Vec<i32>>);
+pub(super) type Move = (Place, Option<Vec<i32>>);
 
 pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Output) -> Result<(), Failure> {
     let client = &arguments.connect.client(&env).await?;

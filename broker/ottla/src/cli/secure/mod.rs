@@ -36,7 +36,7 @@ pub(super) const ADMIN_FILE: &str = "admin.properties";
 /// The client properties of [`SERVICES_USER`].
 pub(super) const SERVICES_FILE: &str = "services.properties";
 /// The login of a single node's registry, and of `ottla cluster --secure`. Elsewhere a registry has its node's certificate.
-const SERVICES_USER: &str = "ottla-services";
+pub(super) const SERVICES_USER: &str = "ottla-services";
 
 #[derive(Args)]
 pub(super) struct SecureArguments {

@@ -1,5 +1,6 @@
 //! Secured nodes as real processes. A test that is named after a CVE shows that the mistake behind it is absent.
 
+mod apply;
 mod authentication;
 mod authorization;
 mod configuration;

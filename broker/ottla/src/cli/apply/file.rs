@@ -1,0 +1,348 @@
+//! What a file asks for. Everything that needs no cluster is checked here.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env,
+    net::IpAddr,
+    path::Path,
+};
+
+use ottla_admin::access::{principal, quota_rate};
+use ottla_client::{
+    acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType},
+    quota::{Entity, QuotaKind},
+    security::{Scram, Secret},
+};
+use ottla_core::{
+    config::{self, Kind, keys::Scope},
+    types::is_internal,
+};
+
+use super::yaml::{self, Node, nearest};
+use crate::cli::{acl::grant::Grant, private_file};
+
+/// The keys of an ACL that list resources.
+pub(super) const RESOURCE_KEYS: [(ResourceType, &str); 3] = [
+    (ResourceType::Topic, "topics"),
+    (ResourceType::Group, "groups"),
+    (ResourceType::TransactionalId, "transactionalIds"),
+];
+/// Each type of quota entity, with the keys for a named one and for the default.
+pub(super) const ENTITY_KEYS: [(&str, &str, &str); 3] = [
+    ("user", "user", "defaultUser"),
+    ("client-id", "clientId", "defaultClientId"),
+    ("ip", "ip", "defaultIp"),
+];
+
+#[derive(Default)]
+pub(super) struct File {
+    pub(super) topics: BTreeMap<String, Topic>,
+    pub(super) users: BTreeMap<String, User>,
+    pub(super) acls: BTreeSet<Acl>,
+    pub(super) quotas: BTreeMap<Entity, BTreeMap<QuotaKind, f64>>,
+    pub(super) ignored_topics: Patterns,
+    pub(super) ignored_users: Patterns,
+    pub(super) notes: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Topic {
+    pub(super) line: usize,
+    pub(super) partitions: Option<i32>,
+    pub(super) replication_factor: Option<i16>,
+    /// The values are in the form in which brokers describe them.
+    pub(super) config: BTreeMap<String, String>,
+    /// Suggestions for settings that this program does not know. Only the cluster can say whether they are wrong.
+    pub(super) hints: Vec<String>,
+}
+
+pub(super) struct User {
+    pub(super) line: usize,
+    /// Without one, the user must exist and is left as it is.
+    pub(super) password: Option<Secret>,
+    pub(super) mechanisms: BTreeSet<Scram>,
+}
+
+/// Names, or prefixes that end in `*`.
+#[derive(Default)]
+pub(super) struct Patterns(pub(super) Vec<String>);
+
+impl Patterns {
+    pub(super) fn matches(&self, name: &str) -> bool {
+        self.0
+            .iter()
+            .any(|pattern| pattern.strip_suffix('*').map_or(pattern == name, |start| name.starts_with(start)))
+    }
+
+    fn read(items: &[Node], prefix: &str) -> Result<Patterns, String> {
+        let one = |item: &Node| -> Result<String, String> {
+            let name = item.name()?;
+            if name.strip_suffix('*').unwrap_or(name).contains('*') {
+                return Err(item.error(format_args!("{name}: a * is only allowed at the end")));
+            }
+            Ok(name.strip_prefix(prefix).unwrap_or(name).to_owned())
+        };
+        items.iter().map(one).collect::<Result<_, _>>().map(Patterns)
+    }
+}
+
+impl File {
+    pub(super) fn read(path: &Path) -> Result<File, String> {
+        let directory = path.parent().unwrap_or(Path::new(""));
+        File::parse(&private_file::read_text(path)?, directory)
+            .map_err(|why| format!("{}: {why}", path.display()))
+    }
+
+    /// Password files are relative to `directory`.
+    pub(super) fn parse(text: &str, directory: &Path) -> Result<File, String> {
+        let (root, mut file) = (yaml::parse(text)?, File::default());
+        root.check_keys(&["topics", "users", "acls", "quotas", "ignore"])?;
+        let mut metric_names = BTreeMap::new();
+        for node in root.list_at("topics")? {
+            let (name, topic) = topic(node)?;
+            match metric_names.insert(name.replace('.', "_"), name) {
+                Some(other) if other == name => return Err(twice(node, &format!("the topic {name}"))),
+                Some(other) => {
+                    return Err(
+                        node.error(format_args!("{name} collides with {other}: Kafka treats . and _ alike"))
+                    );
+                }
+                None => file.topics.insert(name.to_owned(), topic),
+            };
+        }
+        for node in root.list_at("users")? {
+            let (name, user) = user(node, directory)?;
+            if file.users.insert(name.to_owned(), user).is_some() {
+                return Err(twice(node, &format!("the user {name}")));
+            }
+        }
+        for node in root.list_at("acls")? {
+            file.acls.extend(acls(node)?);
+            if node.flag("consumer")? && node.list_at("groups")?.is_empty() {
+                file.notes
+                    .push(node.error("a consumer in a group also needs Read on that group, under groups"));
+            }
+        }
+        for node in root.list_at("quotas")? {
+            let entity = entity(node)?;
+            if file.quotas.insert(entity.clone(), rates(node.require("rates")?)?).is_some() {
+                return Err(twice(node, &format!("the quota of {entity}")));
+            }
+        }
+        if let Some(ignore) = root.get("ignore") {
+            ignore.check_keys(&["topics", "users"])?;
+            file.ignored_topics = Patterns::read(ignore.list_at("topics")?, "")?;
+            file.ignored_users = Patterns::read(ignore.list_at("users")?, "User:")?;
+        }
+        Ok(file)
+    }
+}
+
+fn twice(node: &Node, what: &str) -> String {
+    node.error(format_args!("{what} is listed twice: join the entries"))
+}
+
+fn topic(node: &Node) -> Result<(&str, Topic), String> {
+    node.check_keys(&["name", "partitions", "replicationFactor", "config"])?;
+    let name = node.require("name")?.name()?;
+    let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if 249 < name.len() || !name.chars().all(is_legal) {
+        return Err(node.error(format_args!(
+            "'{name}' is not a valid topic name: use letters, digits, '.', '_' and '-', at most 249 characters"
+        )));
+    }
+    if is_internal(name) {
+        return Err(
+            node.error(format_args!("{name} belongs to the brokers: change it with `ottla topic alter`"))
+        );
+    }
+    let mut topic = Topic {
+        line: node.line,
+        partitions: node.get("partitions").map(count).transpose()?,
+        replication_factor: node.get("replicationFactor").map(count).transpose()?,
+        ..Topic::default()
+    };
+    for (key, value) in node.get("config").map(Node::entries).transpose()?.unwrap_or_default() {
+        if value.is_null() {
+            return Err(value.error(format_args!(
+                "{key} has no value. Put an empty value in quotes, and inside braces also one with commas"
+            )));
+        }
+        match config::topic_setting(key).map(|setting| setting.kind) {
+            Some(Kind::Int | Kind::Short | Kind::Long) => value.integer().map(drop)?,
+            Some(Kind::Double) => value.number().map(drop)?,
+            Some(Kind::Boolean) => value.boolean().map(drop)?,
+            Some(_) => {}
+            None => {
+                let known = Scope::Topic.keys().map(|key| key.setting.name);
+                let hint = |meant: &str| format!("Did you mean {meant} in line {}?", value.line);
+                topic.hints.extend(nearest(key, known).map(hint));
+            }
+        }
+        topic.config.insert(key.clone(), config::canonical_topic_value(key, value.text()?));
+    }
+    Ok((name, topic))
+}
+
+fn count<T: TryFrom<i64>>(node: &Node) -> Result<T, String> {
+    match node.integer()? {
+        ..1 => Err(node.error("use 1 or more, or leave the key out for the broker's default")),
+        number => T::try_from(number).map_err(|_| node.error(format_args!("{number} is too large"))),
+    }
+}
+
+fn user<'a>(node: &'a Node, directory: &Path) -> Result<(&'a str, User), String> {
+    if let Some(password) = node.get("password") {
+        return Err(
+            password.error("a password does not belong in this file: use passwordFile or passwordEnv")
+        );
+    }
+    node.check_keys(&["name", "passwordFile", "passwordEnv", "mechanisms"])?;
+    let name = node.require("name")?.name()?;
+    if name.starts_with("User:") || ["*", "ANONYMOUS"].contains(&name) {
+        return Err(node.error("give the name without User:, and use neither * nor ANONYMOUS"));
+    }
+    let password = match (node.get("passwordFile"), node.get("passwordEnv")) {
+        (Some(_), Some(_)) => return Err(node.error("use only one of passwordFile and passwordEnv")),
+        (Some(path), None) => {
+            let text =
+                private_file::read_text(&directory.join(path.name()?)).map_err(|why| path.error(why))?;
+            Some(Secret::from(text.lines().next().unwrap_or_default()))
+        }
+        (None, Some(variable)) => {
+            let name = variable.name()?;
+            // The error of `var` would show a value that is not UTF-8.
+            let unset = |_| variable.error(format_args!("the variable {name} is not set, or is not UTF-8"));
+            Some(Secret::from(env::var(name).map_err(unset)?))
+        }
+        (None, None) => None,
+    };
+    if password.as_ref().is_some_and(|password| password.expose().is_empty()) {
+        return Err(node.error(format_args!("the password of {name} is empty")));
+    }
+    let mut mechanisms = BTreeSet::new();
+    for item in node.list_at("mechanisms")? {
+        let scram = item.text()?.parse::<Scram>();
+        mechanisms.insert(scram.map_err(|_| item.error("use SCRAM-SHA-256 or SCRAM-SHA-512"))?);
+    }
+    if mechanisms.is_empty() {
+        mechanisms.extend(Scram::VALUES.iter().copied());
+    } else if password.is_none() {
+        return Err(node.error("mechanisms need a password: add passwordFile or passwordEnv"));
+    }
+    Ok((name, User { line: node.line, password, mechanisms }))
+}
+
+fn acls(node: &Node) -> Result<Vec<Acl>, String> {
+    node.check_keys(&[
+        "principal",
+        "permission",
+        "operations",
+        "producer",
+        "consumer",
+        "topics",
+        "groups",
+        "transactionalIds",
+        "cluster",
+        "prefixed",
+        "host",
+    ])?;
+    let (mut resources, mut operations) = (Vec::new(), Vec::new());
+    for (kind, key) in RESOURCE_KEYS {
+        for item in node.list_at(key)? {
+            resources.push((kind, item.name()?));
+        }
+    }
+    resources.extend(node.flag("cluster")?.then_some((ResourceType::Cluster, CLUSTER)));
+    if resources.is_empty() {
+        return Err(node.error("name a resource with topics, groups, transactionalIds or cluster"));
+    }
+    for item in node.list_at("operations")? {
+        let text = item.text()?;
+        operations.push(text.parse::<Operation>().map_err(|why| item.error(format_args!("{text}: {why}")))?);
+    }
+    let (producer, consumer) = (node.flag("producer")?, node.flag("consumer")?);
+    if operations.is_empty() && !producer && !consumer {
+        return Err(node.error("say what this ACL is about, with operations, producer or consumer"));
+    }
+    let who = node.require("principal")?;
+    let grant = Grant {
+        principal: &principal(who.name()?).map_err(|why| who.error(why))?,
+        permission: match node.get("permission") {
+            Some(given) => given.text()?.parse().map_err(|_| given.error("use allow or deny"))?,
+            None => Permission::Allow,
+        },
+        resources: &resources,
+        prefixed: node.flag("prefixed")?,
+        operations: &operations,
+        producer,
+        consumer,
+        host: node.get("host").filter(|host| host.text() != Ok("*")).map(address).transpose()?,
+    };
+    grant.acls("prefixed: true", "list each topic by itself").map_err(|why| node.error(why))
+}
+
+fn address(node: &Node) -> Result<IpAddr, String> {
+    let text = node.text()?;
+    text.parse().map_err(|_| node.error(format_args!("'{text}' is not an IP address")))
+}
+
+fn entity(node: &Node) -> Result<Entity, String> {
+    node.check_keys(&["user", "defaultUser", "clientId", "defaultClientId", "ip", "defaultIp", "rates"])?;
+    let mut components = Vec::new();
+    for (kind, named, default) in ENTITY_KEYS {
+        let name = match (node.get(named), node.flag(default)?) {
+            (Some(_), true) => return Err(node.error(format_args!("use only one of {named} and {default}"))),
+            (Some(ip), false) if kind == "ip" => Some(address(ip)?.to_canonical().to_string()),
+            (Some(given), false) => {
+                let name = given.name()?;
+                Some(name.strip_prefix("User:").filter(|_| kind == "user").unwrap_or(name).to_owned())
+            }
+            (None, true) => None,
+            (None, false) => continue,
+        };
+        components.push((kind, name));
+    }
+    if components.is_empty() {
+        return Err(
+            node.error("name the clients with user, clientId, ip, defaultUser, defaultClientId or defaultIp")
+        );
+    }
+    Entity::from_components(components.iter().map(|(kind, name)| (*kind, name.as_deref())))
+        .map_err(|why| node.error(why))
+}
+
+fn rates(node: &Node) -> Result<BTreeMap<QuotaKind, f64>, String> {
+    node.check_keys(&QuotaKind::VALUES.iter().map(|kind| kind.key()).collect::<Vec<_>>())?;
+    let mut rates = BTreeMap::new();
+    for &kind in QuotaKind::VALUES {
+        let Some(value) = node.get(kind.key()) else { continue };
+        let rate = quota_rate(kind, value.number()?).map_err(|why| value.error(why))?;
+        if !rate.is_finite() || rate <= 0.0 {
+            return Err(value.error("a rate must be a number above 0"));
+        }
+        rates.insert(kind, rate);
+    }
+    if rates.is_empty() {
+        Err(node.error("give at least one rate, such as producer_byte_rate: 10MB"))
+    } else {
+        Ok(rates)
+    }
+}
+
+/// Whether a file can describe this ACL. Other tools can create some that it cannot, such as those of delegation tokens.
+pub(super) fn can_express(acl: &Acl) -> bool {
+    let grant = Grant {
+        principal: &principal(&acl.principal).unwrap_or_default(),
+        permission: acl.permission,
+        resources: &[(acl.resource_type, acl.name.as_str())],
+        prefixed: acl.pattern_type == PatternType::Prefixed,
+        operations: &[acl.operation],
+        producer: false,
+        consumer: false,
+        host: acl.host.parse().ok(),
+    };
+    let has_key = RESOURCE_KEYS.iter().any(|(kind, _)| *kind == acl.resource_type);
+    (has_key || acl.resource_type == ResourceType::Cluster)
+        && grant.acls("", "").is_ok_and(|acls| acls.first() == Some(acl))
+}

@@ -1,0 +1,71 @@
+//! What is never deleted, although the file does not list it.
+
+use std::collections::BTreeMap;
+
+use ottla_client::{
+    acl::Acl,
+    quota::{Entity, Selector},
+};
+use ottla_security::sasl::Jaas;
+
+use super::{
+    file::{File, can_express},
+    state::Topic,
+};
+use crate::cli::secure::SERVICES_USER;
+
+/// Of Kafka Streams and of mirrors.
+const INTERNAL_SUFFIXES: [&str; 6] = [
+    "-changelog",
+    "-repartition",
+    "-subscription-registration-topic",
+    "-subscription-response-topic",
+    ".internal",
+    ".heartbeats",
+];
+const CONNECT_SUFFIXES: [&str; 6] = ["config", "configs", "offset", "offsets", "status", "statuses"];
+
+pub(super) struct Protection<'a> {
+    pub(super) file: &'a File,
+    /// The user who runs the command, if that is known.
+    pub(super) caller: Option<&'a str>,
+}
+
+impl Protection<'_> {
+    pub(super) fn covers_topic(&self, name: &str, topic: &Topic) -> bool {
+        // The names of Connect's topics can be chosen, but the topics must be compacted.
+        let is_compacted = topic.overrides.get("cleanup.policy").is_some_and(|policy| policy == "compact");
+        let is_of_connect = (is_compacted || name.contains("connect"))
+            && name.rsplit(['-', '.', '_']).next().is_some_and(|last| CONNECT_SUFFIXES.contains(&last));
+        topic.is_managed
+            || is_of_connect
+            || name == "heartbeats"
+            || name.starts_with('_')
+            || name.starts_with("mm2-")
+            || INTERNAL_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+            || self.file.ignored_topics.matches(name)
+    }
+
+    pub(super) fn covers_user(&self, name: &str) -> bool {
+        self.caller == Some(name) || name == SERVICES_USER || self.file.ignored_users.matches(name)
+    }
+
+    pub(super) fn covers_acl(&self, acl: &Acl) -> bool {
+        !can_express(acl) || acl.principal.strip_prefix("User:").is_some_and(|name| self.covers_user(name))
+    }
+
+    pub(super) fn covers_quota(&self, entity: &Entity) -> bool {
+        matches!(&entity.user, Selector::Named(name) if self.covers_user(name))
+    }
+}
+
+/// The user of these client properties. With a certificate or a token, only the broker knows it.
+pub(super) fn caller(properties: &BTreeMap<String, String>) -> Option<String> {
+    let get = |key: &str| properties.get(key).map_or("", |value| value.trim());
+    if !get("security.protocol").to_uppercase().starts_with("SASL") {
+        let has_certificate = properties.keys().any(|key| key.starts_with("ssl.key"));
+        return (!has_certificate).then(|| "ANONYMOUS".to_owned());
+    }
+    let jaas: Jaas = get("sasl.jaas.config").parse().unwrap_or_default();
+    properties.get("sasl.username").map(String::as_str).or(jaas.get("username")).map(str::to_owned)
+}
