@@ -51,7 +51,7 @@ impl Run<'_> {
 
     fn replicas(&self) -> Vec<(usize, ReplicaState)> {
         let of = |node: usize| {
-            self.served[node].lock().expect(NO_PANIC).as_ref().map_or_else(Vec::new, Running::replicas)
+            self.nodes[node].served.lock().expect(NO_PANIC).as_ref().map_or_else(Vec::new, Running::replicas)
         };
         (1..=self.plan.nodes).flat_map(|node| of(node).into_iter().map(move |state| (node, state))).collect()
     }

@@ -27,7 +27,7 @@ impl Run<'_> {
             world.put_disks(&copy, world.copy_disks(&name(node)));
             let host = |other: usize| if nodes.contains(&other) { copy_name(other) } else { name(other) };
             let (env, config) = (world.boot(&copy), config_at(self.plan, node, host));
-            self.copied.insert(node);
+            self.outages.copied.insert(node);
             world.spawn(&copy, async move {
                 let started = Broker::start(env.clone(), config).await;
                 env.trace(format_args!("a copy of node {node} serves: {}", started.is_ok()));
@@ -41,7 +41,7 @@ impl Run<'_> {
 
     /// Ends all copies.
     pub(super) async fn end_copies(&mut self) {
-        for node in std::mem::take(&mut self.copied) {
+        for node in std::mem::take(&mut self.outages.copied) {
             self.world.crash(&copy_name(node), Crash::Process).await;
         }
     }
@@ -49,26 +49,26 @@ impl Run<'_> {
     /// Whether every node is up, serves, and hears the others.
     pub(super) fn is_calm(&self) -> bool {
         let is_well = |node: usize| {
-            let serves = self.served[node].lock().expect(crate::NO_PANIC).is_some();
-            serves && self.downs[node] == 0 && !self.held.contains(&node)
+            let serves = self.nodes[node].served.lock().expect(crate::NO_PANIC).is_some();
+            serves && self.nodes[node].downs == 0 && !self.outages.held.contains(&node)
         };
         (1..=self.plan.nodes).all(is_well)
-            && self.blocks.values().all(|count| *count == 0)
-            && self.copied.is_empty()
+            && self.outages.blocks.values().all(|count| *count == 0)
+            && self.outages.copied.is_empty()
             && !self.monitor.watch().aims.is_armed(self.world.elapsed())
-            && self.failing.is_empty()
+            && self.losses.failing.is_empty()
             && SESSION_MIN_MS <= self.plan.session_ms
             && self.plan.lost_one_in == 0
     }
 
     /// APART: the cluster reaches no node at the address of its copy.
     pub(super) fn check_copies(&self) -> Result<(), String> {
-        if self.copied.is_empty() {
+        if self.outages.copied.is_empty() {
             return Ok(());
         }
         let views = self.quorum();
         let Some((_, newest)) = views.iter().max_by_key(|(_, view)| view.replayed) else { return Ok(()) };
-        for &node in &self.copied {
+        for &node in &self.outages.copied {
             let Some(broker) = newest.image.broker(NodeId(node as i32)) else { continue };
             if let Some(at) = broker.endpoints.iter().find(|endpoint| endpoint.host == copy_name(node)) {
                 return Err(format!(

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use ottla_broker::inspect::QuorumView;
-use ottla_core::{controller::PartitionImage, log::checkpoint, types::LeaderEpoch};
+use ottla_core::{controller::PartitionImage, log::checkpoint};
 use ottla_sim::Crash;
 
 use super::{
     Action, Run, name,
     nemesis::{aimed, moments},
+    state::Split,
 };
 use crate::{
     NO_PANIC,
@@ -24,16 +25,6 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 const META_FILE: &str = "meta.properties";
 /// An election that takes longer is not waited for.
 const ELECTION: Duration = Duration::from_secs(3);
-
-/// A node that is asked for its vote by two halves of the others.
-pub(super) struct Split {
-    asked: usize,
-    /// The epoch in which it led.
-    epoch: LeaderEpoch,
-    halves: [Vec<usize>; 2],
-    for_ms: u64,
-    until: Duration,
-}
 
 impl Run<'_> {
     /// A node goes down: without power if the cluster stands what it loses by that.
@@ -58,8 +49,8 @@ impl Run<'_> {
             let view = views.iter().find(|(other, _)| other == node).map(|(_, view)| view);
             view.zip(newest).is_some_and(|(view, newest)| newest.members.voters.has(view.replica))
         };
-        self.lost.retain(|node| !is_back(node));
-        !self.lost.is_empty()
+        self.losses.lost.retain(|node| !is_back(node));
+        !self.losses.lost.is_empty()
     }
 
     /// Whether a node may lose what it has acknowledged now; then it is about to.
@@ -69,7 +60,7 @@ impl Run<'_> {
         }
         let may = self.can_harm();
         if may {
-            self.harmed_at = self.world.elapsed();
+            self.losses.harmed_at = self.world.elapsed();
         } else {
             self.soften();
         }
@@ -79,7 +70,7 @@ impl Run<'_> {
     /// Whether a node could lose what it has acknowledged now.
     pub(super) fn can_harm(&self) -> bool {
         // Five seconds later the other nodes know of the last loss, as far as they hear of each other.
-        let is_settled = self.harmed_at + Duration::from_secs(5) < self.world.elapsed();
+        let is_settled = self.losses.harmed_at + Duration::from_secs(5) < self.world.elapsed();
         (is_settled || self.plan.flush == Flush::Each) && self.may_lose_disk()
     }
 
@@ -90,7 +81,7 @@ impl Run<'_> {
 
     /// Whether a node has damage that it may not have noticed, or a disk that keeps failing.
     pub(super) fn has_damage(&self) -> bool {
-        !self.rotten.is_empty() || !self.failing.is_empty()
+        !self.losses.rotten.is_empty() || !self.losses.failing.is_empty()
     }
 
     /// Replaces the disk of a node that is down by an empty one.
@@ -98,8 +89,8 @@ impl Run<'_> {
         self.world.lose_disks(&name(node));
         self.monitor.watch().writes.forget(node);
         self.record(&name(node), Fact::DiskLost);
-        self.refusals.remove(&node);
-        self.lost.extend((node <= self.plan.voters()).then_some(node));
+        self.losses.refusals.remove(&node);
+        self.losses.lost.extend((node <= self.plan.voters()).then_some(node));
     }
 
     /// Notes how a fault differs from what the plan says.
@@ -112,16 +103,16 @@ impl Run<'_> {
     pub(super) fn soften(&mut self) {
         // One fault may have an action for each node.
         let now = self.world.elapsed();
-        if self.softened_at.replace(now) == Some(now) {
+        if self.strikes.softened_at.replace(now) == Some(now) {
             return;
         }
-        self.softened += 1;
+        self.strikes.softened += 1;
         self.deviate("weakens this fault to a restart or to nothing, as no promise covers it");
     }
 
     /// Counts a fault that has nobody to hit.
     pub(super) fn miss(&mut self) {
-        self.missed += 1;
+        self.strikes.missed += 1;
         self.deviate("finds no node to hit");
     }
 
@@ -130,7 +121,7 @@ impl Run<'_> {
     /// promised, at a time.
     fn may_lose_disk(&self) -> bool {
         // A removal that is asked for and not seen yet would leave voters who need everybody.
-        let asked = self.removal_at.is_some_and(|at| self.world.elapsed() < at + REMOVAL);
+        let asked = self.losses.removal_at.is_some_and(|at| self.world.elapsed() < at + REMOVAL);
         if !self.survives_a_lost_disk() || asked || self.has_damage() {
             return false;
         }
@@ -150,10 +141,10 @@ impl Run<'_> {
 
     /// A node is told to stop; it is gone when its process ends.
     pub(super) fn stop(&mut self, node: usize) {
-        let Some(running) = self.served[node].lock().expect(NO_PANIC).take() else {
-            return self.starting[node].cancel();
+        let Some(running) = self.nodes[node].served.lock().expect(NO_PANIC).take() else {
+            return self.nodes[node].starting.cancel();
         };
-        self.groups += running.group_stats();
+        self.stats.groups += running.group_stats();
         self.world.spawn(&name(node), running.stop());
     }
 
@@ -166,7 +157,7 @@ impl Run<'_> {
             _ => return,
         };
         for node in nodes {
-            self.downs[node] += u32::from(is_begin);
+            self.nodes[node].downs += u32::from(is_begin);
             self.down(node, Crash::Process).await;
         }
         // A disk that no cluster has let in belongs to nobody: any node may take it for its own.
@@ -174,18 +165,18 @@ impl Run<'_> {
             let text = self.world.read_file(&name(*node), META_FILE).unwrap_or_default();
             String::from_utf8_lossy(&text).contains("cluster.id")
         };
-        let is_due = if is_begin { nodes.iter().all(is_marked) } else { self.swapped.remove(&nodes) };
+        let is_due = if is_begin { nodes.iter().all(is_marked) } else { self.losses.swapped.remove(&nodes) };
         if is_due {
             self.world.swap_disks(&name(nodes[0]), &name(nodes[1]));
         }
         if is_begin && is_due {
-            self.swapped.insert(nodes);
+            self.losses.swapped.insert(nodes);
         } else if is_begin {
             self.soften();
         }
         for node in nodes {
-            self.downs[node] -= u32::from(!is_begin);
-            if is_begin || self.downs[node] == 0 {
+            self.nodes[node].downs -= u32::from(!is_begin);
+            if is_begin || self.nodes[node].downs == 0 {
                 self.boot(node);
             }
         }
@@ -200,8 +191,8 @@ impl Run<'_> {
             return;
         };
         // The fault has hit nobody until the trap springs.
-        self.missed += 1;
-        let (nodes, trapped) = (self.plan.nodes, self.trapped.clone());
+        self.strikes.missed += 1;
+        let (nodes, trapped) = (self.plan.nodes, self.strikes.trapped.clone());
         self.world.at_event(event, move |world, at| {
             let Some(node) = (1..=nodes).find(|node| name(*node) == at && world.is_up(at)) else {
                 return false;
@@ -222,7 +213,7 @@ impl Run<'_> {
     pub(super) fn spring(&mut self) {
         let struck = std::mem::take(&mut self.monitor.watch().aims.struck);
         struck.into_iter().for_each(|(node, harm, for_ms)| self.harm(node, harm, for_ms));
-        let Some(node) = self.trapped.lock().expect(NO_PANIC).take() else { return };
+        let Some(node) = self.strikes.trapped.lock().expect(NO_PANIC).take() else { return };
         let mut faults = self.plan.events.iter().map(|event| event.fault);
         let Some((harm, for_ms)) = faults.find_map(|fault| match fault {
             Fault::AtEvent { harm, for_ms, .. } => Some((harm, for_ms)),
@@ -230,7 +221,7 @@ impl Run<'_> {
         }) else {
             return;
         };
-        self.missed -= 1;
+        self.strikes.missed -= 1;
         self.harm(node, harm, for_ms);
     }
 
@@ -269,22 +260,23 @@ impl Run<'_> {
         self.down(asked, Crash::Process).await;
         self.boot(asked);
         let until = self.world.elapsed() + ELECTION;
-        self.split = Some(Split { asked, epoch, halves: [left.to_vec(), right.to_vec()], for_ms, until });
+        self.outages.split =
+            Some(Split { asked, epoch, halves: [left.to_vec(), right.to_vec()], for_ms, until });
     }
 
     /// Once the node between two halves has elected one of the others, it loses power, and hears the other half alone: a
     /// vote that was told before it was on disk is given again.
     pub(super) async fn ask_again(&mut self) {
-        let Some(split) = &self.split else { return };
+        let Some(split) = &self.outages.split else { return };
         let (asked, epoch) = (split.asked, split.epoch);
-        let is_there = self.downs[asked] == 0 && self.world.is_up(&name(asked));
+        let is_there = self.nodes[asked].downs == 0 && self.world.is_up(&name(asked));
         if !is_there || split.until < self.world.elapsed() {
-            self.split = None;
+            self.outages.split = None;
             return;
         }
         let leads = |view: &QuorumView| epoch < view.epoch && view.leader == Some(view.replica.node);
         let Some((elected, _)) = self.quorum().into_iter().find(|(_, view)| leads(view)) else { return };
-        let Some(split) = self.split.take() else { return };
+        let Some(split) = self.outages.split.take() else { return };
         if let Some(half) = split.halves.iter().find(|half| half.contains(&elected)) {
             self.crash(asked, Crash::Power).await;
             self.part(&[asked], half, split.for_ms);
@@ -305,7 +297,8 @@ impl Run<'_> {
 
     /// How those that are up see the quorum.
     pub(super) fn quorum(&self) -> Vec<(usize, QuorumView)> {
-        let view = |node: usize| Some((node, self.served[node].lock().expect(NO_PANIC).as_ref()?.quorum()));
+        let view =
+            |node: usize| Some((node, self.nodes[node].served.lock().expect(NO_PANIC).as_ref()?.quorum()));
         (1..=self.plan.nodes).filter_map(view).collect()
     }
 }

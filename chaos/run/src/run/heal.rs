@@ -48,13 +48,13 @@ impl Run<'_> {
     /// Ends all faults, and boots every node and member that is down.
     pub(super) async fn heal(&mut self) {
         self.world.trace("plan", format_args!("heal"));
-        (self.split, self.has_healed) = (None, true);
-        self.missed += self.monitor.watch().aims.disarm();
+        (self.outages.split, self.has_healed) = (None, true);
+        self.strikes.missed += self.monitor.watch().aims.disarm();
         self.world.at_event(u64::MAX, |_, _| true);
         self.end_copies().await;
         self.world.set_link_faults(LinkFaults { loss: 0, ..links(self.plan) });
         self.tiering.iter_mut().for_each(|tiering| tiering.heal(self.world));
-        self.held.clear();
+        self.outages.held.clear();
         for node in 1..=self.plan.nodes {
             self.world.release(&name(node));
             self.world.set_disk_faults(&name(node), DiskFaults::default());
@@ -68,7 +68,7 @@ impl Run<'_> {
                 self.boot_member(member);
             }
         }
-        for ((from, to), count) in std::mem::take(&mut self.blocks) {
+        for ((from, to), count) in std::mem::take(&mut self.outages.blocks) {
             if 0 < count {
                 self.world.block(&from, &to, false);
             }
@@ -82,7 +82,7 @@ impl Run<'_> {
         let soon = HEAL_SOON.max(Duration::from_millis(self.plan.session_ms + 5_000));
         let within = if self.plan.oracle == Oracle::Everything { soon } else { HEAL };
         let until = self.world.elapsed() + within;
-        let marks = sent(&self.histories);
+        let marks = sent(&self.clients.histories);
         loop {
             self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
             let mut missing = self.missing(&marks);
@@ -103,7 +103,7 @@ impl Run<'_> {
     fn states_of(&self, topic: Uuid, index: i32) -> Vec<(usize, ReplicaState)> {
         let mut states = Vec::new();
         for node in 1..=self.plan.nodes {
-            let served = self.served[node].lock().expect(NO_PANIC);
+            let served = self.nodes[node].served.lock().expect(NO_PANIC);
             let all = served.as_ref().map_or_else(Vec::new, Running::replicas);
             states.extend(
                 all.into_iter()
@@ -119,7 +119,7 @@ impl Run<'_> {
         let mut missing = Vec::new();
         let mut views = Vec::new();
         for node in 1..=self.plan.nodes {
-            match &*self.served[node].lock().expect(NO_PANIC) {
+            match &*self.nodes[node].served.lock().expect(NO_PANIC) {
                 Some(running) => views.push(running.quorum()),
                 None => missing.push(format!("node {node} does not serve")),
             }
@@ -142,7 +142,7 @@ impl Run<'_> {
                 }
             }
         }
-        missing.extend(stuck(&self.histories, marks));
+        missing.extend(stuck(&self.clients.histories, marks));
         missing
     }
 
@@ -155,7 +155,8 @@ impl Run<'_> {
         let until = self.world.elapsed()
             + 3 * (Duration::from_millis(self.plan.group_session_ms) + REBALANCE)
             + Duration::from_secs(10);
-        while !group::is_stable(&self.group.lock().expect(NO_PANIC), &up, TOPIC, self.plan.partitions) {
+        while !group::is_stable(&self.clients.group.lock().expect(NO_PANIC), &up, TOPIC, self.plan.partitions)
+        {
             if until < self.world.elapsed() {
                 return Err("UNSTABLE: the members do not share all partitions in time".into());
             }
@@ -170,7 +171,7 @@ impl Run<'_> {
     /// The coordinators of a node are the replay of their logs.
     async fn replays(&self, node: usize) -> Result<(), String> {
         let (result, mut taken) = slot();
-        let (served, world) = (self.served[node].clone(), self.world);
+        let (served, world) = (self.nodes[node].served.clone(), self.world);
         world.spawn(&name(node), async move {
             // The node is put back before anything else looks for it.
             let running = served.lock().expect(NO_PANIC).take();

@@ -20,8 +20,8 @@ impl Run<'_> {
         if self.plan.images == 0 || !self.world.is_up(&name(node)) {
             return;
         }
-        let kept = match &*self.served[node].lock().expect(NO_PANIC) {
-            Some(running) => self.invariants.kept(node, self.incarnations[node], running),
+        let kept = match &*self.nodes[node].served.lock().expect(NO_PANIC) {
+            Some(running) => self.invariants.kept(node, self.nodes[node].incarnation, running),
             None => return,
         };
         let images = self.world.crash_images(&name(node), self.plan.images);

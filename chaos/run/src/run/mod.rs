@@ -20,39 +20,37 @@ mod rot;
 mod service;
 pub(crate) mod settings;
 mod spent;
+mod state;
 mod tiering;
 mod units;
 pub(crate) mod verdict;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeSet, VecDeque},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
-use ottla_broker::{Broker, GroupStats, Running};
+use ottla_broker::{Broker, Running};
 use ottla_core::{env::Env, situations};
 use ottla_net::messages::ApiKey;
-use ottla_sim::{
-    Crash, SimEnv, World, disk::DiskFaults, draw::Stream, media::Disks, net::LinkFaults, trace::Lines,
-};
+use ottla_sim::{Crash, SimEnv, World, draw::Stream, net::LinkFaults, trace::Lines};
 use tokio_util::sync::CancellationToken;
 
 use self::{
-    harm::Split,
     invariants::{Invariants, Look},
     model::{Context, Models},
     monitor::Monitor,
     nemesis::{Action, timeline},
     observed::{Changes, Recorder},
     queue::QueueRun,
-    rot::Rotten,
     service::Service,
     settings::{config, config_at, remembers_producers},
+    state::{Clients, Losses, Outages, Process, Stats, Strikes},
     tiering::TieringRun,
     verdict::{gravity, is_late},
 };
@@ -61,19 +59,14 @@ pub(crate) use self::{
     settings::settings,
 };
 use crate::{
-    NO_PANIC, auditor,
-    check::Misplaced,
-    group::{self, GroupHistory, check::Seen},
+    NO_PANIC, auditor, group,
     history::Contents,
     journal::Fact,
     logs::LOGGER,
     notebook::Notebook,
-    operator::Trimmed,
-    plan::{Flush, Harm, Oracle, Plan},
-    readers::{self, Readings},
-    shared,
-    transactions::{self, Transactions},
-    workload::{Histories, TOPIC, Target, acknowledged, histories, produce, read_back, served_at, silence},
+    plan::{Flush, Oracle, Plan},
+    readers, shared, transactions,
+    workload::{TOPIC, Target, acknowledged, produce, read_back, served_at, silence},
 };
 
 pub use nemesis::FAULT_NAMES;
@@ -133,25 +126,25 @@ fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
                 has_panicked: false,
                 trace_hash,
                 events,
-                events_under_load: run.events_under_load,
-                acknowledged: acknowledged(&run.histories),
-                silence: silence(&run.histories),
-                served_at: served_at(&run.histories),
-                read: readers::read_of(&run.readings)
-                    + group::read_of(&run.group)
+                events_under_load: run.stats.events_under_load,
+                acknowledged: acknowledged(&run.clients.histories),
+                silence: silence(&run.clients.histories),
+                served_at: served_at(&run.clients.histories),
+                read: readers::read_of(&run.clients.readings)
+                    + group::read_of(&run.clients.group)
                     + run.queue.as_ref().map_or(0, |run| run.queue.board().deliveries.len() as u64),
                 simulated: world.elapsed(),
                 counts: world.counts(),
-                groups: run.groups,
-                seen: run.seen,
-                misplaced: run.misplaced.clone(),
-                hit: run.aimed.iter().map(|(node, ..)| *node).collect(),
-                missed: run.missed,
-                softened: run.softened,
+                groups: run.stats.groups,
+                seen: run.stats.seen,
+                misplaced: run.stats.misplaced.clone(),
+                hit: run.strikes.aimed.iter().map(|(node, ..)| *node).collect(),
+                missed: run.strikes.missed,
+                softened: run.strikes.softened,
                 reached: situations::take(),
                 probes,
                 unmodelled: run.models.dropped(),
-                spent: Spent { total: spent::now() - began, ..run.spent },
+                spent: Spent { total: spent::now() - began, ..run.stats.spent },
                 trace: world.trace_lines().into_iter().map(named).collect(),
             }
         })
@@ -173,84 +166,35 @@ fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
     })
 }
 
-/// A node's process.
-type Served = Arc<Mutex<Option<Running<SimEnv>>>>;
-
 /// A plan that is being carried out.
 struct Run<'a> {
     world: &'a World,
     plan: &'a Plan,
-    served: Vec<Served>,
-    /// Told to the nodes that start, where they are to stop before they serve.
-    starting: Vec<CancellationToken>,
-    /// Nodes whose start was refused: their processes end.
-    refused: Vec<Arc<AtomicBool>>,
-    /// Since when the disks of nodes have failed their metadata logs: their processes end, too.
-    ended: Vec<Option<Duration>>,
-    /// Nodes that have lost a disk, and have not got their place among the voters again.
-    lost: Vec<usize>,
-    /// When a node last lost something that it had acknowledged, or may have.
-    harmed_at: Duration,
-    /// When an operator was last told to let a voter go.
-    removal_at: Option<Duration>,
-    incarnations: Vec<u64>,
-    /// How many faults block each link, or hold each node or member down.
-    blocks: BTreeMap<(String, String), u32>,
-    downs: Vec<u32>,
-    member_downs: Vec<u32>,
-    histories: Histories,
-    group: GroupHistory,
-    groups: GroupStats,
-    seen: Seen,
-    misplaced: Misplaced,
-    invariants: Invariants,
+    /// By node id. The first is unused.
+    nodes: Vec<Process>,
     operator: SimEnv,
-    /// The actions that are still to be done, by time.
-    timeline: VecDeque<(Duration, Action)>,
-    split: Option<Split>,
-    /// Nodes that stand still, once for each pause.
-    held: Vec<usize>,
-    /// Nodes of which a copy was started.
-    copied: BTreeSet<usize>,
-    /// Bytes that changed on disks and were not repaired.
-    rotten: Vec<Rotten>,
-    /// Partitions that were led by somebody with a wrong clock: retention may have removed anything.
-    misjudged: BTreeSet<i32>,
-    /// Nodes that have each other's disks.
-    swapped: BTreeSet<[usize; 2]>,
-    /// Copies of disks that were made.
-    copies: BTreeMap<usize, Disks>,
-    /// How far operators had records removed.
-    trimmed: Trimmed,
-    /// A node that has met a harm at its event.
-    trapped: Arc<Mutex<Option<usize>>>,
-    /// The nodes that aimed faults have hit, each with its harm and the end of that.
-    aimed: Vec<(usize, Harm, Duration)>,
-    /// The first violation that a recovered image showed.
-    found: Option<String>,
-    image_draws: Stream,
-    readings: Readings,
-    transactions: Transactions,
-    events_under_load: u64,
-    /// Aimed faults that found nobody.
-    missed: u64,
-    /// Faults that did less harm than the plan says.
-    softened: u64,
-    softened_at: Option<Duration>,
-    spent: Spent,
-    violations: Vec<String>,
-    monitor: Arc<Monitor>,
-    models: Models,
-    service: Service,
+    clients: Clients,
     notebook: Notebook,
     queue: Option<QueueRun>,
     tiering: Option<TieringRun>,
+    /// The actions that are still to be done, by time.
+    timeline: VecDeque<(Duration, Action)>,
+    outages: Outages,
+    losses: Losses,
+    strikes: Strikes,
     /// The faults are over.
     has_healed: bool,
-    /// The disks that fail across restarts.
-    failing: BTreeMap<usize, DiskFaults>,
-    /// The nodes with damage that may keep them from starting, and how often each has refused since it last served.
-    refusals: BTreeMap<usize, u32>,
+    /// Partitions that were led by somebody with a wrong clock: retention may have removed anything.
+    misjudged: BTreeSet<i32>,
+    /// The first violation that a recovered image showed.
+    found: Option<String>,
+    image_draws: Stream,
+    monitor: Arc<Monitor>,
+    invariants: Invariants,
+    models: Models,
+    service: Service,
+    violations: Vec<String>,
+    stats: Stats,
     recorder: Recorder,
     changes: Changes,
 }
@@ -307,54 +251,26 @@ impl<'a> Run<'a> {
         Run {
             world,
             plan,
-            served: (0..=plan.nodes).map(|_| Served::default()).collect(),
-            starting: vec![CancellationToken::new(); plan.nodes + 1],
-            refused: (0..=plan.nodes).map(|_| Arc::default()).collect(),
-            ended: vec![None; plan.nodes + 1],
-            lost: Vec::new(),
-            harmed_at: Duration::ZERO,
-            removal_at: None,
-            incarnations: vec![0; plan.nodes + 1],
-            blocks: BTreeMap::new(),
-            downs: vec![0; plan.nodes + 1],
-            member_downs: vec![0; plan.members.len()],
-            histories: histories(&plan.clients),
-            group: GroupHistory::default(),
-            groups: GroupStats::default(),
-            seen: Seen::default(),
-            misplaced: Misplaced::default(),
-            invariants: Invariants::of(plan.unclean),
+            nodes: (0..=plan.nodes).map(|_| Process::default()).collect(),
             operator: world.boot(OPERATOR),
+            clients: Clients::of(plan),
             timeline: timeline(plan, plan.postpones),
-            split: None,
-            held: Vec::new(),
-            copied: BTreeSet::new(),
-            rotten: Vec::new(),
+            outages: Outages { member_downs: vec![0; plan.members.len()], ..Outages::default() },
+            losses: Losses::default(),
+            strikes: Strikes::default(),
+            has_healed: false,
             misjudged: BTreeSet::new(),
-            swapped: BTreeSet::new(),
-            copies: BTreeMap::new(),
-            trimmed: Trimmed::default(),
-            trapped: Arc::default(),
-            aimed: Vec::new(),
             found: None,
             image_draws: world.draws("image"),
-            readings: Arc::new((0..plan.readers).map(|_| Mutex::default()).collect()),
-            transactions: Transactions::default(),
-            events_under_load: 0,
-            missed: 0,
-            softened: 0,
-            softened_at: None,
-            spent: Spent::default(),
-            violations: Vec::new(),
-            monitor,
-            models: Models::new(config(plan, 1)),
-            service: Service::default(),
             queue: QueueRun::of(world, plan, &notebook),
             tiering: TieringRun::of(world, plan),
             notebook,
-            has_healed: false,
-            failing: BTreeMap::new(),
-            refusals: BTreeMap::new(),
+            monitor,
+            invariants: Invariants::of(plan.unclean),
+            models: Models::new(config(plan, 1)),
+            service: Service::default(),
+            violations: Vec::new(),
+            stats: Stats::default(),
             recorder,
             changes: Changes::default(),
         }
@@ -401,7 +317,7 @@ impl<'a> Run<'a> {
                 None => break,
             }
         }
-        self.events_under_load = world.trace_hash().1;
+        self.stats.events_under_load = world.trace_hash().1;
         self.heal().await;
         let progress = self.progress();
         let serves = self.serves_again().await;
@@ -442,7 +358,7 @@ impl<'a> Run<'a> {
             .await?;
         if plan.oracle == Oracle::Everything {
             let lost = self.on_no_disk(read.as_ref().map_or(&Contents::new(), |read| &read.contents));
-            self.misplaced.lost += lost.len() as u64;
+            self.stats.misplaced.lost += lost.len() as u64;
             self.violations.extend(lost.into_iter().next());
         }
         let mut read = read?;
@@ -460,7 +376,7 @@ impl<'a> Run<'a> {
                 )
                 .await?;
             let judged = found.and_then(|found| {
-                transactions::check::check(&self.transactions.lock().expect(NO_PANIC), &found)
+                transactions::check::check(&self.clients.transactions.lock().expect(NO_PANIC), &found)
             });
             self.violations.extend(judged.err());
         }
@@ -471,18 +387,20 @@ impl<'a> Run<'a> {
         if plan.oracle == Oracle::Promise {
             self.violations.extend(self.models.finish().err());
         }
-        let trimmed = self.trimmed.of(TOPIC);
-        let (histories, group, readings) = (&self.histories, &self.group, &self.readings);
+        let trimmed = self.clients.trimmed.of(TOPIC);
+        let (histories, group, readings) =
+            (&self.clients.histories, &self.clients.group, &self.clients.readings);
         let young = self.young();
         let (mut found, seen) = judge(plan, &Told { histories, group, readings, trimmed, young }, &read);
         if self.tiering.as_ref().is_some_and(TieringRun::has_gap) {
             found.retain(|violation| !violation.starts_with("GAP"));
         }
-        self.seen = seen;
-        self.spent.judging += spent::now() - before;
-        self.histories
+        self.stats.seen = seen;
+        self.stats.spent.judging += spent::now() - before;
+        self.clients
+            .histories
             .iter()
-            .for_each(|history| self.misplaced.count(&history.lock().expect(NO_PANIC), &read.contents));
+            .for_each(|history| self.stats.misplaced.count(&history.lock().expect(NO_PANIC), &read.contents));
         self.violations.extend(found);
         let of_restore = self.check_restore().await?;
         self.violations.extend(of_restore);
@@ -533,11 +451,11 @@ impl<'a> Run<'a> {
                 break;
             }
             // A vote that is told before it is on disk is there some milliseconds later.
-            let step = if self.split.is_some() { Duration::from_millis(1) } else { LOOK };
+            let step = if self.outages.split.is_some() { Duration::from_millis(1) } else { LOOK };
             self.world.sleep((at - self.world.elapsed()).min(step)).await;
             let before = spent::now();
             let looked = self.look();
-            self.spent.invariants += spent::now() - before;
+            self.stats.spent.invariants += spent::now() - before;
             looked?;
             self.spring();
             self.start_again().await;
@@ -569,13 +487,14 @@ impl<'a> Run<'a> {
         if !is_checked && !self.recorder.is_on() && self.queue.is_none() {
             return Ok(());
         }
-        let guards: Vec<_> = self.served.iter().map(|served| served.lock().expect(NO_PANIC)).collect();
+        let guards: Vec<_> = self.nodes.iter().map(|node| node.served.lock().expect(NO_PANIC)).collect();
         let up: Vec<_> = guards
             .iter()
             .enumerate()
-            .filter_map(|(node, running)| Some((node, self.incarnations[node], running.as_ref()?)))
+            .filter_map(|(node, running)| Some((node, self.nodes[node].incarnation, running.as_ref()?)))
             .collect();
-        self.refusals
+        self.losses
+            .refusals
             .iter_mut()
             .filter(|(node, _)| guards[**node].is_some())
             .for_each(|(_, refusals)| *refusals = 0);
@@ -587,7 +506,7 @@ impl<'a> Run<'a> {
         }
         self.invariants.check(&look)?;
         let watch = &mut *self.monitor.watch();
-        let mut context = Context { world, plan, look: &look, watch, trimmed: &self.trimmed };
+        let mut context = Context { world, plan, look: &look, watch, trimmed: &self.clients.trimmed };
         self.tiering
             .iter_mut()
             .try_for_each(|tiering| tiering.check(&mut context, self.models.has_wrong_clocks))?;
@@ -599,16 +518,20 @@ impl<'a> Run<'a> {
     /// A supervisor starts processes again that have ended.
     async fn start_again(&mut self) {
         for node in 1..=self.plan.nodes {
-            let has_lost =
-                self.served[node].lock().expect(NO_PANIC).as_ref().is_some_and(Running::has_lost_metadata);
-            let since = self.ended[node].unwrap_or(self.world.elapsed());
-            self.ended[node] = has_lost.then_some(since);
+            let has_lost = self.nodes[node]
+                .served
+                .lock()
+                .expect(NO_PANIC)
+                .as_ref()
+                .is_some_and(Running::has_lost_metadata);
+            let since = self.nodes[node].ended.unwrap_or(self.world.elapsed());
+            self.nodes[node].ended = has_lost.then_some(since);
             // A disk that fails for a moment is not mended by the start.
             let is_due = has_lost && RESTART_AFTER <= self.world.elapsed() - since;
             if is_due {
-                self.refused[node].store(true, Ordering::Relaxed);
+                self.nodes[node].refused.store(true, Ordering::Relaxed);
             }
-            if self.refused[node].swap(false, Ordering::Relaxed) && self.world.is_up(&name(node)) {
+            if self.nodes[node].refused.swap(false, Ordering::Relaxed) && self.world.is_up(&name(node)) {
                 self.world.remark(&name(node), format_args!("supervisor: starts the ended process again"));
                 self.down(node, Crash::Process).await;
                 self.replace_if_refused(node);
@@ -619,12 +542,12 @@ impl<'a> Run<'a> {
 
     fn boot(&mut self, node: usize) {
         let env = self.world.boot(&name(node));
-        self.incarnations[node] += 1;
-        let (config, served) = (config(self.plan, node), self.served[node].clone());
-        self.refused[node] = Arc::default();
-        let refused = self.refused[node].clone();
-        self.starting[node] = CancellationToken::new();
-        let (told, recorder) = (self.starting[node].clone(), self.recorder.clone());
+        self.nodes[node].incarnation += 1;
+        let (config, served) = (config(self.plan, node), self.nodes[node].served.clone());
+        self.nodes[node].refused = Arc::default();
+        let refused = self.nodes[node].refused.clone();
+        self.nodes[node].starting = CancellationToken::new();
+        let (told, recorder) = (self.nodes[node].starting.clone(), self.recorder.clone());
         self.world.spawn(&name(node), async move {
             match Broker::start_unless(env.clone(), config, &told).await {
                 Ok(Some(running)) => {
@@ -649,14 +572,17 @@ impl<'a> Run<'a> {
         let (world, plan, target) = (self.world, self.plan, Target::of(self.plan));
         for (at, client) in plan.clients.iter().enumerate() {
             let (env, time) = (world.boot(&client_name(at)), world.clone());
-            let (histories, stop) = (self.histories.clone(), stop.clone());
+            let (histories, stop) = (self.clients.histories.clone(), stop.clone());
             let elapsed = move || time.elapsed();
             let client = produce(env, elapsed, *client, at, target.clone(), histories, stop);
             world.spawn(&client_name(at), client);
         }
         for at in 0..plan.readers {
             let env = world.boot(&reader_name(at));
-            world.spawn(&reader_name(at), readers::read(env, target.clone(), at, self.readings.clone()));
+            world.spawn(
+                &reader_name(at),
+                readers::read(env, target.clone(), at, self.clients.readings.clone()),
+            );
         }
         for name in (0..plan.auditors).map(auditor_name) {
             let auditor = auditor::audit(world.boot(&name), target.clone(), self.notebook.of(&name));
@@ -669,7 +595,7 @@ impl<'a> Run<'a> {
             .for_each(|shared| shared::boot(world, shared, queue, &target, &self.notebook));
         for (at, client) in transactional_names(plan).iter().enumerate() {
             let (env, stop) = (world.boot(client), stop.clone());
-            let transactions = self.transactions.clone();
+            let transactions = self.clients.transactions.clone();
             if at < plan.transactional {
                 world.spawn(client, transactions::write(env, target.clone(), at, transactions, stop));
             } else if at < plan.writers() {
@@ -687,7 +613,7 @@ impl<'a> Run<'a> {
             &Target::of(self.plan),
             at,
             self.plan.members[at],
-            self.group.clone(),
+            self.clients.group.clone(),
             Some(self.notebook.clone()),
         );
         self.world.spawn(&member_name(at), member);
@@ -697,16 +623,16 @@ impl<'a> Run<'a> {
         if how == Crash::Power {
             let before = spent::now();
             self.recover_images(node).await;
-            self.spent.images += spent::now() - before;
+            self.stats.spent.images += spent::now() - before;
         }
-        let running = self.served[node].lock().expect(NO_PANIC).take();
+        let running = self.nodes[node].served.lock().expect(NO_PANIC).take();
         if let Some(running) = &running {
-            self.groups += running.group_stats();
+            self.stats.groups += running.group_stats();
         }
         if self.world.is_up(&name(node)) {
             self.world.crash(&name(node), how).await;
         }
         self.monitor.watch().errors.restarted(node);
-        self.set_disk_faults(node, self.failing.get(&node).copied().unwrap_or_default());
+        self.set_disk_faults(node, self.losses.failing.get(&node).copied().unwrap_or_default());
     }
 }

@@ -92,7 +92,7 @@ pub(crate) enum Action {
 
 impl Run<'_> {
     pub(super) fn block(&mut self, from: &str, to: &str, is_blocked: bool) {
-        let count = self.blocks.entry((from.to_owned(), to.to_owned())).or_default();
+        let count = self.outages.blocks.entry((from.to_owned(), to.to_owned())).or_default();
         match (is_blocked, *count) {
             (true, 0) => self.world.block(from, to, true),
             (false, 1) => self.world.block(from, to, false),
@@ -122,12 +122,12 @@ impl Run<'_> {
         }
         match action {
             Action::Down(node, how) => {
-                self.downs[node] += 1;
+                self.nodes[node].downs += 1;
                 self.crash(node, how).await;
             }
             Action::Up(node) => {
-                self.downs[node] -= 1;
-                if self.downs[node] == 0 && !world.is_up(&name(node)) {
+                self.nodes[node].downs -= 1;
+                if self.nodes[node].downs == 0 && !world.is_up(&name(node)) {
                     self.boot(node);
                 }
             }
@@ -135,15 +135,15 @@ impl Run<'_> {
                 if !world.is_up(&name(node)) {
                     self.miss();
                 }
-                self.held.push(node);
+                self.outages.held.push(node);
                 self.record(&name(node), Fact::Held(true));
                 world.hold(&name(node));
             }
             Action::Release(node) => {
-                if let Some(at) = self.held.iter().position(|held| *held == node) {
-                    self.held.remove(at);
+                if let Some(at) = self.outages.held.iter().position(|held| *held == node) {
+                    self.outages.held.remove(at);
                 }
-                if !self.held.contains(&node) {
+                if !self.outages.held.contains(&node) {
                     self.record(&name(node), Fact::Held(false));
                     world.release(&name(node));
                 }
@@ -165,10 +165,10 @@ impl Run<'_> {
                 if 0 < faults.read_fails && 1 < plan.nodes && !self.may_harm() => {}
             Action::Disk(node, faults) => self.set_disk_faults(node, faults),
             Action::FailDisk(node, faults) => {
-                self.failing.insert(node, faults);
+                self.losses.failing.insert(node, faults);
                 self.set_disk_faults(node, faults);
             }
-            Action::EndFailure(node) => _ = self.failing.remove(&node),
+            Action::EndFailure(node) => _ = self.losses.failing.remove(&node),
             Action::Corrupt(node, file, damage) => self.corrupt(node, file, damage).await,
             Action::Arm(fault) => {
                 let mut watch = self.monitor.watch();
@@ -180,7 +180,7 @@ impl Run<'_> {
             }
             Action::Try(..) => unreachable!("it was handled above"),
             Action::LoseDisk(node) => {
-                self.downs[node] += 1;
+                self.nodes[node].downs += 1;
                 let may_lose = self.may_harm();
                 let how = if may_lose || plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
                 self.down(node, how).await;
@@ -192,10 +192,13 @@ impl Run<'_> {
                 let Some(node) = self.find(who) else { return self.miss() };
                 // A leader that was hit is a follower after the election, and may be found again.
                 let now = world.elapsed();
-                self.missed += u64::from(
-                    self.aimed.iter().any(|&(hit, by, until)| hit == node && by == harm && now < until),
+                self.strikes.missed += u64::from(
+                    self.strikes
+                        .aimed
+                        .iter()
+                        .any(|&(hit, by, until)| hit == node && by == harm && now < until),
                 );
-                self.aimed.push((node, harm, now + Duration::from_millis(for_ms)));
+                self.strikes.aimed.push((node, harm, now + Duration::from_millis(for_ms)));
                 self.harm(node, harm, for_ms);
             }
             Action::FillDisk(node) => {
@@ -216,33 +219,33 @@ impl Run<'_> {
             Action::Stop(node) => self.stop(node),
             Action::SwapDisks(..) | Action::SwapBack(..) => self.swap_disks(action).await,
             Action::CopyDisks(node) => {
-                self.copies.insert(node, world.copy_disks(&name(node)));
+                self.losses.copies.insert(node, world.copy_disks(&name(node)));
             }
             Action::StaleDisks(node) => {
-                self.downs[node] += 1;
-                let copy = self.copies.remove(&node);
+                self.nodes[node].downs += 1;
+                let copy = self.losses.copies.remove(&node);
                 // A node with an old disk breaks its promises. Where they are judged, it loses power only.
                 if let (Some(copy), Oracle::Everything) = (copy, plan.oracle) {
                     self.down(node, Crash::Power).await;
                     world.put_disks(&name(node), copy);
                     self.record(&name(node), Fact::DiskLost);
                 } else {
-                    let softened = self.softened;
+                    let softened = self.strikes.softened;
                     self.crash(node, Crash::Power).await;
-                    if softened == self.softened {
+                    if softened == self.strikes.softened {
                         self.soften();
                     }
                 }
             }
             Action::MemberDown(member) => {
-                self.member_downs[member] += 1;
+                self.outages.member_downs[member] += 1;
                 if world.is_up(&member_name(member)) {
                     world.crash(&member_name(member), Crash::Process).await;
                 }
             }
             Action::MemberUp(member) => {
-                self.member_downs[member] -= 1;
-                if self.member_downs[member] == 0 {
+                self.outages.member_downs[member] -= 1;
+                if self.outages.member_downs[member] == 0 {
                     self.boot_member(member);
                 }
             }
@@ -258,7 +261,7 @@ impl Run<'_> {
             Action::Damage(node, next) => {
                 let may_damage = self.may_harm();
                 for node in [next, node] {
-                    self.downs[node] += 1;
+                    self.nodes[node].downs += 1;
                     self.down(node, Crash::Process).await;
                 }
                 if may_damage {
@@ -272,10 +275,10 @@ impl Run<'_> {
             }
             Action::Operate(operation) => {
                 if matches!(operation, Operation::RemoveVoter(_)) {
-                    self.removal_at = Some(world.elapsed());
+                    self.losses.removal_at = Some(world.elapsed());
                 }
                 let (env, trimmed, notebook) =
-                    (self.operator.clone(), self.trimmed.clone(), self.notebook.clone());
+                    (self.operator.clone(), self.clients.trimmed.clone(), self.notebook.clone());
                 let confirmed = move |took, effect| notebook.confirmed(took, effect);
                 let to = Target::of(plan);
                 world.spawn(

@@ -201,7 +201,7 @@ impl Run<'_> {
             return;
         }
         let (group, transactions) =
-            (self.group.lock().expect(NO_PANIC), self.transactions.lock().expect(NO_PANIC));
+            (self.clients.group.lock().expect(NO_PANIC), self.clients.transactions.lock().expect(NO_PANIC));
         for (member, told) in
             group[self.changes.members..].iter().filter(|(_, told)| !matches!(told, Told::Read(..)))
         {
@@ -226,7 +226,7 @@ impl Run<'_> {
 
     /// Notes what producers did.
     pub(super) fn observe_clients(&self) {
-        let histories = self.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone());
+        let histories = self.clients.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone());
         self.recorder.with(|observed| observed.histories = histories.collect());
     }
 }

@@ -23,7 +23,7 @@ impl Run<'_> {
     /// Finds the acknowledged records that no disk has, in partitions which cannot be `read`.
     pub(super) fn on_no_disk(&self, read: &Contents) -> Vec<String> {
         let mut lost = Vec::new();
-        for history in self.histories.iter() {
+        for history in self.clients.histories.iter() {
             let history = history.lock().expect(NO_PANIC);
             let index = history.partition;
             if read.contains_key(&index) {
@@ -31,7 +31,7 @@ impl Run<'_> {
             }
             let (names, start) = self.remains(index);
             let is_cut = 0 < self.plan.retained_bytes + self.plan.retained_ms
-                || self.trimmed.of(TOPIC).contains_key(&index);
+                || self.clients.trimmed.of(TOPIC).contains_key(&index);
             lost.extend(history.records.iter().filter_map(|sent| {
                 let (Outcome::Acknowledged(at), name) = (sent.outcome, workload::name(&sent.value)) else {
                     return None;

@@ -19,7 +19,7 @@ impl Run<'_> {
             if self.world.clock_error_ms(&name(node)).unsigned_abs() <= CLOCK_ERROR_MAX_MS {
                 continue;
             }
-            let served = self.served[node].lock().expect(NO_PANIC);
+            let served = self.nodes[node].served.lock().expect(NO_PANIC);
             let Some(running) = &*served else { continue };
             let image = running.quorum().image;
             let Some(topic) = image.topic(TOPIC) else { continue };
@@ -37,7 +37,7 @@ impl Run<'_> {
         let kept = Duration::from_millis(self.plan.retained_ms.saturating_sub(CLOCK_ERROR_MAX_MS));
         let since = self.world.elapsed().saturating_sub(kept);
         let mut young = BTreeMap::new();
-        for (history, client) in self.histories.iter().zip(&self.plan.clients) {
+        for (history, client) in self.clients.histories.iter().zip(&self.plan.clients) {
             let history = history.lock().expect(NO_PANIC);
             let is_young = |made: Timestamps, sent: Duration| match made {
                 Timestamps::Now => since < sent,

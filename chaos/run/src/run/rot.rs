@@ -3,7 +3,7 @@
 use ottla_core::{env::disk::parent, log::checkpoint, types::PartitionIndex};
 use ottla_sim::{Crash, durability::Durability};
 
-use super::{Run, monitor::errors::Ailment, name};
+use super::{Run, monitor::errors::Ailment, name, state::Rotten};
 use crate::{
     journal::Fact,
     plan::{Damage, File},
@@ -12,16 +12,6 @@ use crate::{
 
 /// A node that refuses to start so often after damage gets a new disk from its operator.
 const REFUSALS_MAX: u32 = 3;
-
-/// A byte that is another than was written, or cannot be read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Rotten {
-    node: usize,
-    path: String,
-    at: u64,
-    /// None if it cannot be read.
-    byte: Option<u8>,
-}
 
 /// Whether a node loses nothing by this damage, even if no other node has its data.
 pub(super) fn is_harmless(file: File, damage: Damage) -> bool {
@@ -63,7 +53,7 @@ impl Run<'_> {
             let byte = if is_readable { world.byte_of(&name, path, at) } else { None };
             let what = if is_readable { "changes" } else { "cannot be read any more" };
             world.trace(&name, format_args!("byte {at} of {path} {what}"));
-            self.rotten.push(Rotten { node, path: path.to_owned(), at, byte });
+            self.losses.rotten.push(Rotten { node, path: path.to_owned(), at, byte });
             self.note_damage(node, path);
             self.forget_repaired();
         }
@@ -117,7 +107,7 @@ impl Run<'_> {
     pub(super) async fn corrupt(&mut self, node: usize, file: File, damage: Damage) {
         let is_harmless = is_harmless(file, damage);
         let may_damage = is_harmless || self.may_harm();
-        self.downs[node] += 1;
+        self.nodes[node].downs += 1;
         self.down(node, Crash::Process).await;
         let mut places = self.damageable(node, file);
         if !may_damage {
@@ -137,15 +127,15 @@ impl Run<'_> {
             self.note_damage(node, &path);
         }
         if !is_harmless {
-            self.refusals.insert(node, 0);
+            self.losses.refusals.insert(node, 0);
         }
     }
 
     /// Follows the manual where a node does not start after damage that the other nodes can make up for: its disk is replaced. The
     /// node is down.
     pub(super) fn replace_if_refused(&mut self, node: usize) {
-        let is_failing = self.failing.contains_key(&node);
-        let Some(refusals) = self.refusals.get_mut(&node).filter(|_| !is_failing) else { return };
+        let is_failing = self.losses.failing.contains_key(&node);
+        let Some(refusals) = self.losses.refusals.get_mut(&node).filter(|_| !is_failing) else { return };
         *refusals += 1;
         if REFUSALS_MAX <= *refusals {
             self.lose_disk(node);
@@ -154,15 +144,15 @@ impl Run<'_> {
 
     /// Forgets what was repaired, or is gone with its file.
     pub(super) fn forget_repaired(&mut self) {
-        if self.rotten.is_empty() {
+        if self.losses.rotten.is_empty() {
             return;
         }
         let world = self.world;
-        self.rotten.retain(|Rotten { node, path, at, byte }| match byte {
+        self.losses.rotten.retain(|Rotten { node, path, at, byte }| match byte {
             Some(_) => world.byte_of(&name(*node), path, *at) == *byte,
             None => world.is_broken(&name(*node), path, *at),
         });
         self.invariants.rotten =
-            self.rotten.iter().map(|rotten| (rotten.node, parent(&rotten.path).to_owned())).collect();
+            self.losses.rotten.iter().map(|rotten| (rotten.node, parent(&rotten.path).to_owned())).collect();
     }
 }

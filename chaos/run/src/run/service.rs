@@ -34,7 +34,7 @@ impl Run<'_> {
     /// Counts the successes of every client, by a name for messages. Readers and the group count for each partition.
     pub(super) fn progress(&self) -> BTreeMap<String, u64> {
         let (plan, mut progress) = (self.plan, self.notebook.notes().progress.clone());
-        for (at, history) in self.histories.iter().enumerate() {
+        for (at, history) in self.clients.histories.iter().enumerate() {
             progress.insert(client_name(at), history.lock().expect(NO_PANIC).acknowledged());
         }
         let mut count_reads = |client: &str, partitions: &mut dyn Iterator<Item = i32>| {
@@ -47,12 +47,12 @@ impl Run<'_> {
                     .map(|(at, count)| (format!("{client} in history-{at}"), count)),
             );
         };
-        for (at, saw) in self.readings.iter().enumerate() {
+        for (at, saw) in self.clients.readings.iter().enumerate() {
             let partition =
                 |saw: &Saw| if let Saw::Record(partition, ..) = saw { Some(*partition) } else { None };
             count_reads(&reader_name(at), &mut saw.lock().expect(NO_PANIC).iter().filter_map(partition));
         }
-        let group = self.group.lock().expect(NO_PANIC);
+        let group = self.clients.group.lock().expect(NO_PANIC);
         if !plan.members.is_empty() {
             let partition = |(_, told): &(usize, Told)| {
                 if let Told::Read((_, index), _) = told { Some(*index) } else { None }
@@ -64,7 +64,7 @@ impl Run<'_> {
                 progress.insert("the group's committer".into(), commits as u64);
             }
         }
-        let transactions = self.transactions.lock().expect(NO_PANIC);
+        let transactions = self.clients.transactions.lock().expect(NO_PANIC);
         for at in 0..plan.writers() {
             let start = format!("{}{at}-", if at < plan.transactional { 't' } else { 'z' });
             let committed = transactions.iter().filter(|written| written.is_committed == Some(true));
@@ -142,7 +142,7 @@ impl Run<'_> {
     fn enough_healthy(&self) -> Option<BTreeSet<usize>> {
         let (nodes, views, watch) = (1..=self.plan.nodes, self.quorum(), self.monitor.watch());
         let is_blocked = |from: &str, to: &str| {
-            self.blocks.get(&(from.to_owned(), to.to_owned())).is_some_and(|count| 0 < *count)
+            self.outages.blocks.get(&(from.to_owned(), to.to_owned())).is_some_and(|count| 0 < *count)
         };
         let is_cut_off = |node: usize| {
             let mut others = nodes.clone().filter(|other| *other != node).map(name);
@@ -150,13 +150,17 @@ impl Run<'_> {
                 && (others.clone().all(|other| is_blocked(&name(node), &other))
                     || others.all(|other| is_blocked(&other, &name(node))))
         };
-        let is_healthy =
-            |node: &usize| !self.held.contains(node) && !watch.errors.is_ailing(*node) && !is_cut_off(*node);
+        let is_healthy = |node: &usize| {
+            !self.outages.held.contains(node) && !watch.errors.is_ailing(*node) && !is_cut_off(*node)
+        };
         let healthy: BTreeSet<usize> = views.iter().map(|(node, _)| *node).filter(is_healthy).collect();
         let is_impaired =
             |end: &String| nodes.clone().any(|node| !healthy.contains(&node) && name(node) == *end);
-        let are_connected =
-            self.blocks.iter().all(|((from, to), count)| *count == 0 || is_impaired(from) || is_impaired(to));
+        let are_connected = self
+            .outages
+            .blocks
+            .iter()
+            .all(|((from, to), count)| *count == 0 || is_impaired(from) || is_impaired(to));
         let (_, newest) = views.iter().max_by_key(|(_, view)| view.replayed)?;
         let voting = views
             .iter()

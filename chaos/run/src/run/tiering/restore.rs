@@ -137,7 +137,7 @@ impl Run<'_> {
                 ));
             }
         }
-        check_transactions(&self.transactions.lock().expect(NO_PANIC), restored)?;
+        check_transactions(&self.clients.transactions.lock().expect(NO_PANIC), restored)?;
         check_copies(restored)
     }
 

@@ -62,7 +62,7 @@ impl Run<'_> {
     fn not_uploaded(&self) -> Option<String> {
         let run = self.tiering.as_ref()?;
         let mut has_tiered_topic = false;
-        for served in &self.served {
+        for served in self.nodes.iter().map(|node| &node.served) {
             let served = served.lock().expect(NO_PANIC);
             let Some(running) = &*served else { continue };
             let image = running.quorum().image;
