@@ -94,7 +94,7 @@ impl fmt::Debug for PartitionIndex {
 }
 
 /// A partition: its index means nothing without its topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionId {
     /// The topic's id, which no later topic of its name has.
     pub topic: Uuid,

@@ -41,7 +41,7 @@ pub fn supported_features() -> impl Iterator<Item = (&'static str, i16, i16)> {
 }
 
 /// A broker.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct BrokerImage {
     /// The broker's id.
     pub node: NodeId,
@@ -80,7 +80,7 @@ impl BrokerImage {
 }
 
 /// A partition.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PartitionImage {
     /// The nodes that hold it, the preferred leader first.
     pub replicas: Vec<i32>,
@@ -107,7 +107,7 @@ pub struct PartitionImage {
 }
 
 /// A topic.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TopicImage {
     /// The topic's id.
     pub id: Uuid,

@@ -69,7 +69,7 @@ pub struct Partition {
 ///
 /// A directory is known by the broker epochs that it was served in: a copy of it that is older, and lacks records, was
 /// served in earlier ones.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct AbsentDirectory {
     /// The broker.
     #[prost(int32, tag = "1")]
@@ -259,7 +259,7 @@ pub struct Defaults {
 }
 
 /// One listener of a broker, as clients see it.
-#[derive(Clone, PartialEq, prost::Message)]
+#[derive(Clone, PartialEq, Hash, prost::Message)]
 pub struct Endpoint {
     /// The listener.
     #[prost(string, tag = "1")]

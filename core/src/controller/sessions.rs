@@ -42,7 +42,7 @@ pub struct Heartbeat {
 }
 
 /// The last heartbeat of a broker, or its registration.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Session {
     pub(super) epoch: BrokerEpoch,
     pub(super) deadline: Mono,
@@ -91,7 +91,7 @@ pub(super) enum Earlier {
 }
 
 /// The sessions of all brokers. They begin again with each controller.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Sessions {
     timeout: Duration,
     brokers: BTreeMap<NodeId, Session>,

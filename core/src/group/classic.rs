@@ -34,14 +34,14 @@ use crate::{
 };
 
 /// The first rebalance of a group waits for more members, in steps, but not for ever.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Delay {
     left_ms: u64,
     somebody_came: bool,
 }
 
 /// A group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct ClassicGroup {
     name: String,
     state: State,

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::{shard::Ticket, types::Mono};
 
 /// The state, by Kafka's names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum State {
     /// The group has no members.
     Empty,
@@ -33,7 +33,7 @@ impl State {
 pub(super) const PROTOCOL_BYTES: usize = size_of::<(String, Bytes)>();
 
 /// A member.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Member {
     /// The member's `group.instance.id`.
     pub instance: Option<String>,

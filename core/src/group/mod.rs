@@ -11,6 +11,7 @@ pub mod assignor;
 pub mod classic;
 mod committing;
 pub mod consumer;
+mod fingerprint;
 pub mod member;
 mod membership;
 pub mod messages;
@@ -80,7 +81,7 @@ pub enum Stored {
 }
 
 /// A group as it works.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Live {
     Classic(Box<ClassicGroup>),
     Consumers(Box<consumer::Live>),
@@ -126,6 +127,7 @@ pub(crate) fn news(group: &str, what: std::fmt::Arguments<'_>) -> String {
 }
 
 /// A coordinator of some groups.
+#[derive(Clone)]
 pub struct GroupCoordinator {
     /// The sender of the current consumer group heartbeat, if ACLs restrict it.
     requester: Option<Requester>,

@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// The offsets of all groups, by group, topic and partition.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Offsets(BTreeMap<String, Committed>);
 
 /// The offsets of a group.
@@ -121,7 +121,7 @@ impl Offsets {
 }
 
 /// Offsets that count once their transactions are committed, unless later ones were committed before that.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct OpenOffsets {
     /// By producer, each with its place in the log.
     offsets: BTreeMap<ProducerId, BTreeMap<OffsetKey, (u64, CommittedOffset)>>,

@@ -15,7 +15,7 @@ pub type Held = BTreeMap<PartitionId, i32>;
 pub const AWAY: i32 = -2;
 
 /// The properties that a member reports.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Subscription {
     /// The member's `group.instance.id`.
     pub instance: Option<String>,
@@ -38,7 +38,7 @@ pub struct Subscription {
 }
 
 /// The properties that only members of the classic protocol report.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Classic {
     /// How long the member may be silent.
     pub session_timeout_ms: i32,
@@ -47,7 +47,7 @@ pub struct Classic {
 }
 
 /// Where a member is on its way to its target.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum MemberState {
     /// The member has all partitions that its epoch gives it.
     #[default]
@@ -59,7 +59,7 @@ pub enum MemberState {
 }
 
 /// The current assignment of a member.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Current {
     /// The member's epoch: 0 if it has just come, [`AWAY`] if it is away.
     pub epoch: i32,
@@ -81,7 +81,7 @@ impl Current {
 }
 
 /// The topics that match a regular expression.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Resolved {
     /// The names of the topics.
     pub topics: BTreeSet<String>,
@@ -123,7 +123,7 @@ impl Change {
 }
 
 /// A group as its records make it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Stored {
     /// The group's epoch. Every change of members, of their subscriptions, or of the topics increases it.
     pub epoch: i32,

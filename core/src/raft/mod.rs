@@ -62,7 +62,7 @@ use crate::{
 };
 
 /// The election state that a voter must remember across restarts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Hash)]
 pub struct ElectionState {
     /// The latest epoch that the node knows of.
     pub epoch: LeaderEpoch,
@@ -71,7 +71,7 @@ pub struct ElectionState {
 }
 
 /// The end of a log: its last record's epoch and its end offset. The greater value is more up to date (§5.4.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default, Hash)]
 pub struct LogEnd {
     /// The epoch of the last record.
     pub epoch: LeaderEpoch,
@@ -80,7 +80,7 @@ pub struct LogEnd {
 }
 
 /// A request for a vote.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Ballot {
     /// The candidate only asks whether it would get the vote.
     pub is_pre_vote: bool,
@@ -93,7 +93,7 @@ pub struct Ballot {
 }
 
 /// The response to a vote request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Vote {
     /// Whether this responds to a pre-vote.
     pub is_pre_vote: bool,
@@ -108,7 +108,7 @@ pub struct Vote {
 }
 
 /// An input of the state machine.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Input {
     /// The node has started. Its log is open, and its end has been reported with [`Input::Log`].
     Start,
@@ -143,7 +143,7 @@ pub enum Input {
 }
 
 /// The reason a voter change was rejected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum NoChange {
     /// The node is not the leader.
     NotLeader,
@@ -156,7 +156,7 @@ pub enum NoChange {
 }
 
 /// An action that the driver must take.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Effect {
     /// Persist the state durably, then report [`Input::Persisted`].
     Persist(ElectionState),
@@ -186,7 +186,7 @@ pub enum Effect {
 }
 
 /// A voter's fetch offset and the time of its last fetch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Progress {
     directory: Uuid,
     end: Offset,
@@ -201,7 +201,7 @@ impl Progress {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Role {
     /// Not started.
     Down,
@@ -229,7 +229,7 @@ enum Role {
 }
 
 /// A node of the quorum.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Raft {
     me: ReplicaKey,
     members: Membership,

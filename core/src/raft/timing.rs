@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// The configured timeouts of the quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
     /// `controller.quorum.election.timeout.ms`. A node waits between one and two times this long for a leader.
     pub election_timeout: Duration,

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use crate::types::{NodeId, Offset, Uuid};
 
 /// A node with its log directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaKey {
     /// The node.
     pub node: NodeId,
@@ -25,7 +25,7 @@ pub struct ReplicaKey {
 }
 
 /// Where a voter's controller listens.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct VoterEndpoint {
     /// The listener's name.
     pub listener: String,
@@ -43,7 +43,7 @@ impl VoterEndpoint {
 }
 
 /// A voter.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Voter {
     /// The voter's directory id. Zero matches any directory.
     pub directory: Uuid,
@@ -52,7 +52,7 @@ pub struct Voter {
 }
 
 /// The voters.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct VoterSet(BTreeMap<NodeId, Voter>);
 
 impl VoterSet {
@@ -129,7 +129,7 @@ impl FromIterator<(NodeId, Voter)> for VoterSet {
 }
 
 /// The current voter set, and the record that established it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Membership {
     /// The voters.
     pub voters: VoterSet,

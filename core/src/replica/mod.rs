@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// A follower's replication progress.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Follower {
     /// The follower has everything below this offset on disk.
     end: Offset,
@@ -44,7 +44,7 @@ struct Follower {
 }
 
 /// The replication state of a partition's leader.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Leader {
     me: NodeId,
     epoch: LeaderEpoch,
@@ -62,7 +62,7 @@ pub struct Leader {
 }
 
 /// A change of the in-sync set that the leader proposes to the controller.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Proposal {
     /// The current leader epoch.
     pub leader_epoch: LeaderEpoch,

@@ -76,7 +76,7 @@ impl Default for ShareBrokerConfig {
 pub const ACCEPTS_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 
 /// Where a group starts in a partition for which it has no start offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum OffsetReset {
     /// At the end.
@@ -88,7 +88,7 @@ pub enum OffsetReset {
 }
 
 /// How long a released record waits before its next delivery (KIP-1395).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum BackoffMode {
     /// It does not wait.
@@ -100,7 +100,7 @@ pub enum BackoffMode {
 }
 
 /// The settings in force for one share group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct ShareGroupConfig {
     /// A member without a heartbeat for this long is removed.

@@ -37,7 +37,7 @@ const LOOKS_AT_ONCE: usize = 1_000;
 const EPOCH_EACH: i16 = 2;
 
 /// The state of a transactional id, by Kafka's numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[allow(missing_docs)]
 pub enum Status {
     Empty = 0,
@@ -85,7 +85,7 @@ impl Status {
 pub type Partitions = BTreeMap<String, BTreeSet<PartitionIndex>>;
 
 /// What is known of a transactional id.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Transaction {
     /// The producer's id.
     pub producer: ProducerId,
@@ -212,7 +212,7 @@ pub enum Answer {
 }
 
 /// The settings of a coordinator.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub struct TransactionConfig {
     /// `transaction.max.timeout.ms`.
     pub timeout_max_ms: i32,
@@ -223,6 +223,7 @@ pub struct TransactionConfig {
 }
 
 /// A coordinator of some transactional ids.
+#[derive(Clone, Hash)]
 pub struct TransactionCoordinator {
     config: TransactionConfig,
     /// Durable: all ids.

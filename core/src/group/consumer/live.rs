@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    hash::{Hash, Hasher},
     sync::{Arc, Weak},
 };
 
@@ -21,7 +22,7 @@ use crate::{
 type Counted = BTreeMap<String, usize>;
 
 /// The state of a group that is not durable.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Live {
     /// When each member is given up, unless it is heard of.
     pub(super) sessions: BTreeMap<String, Mono>,
@@ -49,6 +50,30 @@ pub struct Live {
     /// The topics as they were when a member was last heard of.
     pub(in crate::group) image: Option<Arc<Image>>,
     pub(super) alarm: Mono,
+}
+
+/// The metadata counts by the version of its topics, so hashes are comparable only while ACLs and settings stay the same.
+impl Hash for Live {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Live {
+            sessions,
+            revocations,
+            seen,
+            searched,
+            searched_acls,
+            subscriber,
+            bytes,
+            names,
+            regexes,
+            instances,
+            held,
+            image,
+            alarm,
+        } = self;
+        (sessions, revocations, seen, searched, bytes, names, regexes, instances, held, alarm).hash(state);
+        subscriber.as_ref().map(|who| format!("{who:?}")).hash(state);
+        (searched_acls.ptr_eq(&Weak::new()), image.as_ref().map(|image| image.topics_version())).hash(state);
+    }
 }
 
 impl Live {

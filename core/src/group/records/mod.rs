@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// A group as it is stored: who its members are, and what each was assigned.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StoredGroup {
     /// `consumer` for consumers; Connect and others have their own.
     pub protocol_type: String,
@@ -31,7 +31,7 @@ pub struct StoredGroup {
 }
 
 /// A member as it is stored.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StoredMember {
     /// The member's id.
     pub id: String,
@@ -52,7 +52,7 @@ pub struct StoredMember {
 }
 
 /// A committed offset.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CommittedOffset {
     /// The next record to be read.
     pub offset: i64,
@@ -69,7 +69,7 @@ pub struct CommittedOffset {
 }
 
 /// The group and the partition that an offset is committed for.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OffsetKey {
     /// The group.
     pub group: String,

@@ -6,7 +6,7 @@ use super::{stored::Stored, topology::Layout};
 use crate::{shard::Now, types::Mono};
 
 /// Deadlines, and what is derived from the records and the topics.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Live {
     /// When each member is removed, unless it sends a heartbeat.
     pub(super) sessions: BTreeMap<String, Mono>,
@@ -22,7 +22,7 @@ pub struct Live {
 }
 
 /// What follows from one version of the cluster's topics.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Derived {
     pub(super) topics_version: u64,
     pub(super) hash: i64,

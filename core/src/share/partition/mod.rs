@@ -63,7 +63,7 @@ pub struct Time {
 }
 
 /// The states of one partition's records for one share group.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct SharePartition {
     config: Arc<ShareGroupConfig>,
     window: Window,

@@ -6,7 +6,7 @@ use super::writes::WriteId;
 use crate::types::{Mono, Offset, Timestamp};
 
 /// Why a record gets a dead letter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Cause {
     /// A member has rejected it.
@@ -25,7 +25,7 @@ impl Cause {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum State {
     Available,
     /// Not due yet. The due times do not fall from one record to the next, so a steady delay needs only one range.
@@ -59,14 +59,14 @@ pub(super) enum State {
 
 /// The records that were first acquired together: Kafka's in-flight batch. They are delivered again together, and halved
 /// when they keep failing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Bundle {
     pub(super) first: Offset,
     pub(super) end: Offset,
 }
 
 /// A range, without its first offset.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Range {
     /// The offset after the last.
     pub(super) end: Offset,

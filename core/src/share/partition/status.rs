@@ -82,7 +82,7 @@ impl Status {
 }
 
 /// What has happened to records since the counters were last taken.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Counters {
     /// Deliveries.

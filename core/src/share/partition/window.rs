@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Ranges that cover `start..end` without gaps.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Window {
     start: Offset,
     end: Offset,
@@ -22,7 +22,7 @@ pub(super) struct Window {
 }
 
 /// The first offsets of the unfinished ranges. Each is in one of the sets.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Index {
     /// Ranges that a fetch may acquire.
     pub(super) ready: BTreeSet<Offset>,

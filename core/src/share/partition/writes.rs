@@ -7,10 +7,10 @@ use crate::{
 };
 
 /// The number of a state write. It rises by one with each write of a loaded share partition.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WriteId(pub u64);
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Writes {
     state_epoch: i32,
     leader_epoch: LeaderEpoch,

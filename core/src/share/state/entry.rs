@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The last snapshot of a share partition, with the updates after it applied.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Entry {
     pub(super) snapshot_epoch: i32,
     pub(super) state_epoch: i32,

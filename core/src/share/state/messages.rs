@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// A share partition: a partition as one group consumes it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShareKey {
     /// The group's id.
     pub group: Arc<str>,
@@ -57,7 +57,7 @@ impl StoredState {
 }
 
 /// A leader's changes to the stored state. Applying them twice is harmless, so a write may be retried.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StateWrite {
     /// The state epoch that the leader has read.
     pub state_epoch: i32,

@@ -38,7 +38,7 @@ const SNAPSHOTS_PER_PRUNING: i64 = 100;
 const PRUNING_MAX_BYTES: usize = 1024 * 1024;
 
 /// The share partitions of one partition of `__share_group_state`.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct ShareStates {
     /// Each state, behind the offset of the batch that has its snapshot.
     entries: BTreeMap<ShareKey, (Offset, Entry)>,

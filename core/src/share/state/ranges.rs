@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::{share::limits::EXACT_RANGES_MAX, types::Offset};
 
 /// The state of a record, with the protocol's numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i8)]
 pub enum DeliveryState {
     /// It may be delivered.
@@ -34,7 +34,7 @@ impl DeliveryState {
 }
 
 /// Consecutive records with the same state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StateBatch {
     /// The first offset.
     pub first: Offset,
@@ -60,7 +60,7 @@ impl StateBatch {
 }
 
 /// Ranges by their first offsets. An offset in no range is available and was never delivered.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct StateRanges(BTreeMap<Offset, StateBatch>);
 
 impl StateRanges {
