@@ -216,6 +216,15 @@ pub const ALL: &[Mutant] = &[
         mutant("controller/takes-stale-proposals", "KAFKA-12367", Plans::Several, 0),
         "core/tests/injected/proposals.rs",
     ),
+    scheduled(
+        mutant(
+            "controller/refusal-keeps-the-epoch",
+            "A late duplicate of a refused AlterPartition request is accepted",
+            Plans::Several,
+            0,
+        ),
+        "chaos/model/tests/injected.rs",
+    ),
     mutant("controller/adds-fenced", "KIP-841 (KAFKA-13916)", Plans::Several, 0),
     scheduled(
         mutant("controller/adds-earlier-lives", "KIP-903 (KAFKA-14617)", Plans::LostDisks, 0),

@@ -188,10 +188,12 @@ impl<E: Env> Controller<E> {
             let judge = |proposal: &Proposal| {
                 let topic = image.topic_by_id(proposal.topic);
                 let unclean = topic.is_some_and(|topic| allows_unclean(topic, unclean_default));
-                if let Some(record) = elections::propose(&image, from, proposal, unclean)? {
+                let (record, result) = elections::decide(&image, from, proposal, unclean);
+                if let Some(record) = record {
                     image.replay(&record);
                     records.push(record);
                 }
+                result?;
                 let partition = image.partition(proposal.topic, proposal.index);
                 partition.cloned().ok_or(ErrorCode::UnknownTopicOrPartition)
             };

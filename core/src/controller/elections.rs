@@ -3,7 +3,7 @@
 use super::{
     Image, Refusal, TopicImage,
     partitions::{Change, Election},
-    records::Record,
+    records::{PartitionChange, Record},
     refuse,
 };
 use crate::{
@@ -82,6 +82,35 @@ pub fn propose(
     change.in_sync = in_sync;
     change.is_unclean_allowed = unclean;
     Ok(change.decide())
+}
+
+/// Decides about a proposal as [`propose`] does, and returns the record to append beside the result.
+///
+/// A proposal that is refused for an ineligible replica raises the partition epoch. Its leader stops waiting for that replica,
+/// but an earlier send of the same proposal may still be in the network. It must be stale if it arrives when the replica is
+/// eligible again.
+pub fn decide(
+    image: &Image,
+    from: NodeId,
+    p: &Proposal,
+    unclean: bool,
+) -> (Option<Record>, Result<(), ErrorCode>) {
+    match propose(image, from, p, unclean) {
+        Ok(record) => (record, Ok(())),
+        Err(code @ ErrorCode::IneligibleReplica) => {
+            let raise = image.partition(p.topic, p.index).map(|partition| {
+                Record::PartitionChange(PartitionChange {
+                    topic_id: p.topic.0.to_vec(),
+                    index: p.index.0,
+                    absent: partition.absent.clone(),
+                    ..PartitionChange::default()
+                })
+            });
+            planted!("controller/refusal-keeps-the-epoch": raise = None);
+            (raise, Err(code))
+        }
+        Err(code) => (None, Err(code)),
+    }
 }
 
 /// Elects a leader for a partition because somebody asks for it.
