@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from support.waiting import POLL_SECONDS
@@ -54,6 +55,22 @@ class Kubelet:
     def newest(self, namespace: str) -> dict[str, Pod]:
         """The last pod of each name."""
         return {pod.name: pod for pod in self.pods if pod.namespace == namespace}
+
+    @contextlib.contextmanager
+    def holding(self, namespace: str) -> Iterator[None]:
+        """During the block, no container of the namespace starts."""
+        self.machine.held.add(namespace)
+        try:
+            yield
+        finally:
+            self.machine.held.remove(namespace)
+
+    def logs(self, namespace: str) -> str:
+        """For the report of a failure: the last warnings, and the end of the log of each current container."""
+        warnings = [str(incident) for incident in self.incidents if incident.namespace == namespace]
+        logs = [log for pod in self.newest(namespace).values() for log in sorted(pod.folder.glob("*.log"))]
+        ends = [f"-- the end of {log.relative_to(self.folder)}\n{log.read_text(errors='replace')[-3000:]}" for log in logs]
+        return "\n".join(["-- the kubelet's warnings", *warnings[-30:], *ends])
 
     def warn(self, pod: Object, reason: str, message: str) -> None:
         """Records a warning, and shows it as an event, unless the pod has had the same before."""

@@ -37,6 +37,8 @@ class Machine:
     cgroup: Cgroup | None
     # Takes the pod, and the reason and the message of a warning.
     warn: Callable[[Object, str, str], None]
+    # The namespaces in which no container starts for now, as if images were slow to pull.
+    held: set[str] = dataclasses.field(default_factory=set)
 
 
 @dataclasses.dataclass
@@ -134,7 +136,7 @@ class Pod:
             sandbox = Sandbox(self.folder, link.file, references, volumes, self.machine.cgroup, self.warn)
             while self.deletion_grace() is None and not self.has_finished():
                 self.refresh(volumes)
-                if self.has_volumes:
+                if self.has_volumes and self.namespace not in self.machine.held:
                     self.start_due(sandbox)
                 self.report(link.address, self.phase())
                 time.sleep(POLL_SECONDS)

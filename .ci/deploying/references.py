@@ -92,7 +92,7 @@ class References:
         services = [self.api.call("GET", path_of("services", "default", "kubernetes"))]
         if self.pod["spec"].get("enableServiceLinks", True):
             services += self.api.call("GET", path_of("services", self.pod["metadata"]["namespace"]))["items"]
-        links = {}
+        links: dict[str, str] = {}
         for service in services:
             name, address = service["metadata"]["name"].upper().replace("-", "_"), service["spec"].get("clusterIP", "None")
             if address != "None":
