@@ -88,12 +88,14 @@ def create_pods(release: Release, objects: list[Object]) -> int:
     pods = [pod_of(workload) for workload in objects if "template" in workload.get("spec", {})]
     for pod in pods:
         spec = pod["spec"]
-        account = {"metadata": {"name": spec.get("serviceAccountName", "default")}}
-        api.call_if_present("POST", path_of("serviceaccounts", namespace), account)
+        account_name = spec.get("serviceAccountName", "default")
+        account = api.call_if_present("POST", path_of("serviceaccounts", namespace), {"metadata": {"name": account_name}})
         if name := spec.get("priorityClassName"):
             api.call_if_present("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", {"metadata": {"name": name}, "value": 1})
         created = release.eventually(functools.partial(api.call, "POST", path_of("pods", namespace), pod))
         api.delete(path_of("pods", namespace, created["metadata"]["name"]), created)
+        if account:
+            api.delete(path_of("serviceaccounts", namespace, account_name), account)
         for container in spec["containers"] + spec.get("initContainers", []):
             assert container["securityContext"]["readOnlyRootFilesystem"], container
     return len(pods)
