@@ -67,7 +67,7 @@ config.providers.pod.class: org.apache.kafka.common.config.provider.EnvVarConfig
 config.providers.secret.class: org.apache.kafka.common.config.provider.DirectoryConfigProvider
 process.roles: {{ ternary (last .) "auto" $separate }}
 controller.quorum.voters: {{ include "ottla.voters" $root | quote }}
-controller.listener.names: CONTROLLER
+controller.listener.names: CONTROLLER{{ if not $isBroker }},CLIENTS{{ end }}
 listener.security.protocol.map: CLIENTS:SASL_SSL,NODES:SSL,CONTROLLER:SSL{{ if $values.external.enabled }},EXTERNAL:SASL_SSL{{ end }}
 listener.name.controller.ssl.client.auth: required
 {{- include "ottla.listenerStores" (list $root "controller" "nodes") }}
@@ -75,6 +75,8 @@ authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 allow.everyone.if.no.acl.found: false
 super.users: {{ print "User:admin;User:" $values.tls.nodes.subject | toJson }}
 ottla.http.listener: 0.0.0.0:9644
+ottla.http.security.listener: CLIENTS
+{{- include "ottla.listenerStores" (list $root "clients" "clients") }}
 default.replication.factor: {{ $values.replicationFactor }}
 min.insync.replicas: {{ $values.minInsyncReplicas }}
 {{- if $values.tieredStorage.enabled }}
@@ -94,12 +96,10 @@ advertised.listeners: CLIENTS://{{ $host }}:9092,NODES://{{ $host }}:9091{{ if n
 inter.broker.listener.name: NODES
 listener.name.nodes.ssl.client.auth: required
 {{- include "ottla.listenerStores" (list $root "nodes" "nodes") }}
-{{- include "ottla.listenerStores" (list $root "clients" "clients") }}
 {{- if $values.external.enabled }}
 {{- include "ottla.listenerStores" (list $root "external" "clients") }}
 ottla.node.advertised.listeners: ${secret:/etc/ottla/config:external-listeners}
 {{- end }}
-ottla.http.security.listener: CLIENTS
 {{- range list "offsets.topic" "transaction.state.log" "share.coordinator.state.topic" }}
 {{ . }}.replication.factor: {{ $values.replicationFactor }}
 {{- end }}
@@ -111,6 +111,7 @@ ottla.kubernetes.rack.label: {{ toJson $values.rack.label }}
 {{- if $values.registry.enabled }}
 schema.registry.listeners: https://0.0.0.0:8081
 schema.registry.security.listener: CLIENTS
+ottla.console.registry.url: https://{{ $host }}:8081
 {{- end }}
 ottla.console.mode: {{ replace "disabled" "off" $values.console.mode | quote }}
 ottla.console.hosts: {{ concat (include "ottla.hosts" (list $root "console") | fromJsonArray) $values.console.hosts | join "," | toJson }}
@@ -132,7 +133,8 @@ ottla.remote.storage.secret.access.key: ${secret:/etc/ottla/object-store:secretA
 {{- end }}
 {{- else }}
 log.dirs: /var/lib/ottla/disk-0/log
-listeners: CONTROLLER://:9093
+{{- /* CLIENTS exists only to give the HTTP port its certificate and users. */}}
+listeners: CONTROLLER://:9093,CLIENTS://127.0.0.1:9092
 advertised.listeners: CONTROLLER://{{ $host }}:9093
 {{- end }}
 {{- end }}
@@ -140,15 +142,12 @@ advertised.listeners: CONTROLLER://{{ $host }}:9093
 {{/* Takes (list ROOT ROLE): the file of a broker or a controller. */}}
 {{- define "ottla.nodeProperties" -}}
 {{- $values := (first .).Values }}
-{{- $given := dict }}
-{{- if eq (last .) "broker" }}
-  {{- $given = dict "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" "connections.max.reauth.ms" 3600000 }}
-{{- end }}
+{{- $given := dict "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" "connections.max.reauth.ms" 3600000 }}
 {{- $all := deepCopy $values.config }}
 {{- range $key, $_ := $values.secretConfig }}{{ $_ := set $all $key (printf "${secret:/etc/ottla/settings:%s}" $key) }}{{ end }}
 {{- range $key, $value := $all }}
   {{- /* A controller refuses security settings for listeners that it does not have. */}}
-  {{- if or (eq (last $) "broker") (not (regexMatch "^(sasl\\.|listener\\.name\\.(clients|external|nodes)\\.|schema\\.registry\\.|ottla\\.console\\.)" $key)) }}
+  {{- if or (eq (last $) "broker") (not (regexMatch "^(listener\\.name\\.(external|nodes)\\.|schema\\.registry\\.|ottla\\.console\\.)" $key)) }}
     {{- $_ := set $given $key $value }}
   {{- end }}
 {{- end }}

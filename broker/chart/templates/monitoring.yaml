@@ -17,12 +17,12 @@ spec:
     - port: http
       path: /metrics
       interval: {{ $metrics.interval }}
-      {{- if has $component (list "broker" "connect") }}
+      {{- if ne $component "mirror" }}
       scheme: https
       tlsConfig:
         ca:
           secret: {name: {{ include "ottla.tlsSecret" (list $ "clients") | quote }}, key: ca.crt}
-        serverName: {{ include "ottla.host" (list $ (ternary "" "connect" (eq $component "broker"))) }}
+        serverName: {{ include "ottla.host" (list $ (ternary "connect" "" (eq $component "connect"))) }}
       basicAuth:
         username: {name: {{ quote $login }}, key: username}
         password: {name: {{ quote $login }}, key: password}

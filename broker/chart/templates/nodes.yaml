@@ -5,7 +5,6 @@
 {{- $isBroker := eq $role "broker" }}
 {{- $values := ternary $.Values.brokers $.Values.controllers $isBroker }}
 {{- $disks := until (int ($values.storage.disks | default 1)) }}
-{{- $scheme := ternary "HTTPS" "HTTP" $isBroker }}
 {{- $objectStore := and $isBroker $.Values.tieredStorage.existingSecret }}
 {{- /* A single voter can never stop without harm, so waiting would only delay it. */}}
 {{- $waits := and $.Values.safeStopSeconds (or (gt (int $.Values.controllers.count) 1) (and $separate $isBroker)) }}
@@ -91,17 +90,17 @@ spec:
             {{- end }}
             {{- end }}
           startupProbe:
-            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /healthz, port: http, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
           livenessProbe:
-            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /healthz, port: http, scheme: HTTPS}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: "/readyz?caught-up", port: http, scheme: {{ $scheme }}}
+            httpGet: {path: "/readyz?caught-up", port: http, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 5
@@ -122,12 +121,8 @@ spec:
         - name: config
           configMap: {name: {{ $.Release.Name }}-config}
         {{- include "ottla.storesVolume" (list $ "nodes") | nindent 8 }}
-        {{- if $isBroker }}
         {{- include "ottla.storesVolume" (list $ "clients") | nindent 8 }}
         {{- include "ottla.secretVolume" (list "admin" (include "ottla.logins" $ | fromJson).admin.secret "password") | nindent 8 }}
-        {{- else }}
-        {{- include "ottla.adminVolumes" $ | nindent 8 }}
-        {{- end }}
         {{- if $objectStore }}
         {{- include "ottla.secretVolume" (list "object-store" $objectStore "accessKeyId" "secretAccessKey") | nindent 8 }}
         {{- end }}
