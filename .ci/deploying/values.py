@@ -120,6 +120,7 @@ def check_accepted(release: Release) -> str:
     # The level is enforced: the same pod is refused as root.
     pod = pod_of(next(found for found in objects if found["kind"] == "StatefulSet"))
     pod["spec"]["securityContext"]["runAsUser"] = 0
+    pod["spec"] |= dict.fromkeys(("serviceAccountName", "serviceAccount"), "default")
     expect(release.kubectl_refusal("create", "--filename=-", stdin=json.dumps(pod)), 'violates PodSecurity "restricted')
     return f"{len(examples)} examples of the guide and {len(cases) - len(examples)} other sets of values give {pods} restricted pods"
 
