@@ -6,8 +6,6 @@
 {{- $values := ternary $.Values.brokers $.Values.controllers $isBroker }}
 {{- $disks := until (int ($values.storage.disks | default 1)) }}
 {{- $objectStore := and $isBroker $.Values.tieredStorage.existingSecret }}
-{{- /* A single voter can never stop without harm, so waiting would only delay it. */}}
-{{- $waits := and $.Values.safeStopSeconds (or (gt (int $.Values.controllers.count) 1) (and $separate $isBroker)) }}
 
 {{- $checksums := dict "checksum/config" (include "ottla.nodeProperties" (list $ $role) | sha256sum) }}
 {{- if and $isBroker $.Values.external.enabled }}
@@ -104,7 +102,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 5
-          {{- if $waits }}
+          {{- if $.Values.safeStopSeconds }}
           lifecycle:
             preStop:
               exec:
