@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from support.paths import ROOT
 
 from deploying.api import Object, path_of
-from deploying.release import NAME, Release, expect
+from deploying.release import CHART, NAME, Release, expect
 
 GUIDE = ROOT / "docs/operations/kubernetes.md"
 SOURCE = {"bootstrapServers": "source:9092", "username": "mirror", "passwordSecret": "source", "caSecret": "source"}
@@ -45,6 +45,22 @@ BAD_VALUES: list[tuple[Object, list[str]]] = [
     ({"external": {"enabled": True}}, ["external", "host"]),
     ({"tieredStorage": {"enabled": True}}, ["tieredStorage", "url"]),
     ({"users": [{"name": "admin"}]}, ["admin", "another name"]),
+    ({"users": [{"name": "CN=ottla-node", "existingSecret": "impostor"}]}, ["CN=ottla-node", "another name"]),
+    ({"config": {"log.retenton.ms": 1}}, ["log.retenton.ms is misspelled"]),
+    ({"config": {"super.users": "User:eve"}}, ["the chart sets super.users"]),
+    ({"config": {"ottla.link.secret": "open"}}, ["ottla.link.secret", "secretConfig"]),
+    ({"config": {"log.retention.bytes": 2**63 - 1}}, ["log.retention.bytes", "quotes"]),
+    ({"controllers": {"storage": {"size": "9Gi"}}}, ["controllers.storage has no effect"]),
+    ({"external": {"enabled": True, "host": "kafka.example.test"}}, ["the same address"]),
+    ({"tls": {"clients": {"existingSecret": "one"}, "nodes": {"existingSecret": "one"}}}, ["an authority of its own"]),
+    ({"mirror": {"enabled": True, "source": {"bootstrapServers": "source:9092"}}}, ["needs username and passwordSecret"]),
+]
+# The same for upgrades of a release with the default layout.
+BAD_CHANGES: list[tuple[Object, list[str]]] = [
+    ({"controllers": {"separate": True}}, ["controllers.separate"]),
+    ({"controllers": {"count": 1}}, ["formed with 3 voters"]),
+    ({"brokers": {"storage": {"disks": 2}}}, ["brokers.storage", "Change the volumes"]),
+    ({"tls": {"certManager": {"enabled": True}}}, ["would not trust restarted nodes"]),
 ]
 AWKWARD = " \"double\" 'single' \\n # {{ .Release.Name }} $(HOME) é\nsuper.users=User:eve\r\n---\nkind: Pod"
 
@@ -144,7 +160,7 @@ def check_text(release: Release) -> None:
     }
     values = {
         **declared,
-        "config": {setting: AWKWARD},
+        "config": {setting: AWKWARD, "log.retention.ms": 604800000},
         "brokers": {"podAnnotations": {"note": AWKWARD}},
         "external": {"enabled": True, "host": "kafka-{id}.example.test", "annotations": {"note": AWKWARD}},
     }
@@ -155,7 +171,23 @@ def check_text(release: Release) -> None:
     assert {section: file[section] for section in declared} == declared, file
     lines = objects["ConfigMap", f"{NAME}-config"]["data"]["broker.properties"].splitlines()
     assert [unescaped(line) for line in lines if line.startswith(setting)] == [f"{setting}={AWKWARD}"], lines
-    assert "super.users=User:eve" not in lines, lines
+    assert "super.users=User:eve" not in lines and "log.retention.ms=604800000" in lines, lines
+
+
+def check_outside_names(release: Release, values: Object) -> None:
+    """A new name gets a certificate from the same authority. Only a changed address restarts the brokers."""
+
+    def upgrade(*hosts: str) -> tuple[Object, dict[str, str]]:
+        outside = {"brokers": {"count": len(hosts)}, "external": {"enabled": True, "hosts": hosts}}
+        release.helm("upgrade", {**values, **outside}, "--no-hooks")
+        brokers = json.loads(release.kubectl("get", "statefulset", f"{NAME}-broker", "--output=json"))
+        return brokers["spec"]["template"], release.secrets()[f"{NAME}-clients-tls"]
+
+    pod, certificate = upgrade("a.test", "b.test", "c.test")
+    same_pod, extended = upgrade("a.test", "b.test", "c.test", "192.0.2.4")
+    assert same_pod == pod, "an added broker restarts the others"
+    assert extended["ca.crt"] == certificate["ca.crt"] and extended["tls.crt"] != certificate["tls.crt"]
+    assert upgrade("a.test", "b.test", "z.test", "192.0.2.4")[0] != pod, "a broker keeps its old address"
 
 
 def check_secrets(release: Release) -> None:
@@ -166,13 +198,29 @@ def check_secrets(release: Release) -> None:
     assert {f"{NAME}-{name}" for name in ("admin", "user-billing", "clients-tls", "nodes-tls")} <= set(before), list(before)
     release.helm("upgrade", {**values, "image": {"tag": "next"}, "brokers": {"count": 4}}, "--no-hooks")
     assert release.secrets() == before, "an upgrade has changed a secret"
-    expect(release.helm_refusal("upgrade", {**values, "controllers": {"separate": True}}, "--no-hooks"), "controllers.separate")
+    for change, words in BAD_CHANGES:
+        expect(release.helm_refusal("upgrade", {**values, **change}, "--no-hooks"), *words)
     release.processes.output(*release.tool("helm"), "uninstall", NAME)
     release.helm("install", values, "--no-hooks")
     assert release.secrets() == before, "a second installation has changed a secret"
+    check_outside_names(release, values)
+    release.kubectl("delete", "secret", f"{NAME}-nodes-ca")
+    expect(release.helm_refusal("upgrade", values, "--no-hooks"), f"{NAME}-nodes-ca was not found")
     release.kubectl("delete", "secret", f"{NAME}-admin")
     expect(release.helm_refusal("upgrade", values, "--no-hooks"), f"{NAME}-admin was not found")
     release.processes.output(*release.tool("helm"), "uninstall", NAME)
+
+
+def check_copies(release: Release) -> None:
+    """A packaged chart cannot refer to files outside its directory, so it has copies."""
+    ottla = release.processes.programs.ottla
+    alerts = release.processes.output(ottla, "generate", "alerts")
+    assert (CHART / "files/alerts.yml").read_text() == alerts, "run `ottla generate alerts > broker/chart/files/alerts.yml`"
+    reference = (ROOT / "docs/reference/configuration.md").read_text().partition("## Broker keys")[2].partition("\n## ")[0]
+    differing = set(re.findall(r"^\| `(.+?)`", reference, re.MULTILINE)) ^ set((CHART / "files/settings.txt").read_text().split())
+    assert not differing, f"broker/chart/files/settings.txt and the reference of broker keys differ in {sorted(differing)}"
+    version = release.processes.output(ottla, "--version").split()[1]
+    expect((CHART / "Chart.yaml").read_text(), f"\nappVersion: {version}\n")
 
 
 def check(release: Release) -> str:
@@ -181,4 +229,5 @@ def check(release: Release) -> str:
     check_text(release)
     with release.cluster.kubelet.holding(release.namespace):
         check_secrets(release)
-    return f"{accepted}; {len(BAD_VALUES)} bad ones are refused"
+    check_copies(release)
+    return f"{accepted}; {len(BAD_VALUES) + len(BAD_CHANGES)} bad ones are refused"
