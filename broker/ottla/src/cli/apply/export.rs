@@ -99,7 +99,7 @@ fn grant(acl: &Acl, operations: &[String]) -> Item {
         Some((_, key)) => (*key, json!([acl.name])),
         None => ("cluster", json!(true)),
     });
-    item.extend((acl.pattern_type == PatternType::Prefixed).then(|| ("prefixed", json!(true))));
+    item.extend((acl.pattern_type == PatternType::Prefixed).then_some(("prefixed", json!(true))));
     item.extend((acl.host != WILDCARD).then(|| ("host", json!(acl.host))));
     item
 }
