@@ -217,7 +217,8 @@ def check_copies(release: Release) -> None:
     alerts = release.processes.output(ottla, "generate", "alerts")
     assert (CHART / "files/alerts.yml").read_text() == alerts, "run `ottla generate alerts > broker/chart/files/alerts.yml`"
     reference = (ROOT / "docs/reference/configuration.md").read_text().partition("## Broker keys")[2].partition("\n## ")[0]
-    differing = set(re.findall(r"^\| `(.+?)`", reference, re.MULTILINE)) ^ set((CHART / "files/settings.txt").read_text().split())
+    documented = set(re.findall(r"^\| `(.+?)`", reference, re.MULTILINE))
+    differing = documented ^ set((CHART / "files/settings.txt").read_text().split())
     assert not differing, f"broker/chart/files/settings.txt and the reference of broker keys differ in {sorted(differing)}"
     version = release.processes.output(ottla, "--version").split()[1]
     expect((CHART / "Chart.yaml").read_text(), f"\nappVersion: {version}\n")
