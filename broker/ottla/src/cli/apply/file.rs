@@ -318,6 +318,9 @@ fn rates(node: &Node) -> Result<BTreeMap<QuotaKind, f64>, String> {
     for &kind in QuotaKind::VALUES {
         let Some(value) = node.get(kind.key()) else { continue };
         let rate = quota_rate(kind, value.number()?).map_err(|why| value.error(why))?;
+        if value.text()?.parse::<f64>().is_ok_and(|exact| exact.is_finite() && exact != rate) {
+            return Err(value.error("a rate in bytes must be a whole number, or have a unit as in 1.5MB"));
+        }
         if !rate.is_finite() || rate <= 0.0 {
             return Err(value.error("a rate must be a number above 0"));
         }

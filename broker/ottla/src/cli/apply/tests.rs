@@ -67,6 +67,7 @@ fn a_mistake_is_named_with_its_line() {
         ("acls:\n- {principal: a, producer: true, topics: [a*]}", "prefixed: true"),
         ("acls:\n- {principal: a, producer: true, groups: [a]}", "a Group has only the operations"),
         ("quotas:\n- {user: a, rates: {request_percentage: nan}}", "above 0"),
+        ("quotas:\n- {user: a, rates: {producer_byte_rate: 1.5}}", "whole number"),
     ] {
         let why = parse(text).err().unwrap_or_default();
         assert!(why.contains(expected) && !why.contains("hunter2"), "{text}: {why}");
