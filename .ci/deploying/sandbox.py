@@ -17,8 +17,8 @@ from deploying import cgroups
 
 UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 # Only set inside. The first is the run's directory, and the second the name of its cgroup.
-FOLDER_VARIABLE = "OTTLA_SANDBOX_FOLDER"
-CGROUP_VARIABLE = "OTTLA_SANDBOX_CGROUP"
+FOLDER_VARIABLE = "SANDBOX_FOLDER"
+CGROUP_VARIABLE = "SANDBOX_CGROUP"
 
 
 def folder_if_inside() -> Path | None:
