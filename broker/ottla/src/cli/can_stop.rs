@@ -30,6 +30,9 @@ pub(super) struct CanStopArguments {
     /// Checks again until the node can stop, for at most this long, as in 60s or 5m.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = humantime::parse_duration)]
     wait: Duration,
+    /// Fails before the end of --wait if no broker or no controller responds for this long, as when all nodes are stopping.
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    outage_timeout: Option<Duration>,
 }
 
 pub(super) async fn main(
@@ -41,9 +44,13 @@ pub(super) async fn main(
     let client = arguments.connect.unchecked_client(env)?;
     let client =
         client.reconfigured(ClientConfig { request_timeout: REQUEST_MAX, ..client.config().clone() });
-    let mut reported = Vec::new();
+    let (mut reported, mut responded_at) = (Vec::new(), began);
     let (obstacles, unavoidable) = loop {
         let checked = until(env.sleep(CHECK_MAX), Impact::of(&client, node)).await;
+        let has_responded = matches!(checked, Some(Ok(_)));
+        if has_responded {
+            responded_at = env.now();
+        }
         let (obstacles, unavoidable) = match checked.unwrap_or(Err(ClientError::Timeout)) {
             Ok(impact) if !impact.is_known => {
                 return Err(format!("the cluster has no node {node}: see `ottla cluster status`").into());
@@ -52,7 +59,9 @@ pub(super) async fn main(
             Err(e) if e.is_retriable() => (vec![format!("the cluster's state is unknown: {e}")], Vec::new()),
             Err(e) => return Err(e.into()),
         };
-        if obstacles.is_empty() || arguments.wait <= env.now().since(began) {
+        let is_down = !has_responded
+            && arguments.outage_timeout.is_some_and(|timeout| timeout < env.now().since(responded_at));
+        if obstacles.is_empty() || is_down || arguments.wait <= env.now().since(began) {
             break (obstacles, unavoidable);
         }
         if obstacles != reported {

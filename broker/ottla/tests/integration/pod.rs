@@ -1,6 +1,6 @@
 //! The settings, probe and hook with which a node runs in a pod.
 
-use ottla_harness::{Node, get, ottla, port, tool};
+use ottla_harness::{Node, get, ottla, port, refused, tool};
 use tempfile::TempDir;
 
 fn settings(dir: &TempDir, clients: u16, more: &[&str]) -> Vec<String> {
@@ -29,6 +29,9 @@ fn a_single_node_catches_up_and_can_stop() {
     let said = String::from_utf8_lossy(&unknown.stderr);
     assert!(!unknown.status.success() && said.contains("has no node 7"), "{said}");
     node.stop();
+    let (_, said) =
+        refused(&mut tool(clients, &["cluster", "can-stop", "0", "--wait", "1h", "--outage-timeout", "0s"]));
+    assert!(said.contains("state is unknown"), "{said}");
 
     // A node that has its data needs no permission to form a cluster.
     let mut node =
