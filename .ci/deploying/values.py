@@ -46,6 +46,7 @@ BAD_VALUES: list[tuple[Object, list[str]]] = [
     ({"tieredStorage": {"enabled": True}}, ["tieredStorage", "url"]),
     ({"users": [{"name": "admin"}]}, ["admin", "another name"]),
     ({"users": [{"name": "CN=ottla-node", "existingSecret": "impostor"}]}, ["CN=ottla-node", "another name"]),
+    ({"acls": [{"principal": "ann", "consumer": True, "groups": ["two\nlines"]}]}, ["acls", "groups", "does not match"]),
     ({"config": {"log.retenton.ms": 1}}, ["log.retenton.ms is misspelled"]),
     ({"config": {"super.users": "User:eve"}}, ["the chart sets super.users"]),
     ({"config": {"ottla.link.secret": "open"}}, ["ottla.link.secret", "secretConfig"]),
@@ -154,9 +155,10 @@ def unescaped(value: str) -> str:
 
 def check_text(release: Release) -> None:
     setting = "sasl.oauthbearer.expected.issuer"
+    line = " ".join(AWKWARD.splitlines())
     declared = {
         "topics": [{"name": "orders", "config": {"cleanup.policy": AWKWARD}}],
-        "acls": [{"principal": AWKWARD, "operations": ["read"], "groups": [AWKWARD]}],
+        "acls": [{"principal": line, "operations": ["read"], "groups": [line]}],
     }
     values = {
         **declared,
