@@ -14,6 +14,8 @@ from typing import Any
 from support.waiting import DEADLINE_SECONDS
 
 Object = dict[str, Any]
+# The statuses of a server that is starting or overloaded.
+RETRIABLE = (429, 500, 503, 504)
 UNITS = {"": 1, "m": 1e-3, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "Ki": 2**10, "Mi": 2**20, "Gi": 2**30, "Ti": 2**40}
 
 
@@ -50,6 +52,7 @@ class Api:
     def open(self, method: str, path: str, body: object = None) -> http.client.HTTPResponse:
         kind = "application/strategic-merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": kind, "Connection": "close"}
+        until = time.monotonic() + DEADLINE_SECONDS
         while True:
             connection = http.client.HTTPSConnection(self.address, context=self.context, timeout=2 * DEADLINE_SECONDS)
             connection.request(method, path, None if body is None else json.dumps(body), headers)
@@ -57,8 +60,8 @@ class Api:
             if response.status < 300:
                 return response
             error = ApiError(response.status, f"{method} {path}: {response.read().decode()}")
-            # A server whose caches are still filling asks for a retry. So does a disruption budget, but that is its response.
-            if response.status != 429 or path.endswith("/eviction"):
+            # A disruption budget refuses with the status 429 too.
+            if response.status not in RETRIABLE or path.endswith("/eviction") or until < time.monotonic():
                 raise error
             time.sleep(1)
 

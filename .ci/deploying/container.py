@@ -173,7 +173,10 @@ class Container:
         send(self.process, self.pid, signal.SIGTERM)
         if not self.has_ended.wait(max(until - time.monotonic(), LEAST_GRACE_SECONDS)):
             self.sandbox.warn("Killed", f"{self.spec['name']} has not ended within its grace period of {grace_seconds} s")
-            send(self.process, self.pid, signal.SIGKILL)
+            self.kill()
+
+    def kill(self) -> None:
+        send(self.process, self.pid, signal.SIGKILL)
 
     def probe(self, kind: str) -> None:
         probe = self.spec[kind]

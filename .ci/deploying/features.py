@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import socket
+import ssl
 import urllib.request
 from pathlib import Path
 
 from support import install
 from support.processes import Processes
+from support.waiting import DEADLINE_SECONDS
 
 from deploying.access import Browser
 from deploying.api import Object
@@ -19,6 +22,7 @@ CONTROLLERS = [1000, 1001, 1002]
 KEY_ID, KEY = "ottla", "key-of-the-store"
 # Each character that means something in YAML, JSON, a properties file, a template or a variable.
 USER, PASSWORD = 'o\'Brien: "#1"', 'pass "word" \\n $(HOME) {{ .Values }} #=,\''
+GROUP = '"quoted", \\ #: {{ . }}'
 # The paths are those in the workers' pods.
 FILE_SOURCE = ["connector.class=FileStreamSource", "file=/etc/ottla/connect/lines/text", "topic=lines"]
 
@@ -86,7 +90,7 @@ def values(release: Release) -> Object:
         "topics": [{"name": "history", "partitions": 1, "config": tiered}, {"name": "lines", "partitions": 4}],
         "users": [{"name": USER, "existingSecret": "awkward"}],
         "acls": [
-            {"principal": USER, "producer": True, "consumer": True, "topics": ["history"], "groups": ["two\nlines"]},
+            {"principal": USER, "producer": True, "consumer": True, "topics": ["history"], "groups": [GROUP]},
             {"principal": "ottla-connect", "producer": True, "topics": ["lines"]},
         ],
     }
@@ -105,7 +109,7 @@ def check_outside(release: Release, admin: Path) -> None:
     outside = ["--bootstrap", "kafka-0.example.test:9094"]
     addresses = [broker["address"] for broker in release.ask(admin, "cluster", "status", *outside)["brokers"]]
     assert addresses == [f"kafka-{broker}.example.test:9094" for broker in range(3)], addresses
-    expect(release.ottla(admin, "acl", "list", "--output", "json"), json.dumps("two\nlines"))
+    expect(release.ottla(admin, "acl", "list", "--output", "json"), json.dumps(GROUP))
     user = release.login(USER, PASSWORD)
     release.ottla(user, "produce", "history", *outside, stdin="from outside\n")
 
@@ -128,8 +132,29 @@ def check_connect(release: Release, admin: Path) -> None:
     release.eventually(lambda: expect(release.ottla(admin, "consume", "lines", "--read-committed"), "from a file"))
 
 
+def check_new_broker(release: Release, admin: Path, installed: Object) -> None:
+    """Its outside name needs a new certificate, which the other brokers load without a restart."""
+    before = release.uids()
+    release.helm("upgrade", {**installed, "brokers": {**installed["brokers"], "count": 4}}, "--wait")
+    release.wait_until_whole(admin, 4, CONTROLLERS)
+    expect(release.ottla(admin, "consume", "history", "--bootstrap", "kafka-3.example.test:9094"), "from outside")
+    context = ssl.create_default_context(cafile=release.authority())
+
+    def has_new_certificate() -> bool:
+        try:
+            with socket.create_connection(("kafka-0.example.test", 9094), DEADLINE_SECONDS) as connection:
+                context.wrap_socket(connection, server_hostname="kafka-3.example.test").close()
+        except OSError:
+            return False
+        return True
+
+    release.wait("broker 0 does not load the new certificate", has_new_certificate)
+    assert before.items() <= release.uids().items(), "adding a broker has restarted others"
+
+
 def check(release: Release) -> str:
-    release.helm("install", values(release), "--wait")
+    installed = values(release)
+    release.helm("install", installed, "--wait")
     admin = release.login()
     release.wait_until_whole(admin, 3, CONTROLLERS)
     release.passed("three controllers and three brokers")
@@ -138,9 +163,7 @@ def check(release: Release) -> str:
     check_connect(release, admin)
     release.eventually(lambda: expect(release.ottla(admin, "consume", "source.events", "--read-committed"), "from the source"))
     release.passed("records arrive from outside, the object store, Connect and the mirror")
+    check_new_broker(release, admin, installed)
+    release.passed("a fourth broker is reachable from outside")
     pods = len(release.objects("pods", "app.kubernetes.io/component!=hook"))
-    # The nodes cannot stop safely when all go, and would use up their grace period.
-    release.doomed |= {pod["metadata"]["uid"] for pod in release.objects("pods").values()}
-    release.processes.output(*release.tool("helm"), "uninstall", NAME)
-    release.kubectl("delete", "pods", "--all", "--grace-period=0", "--force")
     return f"{pods} pods"

@@ -6,7 +6,7 @@ import contextlib
 import dataclasses
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from support.waiting import POLL_SECONDS
@@ -64,6 +64,18 @@ class Kubelet:
             yield
         finally:
             self.machine.held.remove(namespace)
+
+    def kill(self, namespace: str, names: Collection[str]) -> None:
+        """Kills the containers of these pods, as a power failure would."""
+        for name, pod in self.newest(namespace).items():
+            for slot in pod.slots:
+                if name in names and (container := slot.running()):
+                    container.kill()
+
+    def abandon(self, namespace: str) -> None:
+        """Frees the cores for other checks: no container of the namespace runs again."""
+        self.machine.held.add(namespace)
+        self.kill(namespace, self.newest(namespace))
 
     def logs(self, namespace: str) -> str:
         """For the report of a failure: the last warnings, and the end of the log of each current container."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+
 from deploying import access, cloud
 from deploying.api import ApiError, Object, path_of
 from deploying.load import Load
@@ -85,7 +87,12 @@ class Lifecycle:
         said = release.helm_refusal("upgrade", {**self.values, "brokers": {"count": 3}}, "--wait")
         expect(said, "the topic wide has 5 replicas")
         assert release.uids() == before and all(map(is_ready, release.pods().values())), "the refused upgrade has removed a pod"
-        release.ottla(self.admin, "topic", "delete", "wide", "--yes")
+
+        def delete_topic() -> None:
+            release.attempt_ottla(self.admin, "topic", "delete", "wide")
+            assert "wide" not in [topic["name"] for topic in release.ask(self.admin, "topic", "list")]
+
+        release.eventually(delete_topic)
 
     def shrink(self) -> None:
         release = self.release
@@ -142,20 +149,39 @@ class Lifecycle:
         self.whole()
         assert not addresses & self.addresses()
 
+    def destroy(self, pods: list[str]) -> None:
+        """Kills these brokers, and deletes their claims and pods as the guide says."""
+        release = self.release
+        uids = {release.uids()[pod] for pod in pods}
+        release.doomed |= uids
+        with release.cluster.kubelet.holding(release.namespace):
+            release.cluster.kubelet.kill(release.namespace, pods)
+            release.kubectl("delete", "persistentvolumeclaims", *(f"disk-0-{pod}" for pod in pods), "--wait=false")
+            release.kubectl("delete", "pods", *pods, "--wait=false")
+            self.wait_until_replaced(uids)
+
     def lose_volume(self) -> None:
         """The active controller is killed, and returns with an empty volume."""
         release = self.release
         quorum = release.ask(self.admin, "quorum")
         lost = quorum["leader"]
         pod, directories = f"{BROKERS}-{lost}", {node["directory"] for node in quorum["nodes"]}
-        uid = release.uids()[pod]
-        release.doomed.add(uid)
-        release.kubectl("delete", "persistentvolumeclaim", f"disk-0-{pod}", "--wait=false")
-        release.kubectl("delete", "pod", pod, "--grace-period=0", "--force")
-        self.wait_until_replaced({uid})
+        self.destroy([pod])
         self.whole()
         voters = [node for node in release.ask(self.admin, "quorum")["nodes"] if node["role"] == "voter"]
         assert [node["node"] for node in voters if node["directory"] not in directories] == [lost], voters
+
+    def lose_all_volumes(self) -> None:
+        """The voters reach each other, but form no second cluster."""
+        release, pods = self.release, list(self.release.uids())
+        self.destroy(pods)
+
+        def is_waiting(pod: str) -> bool:
+            return "ottla.form.cluster=false" in release.processes.attempt(*release.tool("kubectl"), "logs", pod).stdout
+
+        for pod in pods:
+            release.wait(f"{pod} does not say why it waits", functools.partial(is_waiting, pod))
+        assert not any(map(is_ready, release.pods().values())), "a broker without a cluster is ready"
 
 
 def check(release: Release) -> str:
@@ -178,4 +204,6 @@ def check(release: Release) -> str:
         release.passed(name)
     totals = load.finish()["totals"]
     expect(release.ottla(release.login("billing"), "consume", "orders"), "first", "while one is away")
+    life.lose_all_volumes()
+    release.passed("three empty volumes form no second cluster")
     return f"{totals['acknowledged']} records and {totals['committed_transactions']} transactions, and no violation"

@@ -117,8 +117,8 @@ class Pod:
             self.run_containers()
         except AssertionError as error:
             # The pod stays pending, because its controller would replace a failed one without end.
-            self.warn("NotImplemented", str(error))
-            self.machine.api.patch_status(self.path, self.pod, {"reason": "NotImplemented", "message": str(error)})
+            self.warn("CannotRun", str(error))
+            self.machine.api.patch_status(self.path, self.pod, {"reason": "CannotRun", "message": str(error)})
         while self.deletion_grace() is None:
             time.sleep(POLL_SECONDS)
         self.machine.api.delete(self.path, self.pod)
