@@ -116,7 +116,10 @@ SUITES = [
         "kubernetes",
         "python3 .ci/kubernetes",
         6,
-        f"{SUPPORT} .ci/kubernetes .ci/deploying broker/chart broker/ottla/package.py docs/operations/kubernetes.md",
+        f"{SUPPORT} .ci/kubernetes .ci/deploying broker/chart broker/ottla/package.py docs/operations/kubernetes.md "
+        "docs/reference/configuration.md broker/ottla/src/cli/apply broker/ottla/src/cli/can_stop.rs "
+        "broker/ottla/src/cli/cgroup.rs broker/ottla/src/cli/kubernetes.rs broker/ottla/src/cli/scale.rs "
+        "broker/ottla/src/cli/generate broker/src/quorum broker/src/server/catching_up.rs net/admin net/src/env/names.rs",
     ),
     Suite(
         "testing",
