@@ -106,7 +106,13 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [/usr/bin/ottla, cluster, can-stop, --wait, {{ int $.Values.safeStopSeconds }}s, --command-config, /etc/ottla/config/node-client.properties]
+                command:
+                  - /usr/bin/ottla
+                  - cluster
+                  - can-stop
+                  - --wait={{ int $.Values.safeStopSeconds }}s
+                  - --outage-timeout=15s
+                  - --command-config=/etc/ottla/config/node-client.properties
           {{- end }}
           volumeMounts:
             {{- range $disks }}
