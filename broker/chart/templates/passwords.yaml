@@ -19,10 +19,9 @@ metadata:
   {{- include "ottla.metadata" (list $ .suffix "password") | nindent 2 }}
   annotations:
     helm.sh/resource-policy: keep
-{{- if eq $user "admin" }}
-# A tool that renders the chart without `lookup` must fail, and not replace the password.
+# Every revision has this password, so a rollback would conflict with an edit. Also, a tool that renders the chart without
+# `lookup` must fail, and not replace it.
 immutable: true
-{{- end }}
 type: kubernetes.io/basic-auth
 data:
   username: {{ b64enc $user | quote }}
