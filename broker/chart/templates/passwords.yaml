@@ -22,7 +22,8 @@ metadata:
 # Every revision has this password, so a rollback would conflict with an edit. Also, a tool that renders the chart without
 # `lookup` must fail, and not replace it.
 immutable: true
-type: kubernetes.io/basic-auth
+# As from `kubectl create secret generic`, so that a lost one can be restored that way.
+type: Opaque
 data:
   username: {{ b64enc $user | quote }}
   password: {{ $password | default (randAlphaNum 32) | b64enc | quote }}
