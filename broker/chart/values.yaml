@@ -86,7 +86,7 @@ disruptionBudget:
 safeStopSeconds: 120
 
 scaling:
-  # Bytes per second that each broker may copy, as in 50MB. The default is no limit.
+  # Bytes per second that each broker may copy, as in 50MB. Empty sets no limit, but does not lift that of an unfinished run.
   throttle: ""
   # How long a hook may take. Give Helm a longer --timeout.
   timeout: 1h

@@ -94,21 +94,28 @@ securityContext:
 {{- include "ottla.secretVolume" $volume }}
 {{- end }}
 
-{{/* The volumes with which a container acts as the administrator. */}}
-{{- define "ottla.adminVolumes" -}}
-{{ include "ottla.secretVolume" (list "admin" (include "ottla.logins" . | fromJson).admin.secret "password") }}
-{{ include "ottla.secretVolume" (list "tls-clients" (include "ottla.tlsSecret" (list . "clients")) "ca.crt") }}
+{{/* The volume for node-client.properties. */}}
+{{- define "ottla.nodeClientVolume" -}}
+{{ include "ottla.secretVolume" (list "tls-nodes" (include "ottla.tlsSecret" (list . "nodes")) "ca.crt" "tls.crt" "tls.key") }}
+{{- end }}
+
+{{/* Takes (list ROOT USER): the volumes with which a pod logs in as that user, and with which ottla.setUser prepares it. */}}
+{{- define "ottla.loginVolumes" -}}
+{{- $root := first . -}}
+{{ include "ottla.secretVolume" (list "login" (get (include "ottla.logins" $root | fromJson) (last .)).secret "password") }}
+{{ include "ottla.secretVolume" (list "tls-clients" (include "ottla.tlsSecret" (list $root "clients")) "ca.crt") }}
+{{ include "ottla.nodeClientVolume" $root }}
 {{- end }}
 
 {{/*
-An init container that creates the user of Connect or the mirror. A hook would be too late, because
-`helm --wait` runs it only once these pods are ready. The main container does not get the administrator's password.
+An init container that gives the pod's user its password and ACLs. For Connect and the mirror a hook would be too late, because
+`helm --wait` runs it only once they are ready. The main container does not get the nodes' certificate.
 */}}
-{{- define "ottla.createUser" -}}
-- name: create-user
+{{- define "ottla.setUser" -}}
+- name: set-user
   {{- include "ottla.container" (list . .Values.hooks) | nindent 2 }}
-  args: [apply, /etc/ottla/config/user.json, --execute, --wait, 10m, --command-config, /etc/ottla/config/admin.properties]
-  volumeMounts: {{- include "ottla.mounts" (list "config" "admin" "tls-clients" "login") | trim | nindent 4 }}
+  args: [apply, /etc/ottla/config/user.json, --execute, --wait=10m, --command-config=/etc/ottla/config/node-client.properties]
+  volumeMounts: {{- include "ottla.mounts" (list "config" "tls-nodes" "login") | trim | nindent 4 }}
 {{- end }}
 
 {{/* Takes (list ROOT COMPONENT). */}}

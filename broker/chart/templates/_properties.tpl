@@ -169,7 +169,7 @@ sasl.password: ${secret:/etc/ottla/{{ last . }}:password}
 {{- include "ottla.properties" (merge (include "ottla.loginSettings" . | fromYaml) (include "ottla.secretProvider" . | fromYaml)) }}
 {{- end }}
 
-{{/* The client file with which a node stops and a hook scales. It works whatever has become of the administrator's password. */}}
+{{/* The client file with which a node stops, a hook scales and a user is prepared. It works whatever has become of the administrator's password. */}}
 {{- define "ottla.nodeClientProperties" -}}
 bootstrap.servers={{ include "ottla.bootstrap" (list . 9091) }}
 security.protocol=SSL

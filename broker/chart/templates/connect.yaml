@@ -18,7 +18,7 @@
 {{- $files := dict
     "worker.properties" (include "ottla.mergedProperties" (list "connect.config" $own $connect.config))
     "client.properties" (include "ottla.loginProperties" (list . "ottla-connect" "login"))
-    "admin.properties" (include "ottla.loginProperties" (list . "admin" "admin"))
+    "node-client.properties" (include "ottla.nodeClientProperties" .)
     "user.json" (include "ottla.userFile" (list . "connect")) }}
 apiVersion: v1
 kind: ConfigMap
@@ -44,7 +44,7 @@ spec:
     metadata: {{- include "ottla.podMetadata" (list . "connect" $connect (dict "checksum/config" (toJson $files | sha256sum))) | nindent 6 }}
     spec:
       {{- include "ottla.podSpec" (list . "connect" $connect) | nindent 6 }}
-      initContainers: {{- include "ottla.createUser" . | nindent 8 }}
+      initContainers: {{- include "ottla.setUser" . | nindent 8 }}
       containers:
         - name: connect
           {{- include "ottla.container" (list . $connect) | nindent 10 }}
@@ -81,8 +81,7 @@ spec:
       volumes:
         - name: config
           configMap: {name: {{ .Release.Name }}-connect}
-        {{- include "ottla.adminVolumes" . | nindent 8 }}
-        {{- include "ottla.secretVolume" (list "login" (get (include "ottla.logins" . | fromJson) "ottla-connect").secret "password") | nindent 8 }}
+        {{- include "ottla.loginVolumes" (list . "ottla-connect") | nindent 8 }}
         {{- include "ottla.secretVolume" (list "tls-connect" (include "ottla.tlsSecret" (list . "connect")) "tls.crt" "tls.key") | nindent 8 }}
         {{- range $index, $name := $connect.secrets }}
         - name: secret-{{ $index }}

@@ -1,6 +1,5 @@
 {{- $logins := omit (include "ottla.logins" . | fromJson) "admin" }}
 {{- $apply := .Values.apply }}
-{{- if or $logins .Values.topics .Values.acls .Values.quotas $apply.delete }}
 {{- $users := list }}
 {{- $passwords := list }}
 {{- range $name, $login := $logins }}
@@ -23,10 +22,16 @@
 {{- end }}
 {{- $ignore := dict "topics" (concat $ownTopics $apply.ignore.topics) "users" (prepend $apply.ignore.users "admin") }}
 {{- $file := dict "topics" .Values.topics "users" $users "acls" $acls "quotas" .Values.quotas "ignore" $ignore }}
+{{- /* The file is applied as admin, since only a listener with SASL shows which passwords have changed. */}}
+{{- $files := dict
+    "cluster.json" (toPrettyJson $file)
+    "admin.properties" (include "ottla.loginProperties" (list . "admin" "login"))
+    "node-client.properties" (include "ottla.nodeClientProperties" .)
+    "user.json" (dict "users" (list (dict "name" "admin" "passwordFile" "/etc/ottla/login/password")) | toPrettyJson) }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "ottla.metadata" (list . "apply" "config") | nindent 2 }}
-data: {{- dict "cluster.json" (toPrettyJson $file) "admin.properties" (include "ottla.adminProperties" .) | toYaml | nindent 2 }}
+data: {{- toYaml $files | nindent 2 }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -45,6 +50,7 @@ spec:
     spec:
       {{- include "ottla.podSpec" (list . "hook" .Values.hooks) | nindent 6 }}
       restartPolicy: Never
+      initContainers: {{- include "ottla.setUser" . | nindent 8 }}
       containers:
         - name: apply
           {{- include "ottla.container" (list . .Values.hooks) | nindent 10 }}
@@ -60,15 +66,14 @@ spec:
             - --allow-empty
             {{- end }}
             - --command-config=/etc/ottla/config/admin.properties
-          volumeMounts: {{- list "config" "admin" "tls-clients" (and $passwords "passwords") | compact | include "ottla.mounts" | trim | nindent 12 }}
+          volumeMounts: {{- list "config" "login" "tls-clients" (and $passwords "passwords") | compact | include "ottla.mounts" | trim | nindent 12 }}
       volumes:
         - name: config
           configMap: {name: {{ .Release.Name }}-apply}
-        {{- include "ottla.adminVolumes" . | nindent 8 }}
+        {{- include "ottla.loginVolumes" (list . "admin") | nindent 8 }}
         {{- with $passwords }}
         - name: passwords
           projected:
             defaultMode: 288 # 0440
             sources: {{- toYaml . | nindent 14 }}
         {{- end }}
-{{- end }}

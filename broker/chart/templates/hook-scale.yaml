@@ -48,7 +48,7 @@ spec:
       volumes:
         - name: config
           configMap: {name: {{ $.Release.Name }}-config}
-        {{- include "ottla.secretVolume" (list "tls-nodes" (include "ottla.tlsSecret" (list $ "nodes")) "ca.crt" "tls.crt" "tls.key") | nindent 8 }}
+        {{- include "ottla.nodeClientVolume" $ | nindent 8 }}
 {{- end }}
 ---
 # Created once the hook `scale` has seen the cluster. From then on, nodes without data wait instead of forming another one.

@@ -51,7 +51,7 @@
 {{- range $key, $value := include "ottla.loginSettings" (list . "ottla-mirror" "login") | fromYaml }}{{ $_ := set $own (print $to "." $key) $value }}{{ end }}
 {{- $files := dict
     "mirror.properties" (include "ottla.mergedProperties" (list "mirror.config" $own $mirror.config))
-    "admin.properties" (include "ottla.loginProperties" (list . "admin" "admin"))
+    "node-client.properties" (include "ottla.nodeClientProperties" .)
     "user.json" (include "ottla.userFile" (list . "mirror")) }}
 apiVersion: v1
 kind: ConfigMap
@@ -71,7 +71,7 @@ spec:
     metadata: {{- include "ottla.podMetadata" (list . "mirror" $mirror (dict "checksum/config" (toJson $files | sha256sum))) | nindent 6 }}
     spec:
       {{- include "ottla.podSpec" (list . "mirror" $mirror) | nindent 6 }}
-      initContainers: {{- include "ottla.createUser" . | nindent 8 }}
+      initContainers: {{- include "ottla.setUser" . | nindent 8 }}
       containers:
         - name: mirror
           {{- include "ottla.container" (list . $mirror) | nindent 10 }}
@@ -96,8 +96,7 @@ spec:
       volumes:
         - name: config
           configMap: {name: {{ .Release.Name }}-mirror}
-        {{- include "ottla.adminVolumes" . | nindent 8 }}
-        {{- include "ottla.secretVolume" (list "login" (get (include "ottla.logins" . | fromJson) "ottla-mirror").secret "password") | nindent 8 }}
+        {{- include "ottla.loginVolumes" (list . "ottla-mirror") | nindent 8 }}
         {{- range $volumes }}{{ include "ottla.secretVolume" . | nindent 8 }}{{ end }}
         {{- with $mirror.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- end }}
