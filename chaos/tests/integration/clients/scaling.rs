@@ -85,6 +85,27 @@ fn brokers_get_their_share_are_drained_and_come_back() {
 }
 
 #[test]
+fn a_resumed_run_applies_its_own_throttle() {
+    simulate(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let producer =
+            Producer::create(client.clone(), ProducerConfig::default()).expect("the defaults are valid");
+        // Each partition takes more than one fetch.
+        let value = "x".repeat(400_000);
+        for partition in (0..6).cycle().take(18) {
+            write(&world, &producer, "t", partition, &value).await;
+        }
+        start_broker(&world, 4);
+        let mut scaling = Scaling::to([1, 2, 3, 4].into());
+        (scaling.throttle, scaling.timeout) = (Some(1_000), Duration::from_secs(20));
+        let slow = scale(&client, &scaling, |_| ()).await.expect_err("the throttle is too low");
+        assert!(slow.contains("being reassigned"), "{slow}");
+        (scaling.throttle, scaling.timeout) = (Some(100_000_000), Duration::from_secs(60));
+        scale(&client, &scaling, |_| ()).await.expect("the copying speeds up");
+    });
+}
+
+#[test]
 fn a_set_of_brokers_that_cannot_work_is_refused() {
     simulate(1, 0, |world| async move {
         let client = cluster(&world, 2).await;

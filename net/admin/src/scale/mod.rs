@@ -87,6 +87,7 @@ pub async fn scale<E: Env>(
         scaled: Scaled::default(),
         is_balanced: scaling.is_drain_only,
         has_copied: false,
+        has_throttled: false,
     };
     loop {
         match run.round().await {
@@ -112,6 +113,8 @@ struct Run<'a, E: Env> {
     is_balanced: bool,
     /// Reassignments were under way, and the preferred leaders have not been elected since.
     has_copied: bool,
+    /// This run's throttle has replaced that of an earlier run.
+    has_throttled: bool,
 }
 
 impl<E: Env> Run<'_, E> {
@@ -195,6 +198,7 @@ impl<E: Env> Run<'_, E> {
         }
         if self.scaling.throttle.is_some() {
             throttle::set(client, &topics_of(&moves), self.scaling.throttle).await?;
+            self.has_throttled = true;
         }
         self.has_copied = true;
         for (place, outcome) in client.reassign(&moves).await? {
@@ -211,6 +215,10 @@ impl<E: Env> Run<'_, E> {
         let ongoing = client.reassignments().await?;
         if let Some(((topic, index), _)) = ongoing.first() {
             self.has_copied = true;
+            if self.scaling.throttle.is_some() && !self.has_throttled {
+                throttle::set(client, &topics_of(&ongoing), self.scaling.throttle).await?;
+                self.has_throttled = true;
+            }
             let sizes = Sizes::ask(client).await?;
             let left = ongoing.iter().map(|(place, state)| sizes.left_to_copy(place, &state.adding_replicas));
             return Err(Unfinished::Waiting(format!(
