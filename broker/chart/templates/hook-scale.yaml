@@ -6,12 +6,17 @@
   {{- $keepsAll := and $installed.running (le (int $installed.brokers) $count) }}
   {{- $_ := set $hooks "drain" (ternary "pre-rollback" "pre-upgrade,pre-rollback" (not (not $keepsAll))) }}
 {{- end }}
+{{- /*
+A job runs on after Helm's timeout. If both hooks have one name, each deletes such a job first, and never works against it. A tool
+that only renders the chart needs two names. It cannot be told from an installation that creates its namespace.
+*/}}
+{{- $shareName := or $installed (lookup "v1" "ServiceAccount" .Release.Namespace "default") }}
 {{- range $name, $events := $hooks }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "ottla.metadata" (list $ $name "hook") | nindent 2 }}
+  {{- include "ottla.metadata" (list $ (ternary $name "scale" (empty $shareName)) "hook") | nindent 2 }}
   annotations:
     helm.sh/hook: {{ $events }}
     helm.sh/hook-weight: "0"
@@ -28,6 +33,8 @@ spec:
     spec:
       {{- include "ottla.podSpec" (list $ "hook" $.Values.hooks) | nindent 6 }}
       restartPolicy: Never
+      # The command has nothing to clean up, and must be gone when its successor starts.
+      terminationGracePeriodSeconds: 1
       containers:
         - name: {{ $name }}
           {{- include "ottla.container" (list $ $.Values.hooks) | nindent 10 }}
