@@ -105,6 +105,22 @@ pub async fn scale<E: Env>(
     }
 }
 
+/// The first of these partitions that has no leader.
+async fn first_leaderless<E: Env>(
+    client: &Client<E>,
+    places: BTreeSet<Place>,
+) -> Result<Option<Place>, ClientError> {
+    for topic in client.describe_topics(None).await?.topics {
+        for partition in topic.partitions.iter().filter(|partition| partition.leader_id < 0) {
+            let place = (topic.name.as_deref().unwrap_or_default().to_owned(), partition.partition_index);
+            if places.contains(&place) {
+                return Ok(Some(place));
+            }
+        }
+    }
+    Ok(None)
+}
+
 struct Run<'a, E: Env> {
     nodes: Nodes<E>,
     scaling: &'a Scaling,
@@ -218,6 +234,13 @@ impl<E: Env> Run<'_, E> {
             if self.scaling.throttle.is_some() && !self.has_throttled {
                 throttle::set(client, &topics_of(&ongoing), self.scaling.throttle).await?;
                 self.has_throttled = true;
+            }
+            let places = ongoing.iter().map(|(place, _)| place.clone()).collect();
+            if let Some((topic, index)) = first_leaderless(client, places).await? {
+                return Err(Unfinished::Waiting(format!(
+                    "{topic}-{index} has no leader, so it cannot be copied. Start its brokers or, if its records are lost, \
+                     run `ottla elect --unclean {topic}-{index}`"
+                )));
             }
             let sizes = Sizes::ask(client).await?;
             let left = ongoing.iter().map(|(place, state)| sizes.left_to_copy(place, &state.adding_replicas));
