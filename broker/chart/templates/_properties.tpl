@@ -88,9 +88,6 @@ controller.quorum.auto.join.enable: true
 ottla.scram.initial.users: {{ printf "SCRAM-SHA-512=%s;SCRAM-SHA-256=%s" $admin $admin | toJson }}
 {{- end }}
 {{- if $isBroker }}
-{{- $directories := list }}
-{{- range until (int $values.brokers.storage.disks) }}{{ $directories = append $directories (printf "/var/lib/ottla/disk-%d/log" .) }}{{ end }}
-log.dirs: {{ join "," $directories }}
 listeners: CLIENTS://:9092,NODES://:9091{{ if not $separate }},CONTROLLER://:9093{{ end }}{{ if $values.external.enabled }},EXTERNAL://:9094{{ end }}
 advertised.listeners: CLIENTS://{{ $host }}:9092,NODES://{{ $host }}:9091{{ if not $separate }},CONTROLLER://{{ $host }}:9093{{ end }}
 inter.broker.listener.name: NODES
@@ -132,7 +129,6 @@ ottla.remote.storage.secret.access.key: ${secret:/etc/ottla/object-store:secretA
 {{- end }}
 {{- end }}
 {{- else }}
-log.dirs: /var/lib/ottla/disk-0/log
 {{- /* CLIENTS exists only to give the HTTP port its certificate and users. */}}
 listeners: CONTROLLER://:9093,CLIENTS://127.0.0.1:9092
 advertised.listeners: CONTROLLER://{{ $host }}:9093

@@ -58,6 +58,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: OTTLA_NODE_ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            # Not in the ConfigMap, which a rollback changes even when Kubernetes refuses to change the volumes.
+            - name: OTTLA_LOG_DIRS
+              value: {{ range $disks }}{{ if . }},{{ end }}/var/lib/ottla/disk-{{ . }}/log{{ end }}
             - name: OTTLA_FORM_CLUSTER
               valueFrom:
                 configMapKeyRef: {name: {{ $.Release.Name }}-formed, key: form-cluster, optional: true}
