@@ -3,7 +3,7 @@
 image:
   # No image is published: build one with broker/ottla/package.py, and push it to your registry.
   repository: ottla
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. To pin a digest, write TAG@sha256:DIGEST.
   tag: ""
   pullPolicy: IfNotPresent
   # Names of secrets.

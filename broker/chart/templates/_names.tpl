@@ -127,8 +127,8 @@ labels:
 {{- end }}
 {{- range $index, $user := .Values.users }}
   {{- $value := printf "users[%d].existingSecret" $index }}
-  {{- if or (has .name (list "admin" "ottla-connect" "ottla-mirror" "ottla-metrics" $.Values.tls.nodes.subject)) (hasKey $all .name) }}
-    {{- fail (printf "users: %q is listed twice, or is one of the chart's own users: choose another name" .name) }}
+  {{- if or (has .name (list "admin" "ottla-connect" "ottla-mirror" "ottla-metrics" "ottla-services" $.Values.tls.nodes.subject)) (hasKey $all .name) }}
+    {{- fail (printf "users: %q is listed twice, or is reserved for the chart's or Ottla's own users: choose another name" .name) }}
   {{- end }}
   {{- if not (or .existingSecret (regexMatch "^[a-z0-9]([-a-z0-9]{0,98}[a-z0-9])?$" .name)) }}
     {{- fail (printf "users: %q cannot be part of a secret's name: use lower-case letters, digits and hyphens, or set %s" .name $value) }}
@@ -150,6 +150,9 @@ labels:
   {{- $_ := set $layout "running" true }}
   {{- $_ := set $layout "brokers" $set.spec.replicas }}
   {{- $_ := set $layout "externalChecksum" (dig "spec" "template" "metadata" "annotations" "checksum/external" "" $set) }}
+{{- else if $record }}
+  {{- $size := lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-size") }}
+  {{- $_ := set $layout "brokers" (max $layout.brokers (dig "data" "brokers" "0" $size)) }}
 {{- end }}
 {{- toJson $layout }}
 {{- end }}

@@ -135,9 +135,35 @@ advertised.listeners: CONTROLLER://{{ $host }}:9093
 {{- end }}
 {{- end }}
 
+{{/* Refuses settings that belong to the chart, and names the value to use. It must run before the general refusal of a merge. */}}
+{{- define "ottla.checkOwned" -}}
+{{- $owned := dict
+    "^(node|broker)\\.id$" "a node's id is the ordinal of its pod"
+    "^(broker\\.rack|ottla\\.kubernetes\\..*)$" "use rack"
+    "^(log\\.dirs?|metadata\\.log\\.dir|ottla\\.format\\.directory)$" "use brokers.storage"
+    "^(process\\.roles|controller\\.quorum\\.(voters|bootstrap\\.servers)|ottla\\.form\\.cluster)$" "use controllers"
+    "^(default|offsets\\.topic|transaction\\.state\\.log|share\\.coordinator\\.state\\.topic)\\.replication\\.factor$" "use replicationFactor"
+    "^min\\.insync\\.replicas$|\\.min\\.isr$" "use minInsyncReplicas"
+    "^(remote\\.log\\.storage\\.system\\.enable|ottla\\.remote\\.storage\\..*)$" "use tieredStorage"
+    "^(listeners|advertised\\.listeners|ottla\\.node\\.advertised\\.listeners|security\\.inter\\.broker\\.protocol)$" "use external"
+    "^(super\\.users|allow\\.everyone\\.if\\.no\\.acl\\.found|authorizer\\.class\\.name)$" "grant access with acls"
+    "^ottla\\.scram\\.initial\\.users$" "use users"
+    "^schema\\.registry\\.(listeners|allow\\.anonymous)$" "use registry"
+    "^ottla\\.console\\.(mode|hosts)$" "use console"
+    "^(ssl\\.(key|trust)store\\..*|ottla\\.node\\.principal|ottla\\.security\\.migration)$" "use tls" }}
+{{- range $name := list "config" "secretConfig" }}
+  {{- range $key, $_ := get $.Values $name }}
+    {{- range $pattern, $instead := $owned }}
+      {{- if regexMatch $pattern $key }}{{ fail (printf "%s: the chart sets %s itself: %s" $name $key $instead) }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
 {{/* Takes (list ROOT ROLE): the file of a broker or a controller. */}}
 {{- define "ottla.nodeProperties" -}}
 {{- $values := (first .).Values }}
+{{- include "ottla.checkOwned" (first .) }}
 {{- $given := dict "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" "connections.max.reauth.ms" 3600000 }}
 {{- $all := deepCopy $values.config }}
 {{- range $key, $_ := $values.secretConfig }}{{ $_ := set $all $key (printf "${secret:/etc/ottla/settings:%s}" $key) }}{{ end }}

@@ -7,6 +7,15 @@
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" .Release.Name) }}
   {{- fail "the release's name starts those of services and pods: begin it with a letter, and use at most 40 lower-case letters, digits and hyphens" }}
 {{- end }}
+{{- if regexMatch "^(@|[^@]*:)" $values.image.tag }}
+  {{- fail "image.tag is not a tag: give a digest as TAG@sha256:DIGEST, and the image's name in image.repository" }}
+{{- end }}
+{{- /* A parent chart may set it for its other charts. */}}
+{{- with ($values.global).imageRegistry }}
+  {{- if not (hasPrefix (print (trimSuffix "/" (toString .)) "/") $values.image.repository) }}
+    {{- fail (printf "global.imageRegistry has no effect on this chart: begin image.repository with %v too" .) }}
+  {{- end }}
+{{- end }}
 {{- if eq (mod $voters 2) 0 }}
   {{- fail (printf "controllers.count: %d voters tolerate no more failures than %d, since a majority must run: use 1, 3, 5 or 7" $voters (sub $voters 1)) }}
 {{- end }}
@@ -52,23 +61,8 @@
 
 {{- /* A node only warns of an unknown name in its file. */}}
 {{- $known := .Files.Lines "files/settings.txt" }}
-{{- $owned := dict
-    "^(node|broker)\\.id$" "a node's id is the ordinal of its pod"
-    "^(broker\\.rack|ottla\\.kubernetes\\..*)$" "use rack"
-    "^(log\\.dirs?|metadata\\.log\\.dir|ottla\\.format\\.directory)$" "use brokers.storage"
-    "^(process\\.roles|controller\\.quorum\\.(voters|bootstrap\\.servers)|ottla\\.form\\.cluster)$" "use controllers"
-    "^(default|offsets\\.topic|transaction\\.state\\.log|share\\.coordinator\\.state\\.topic)\\.replication\\.factor$" "use replicationFactor"
-    "^min\\.insync\\.replicas$|\\.min\\.isr$" "use minInsyncReplicas"
-    "^(remote\\.log\\.storage\\.system\\.enable|ottla\\.remote\\.storage\\..*)$" "use tieredStorage"
-    "^(listeners|advertised\\.listeners|ottla\\.node\\.advertised\\.listeners|security\\.inter\\.broker\\.protocol)$" "use external"
-    "^schema\\.registry\\.(listeners|allow\\.anonymous)$" "use registry"
-    "^ottla\\.console\\.(mode|hosts)$" "use console"
-    "^(ssl\\.(key|trust)store\\..*|ottla\\.node\\.principal|ottla\\.security\\.migration)$" "use tls" }}
 {{- range $name := list "config" "secretConfig" }}
   {{- range $key, $_ := get $values $name }}
-    {{- range $pattern, $instead := $owned }}
-      {{- if regexMatch $pattern $key }}{{ fail (printf "%s: the chart sets %s itself: %s" $name $key $instead) }}{{ end }}
-    {{- end }}
     {{- $plain := regexReplaceAll "^listener\\.name\\.(clients|external|nodes|controller)\\.((plain|oauthbearer|scram-sha-[0-9]+)\\.)?" $key "" }}
     {{- if not (or (has $plain $known) (hasPrefix "config.providers" $key)) }}
       {{- fail (printf "%s: %s is misspelled, or has no effect in Ottla: see docs/reference/configuration.md" $name $key) }}

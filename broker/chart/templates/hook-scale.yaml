@@ -58,6 +58,18 @@ spec:
         {{- include "ottla.nodeClientVolume" $ | nindent 8 }}
 {{- end }}
 ---
+# Written after the drain and before new pods start, since they get replicas even if the hook `scale` never ends.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "ottla.metadata" (list . "size" "config") | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  brokers: {{ quote $count }}
+---
 # Created once the hook `scale` has seen the cluster. From then on, nodes without data wait instead of forming another one.
 # As a hook, it stays after an uninstallation, like the volumes.
 apiVersion: v1
