@@ -47,7 +47,7 @@ def start_store(processes: Processes) -> str:
     def has_bucket() -> bool:
         try:
             request = urllib.request.Request(f"http://{HOST}:{ports['filer.port']}/buckets/logs/ready", b"ready", method="PUT")
-            urllib.request.urlopen(request).close()
+            urllib.request.urlopen(request, timeout=DEADLINE_SECONDS).close()
         except OSError:
             return False
         return True
@@ -107,9 +107,13 @@ def check_disks(release: Release) -> None:
 def check_outside(release: Release, admin: Path) -> None:
     """The user with the awkward name and password reaches each broker through its load balancer."""
     outside = ["--bootstrap", "kafka-0.example.test:9094"]
-    addresses = [broker["address"] for broker in release.ask(admin, "cluster", "status", *outside)["brokers"]]
-    assert addresses == [f"kafka-{broker}.example.test:9094" for broker in range(3)], addresses
-    expect(release.ottla(admin, "acl", "list", "--output", "json"), json.dumps(GROUP))
+
+    def has_outside_addresses() -> None:
+        addresses = [broker["address"] for broker in release.ask(admin, "cluster", "status", *outside)["brokers"]]
+        assert addresses == [f"kafka-{broker}.example.test:9094" for broker in range(3)], addresses
+
+    release.eventually(has_outside_addresses)
+    release.wait_for_output(admin, ["acl", "list", "--output", "json"], json.dumps(GROUP))
     user = release.login(USER, PASSWORD)
     release.ottla(user, "produce", "history", *outside, stdin="from outside\n")
 
@@ -117,7 +121,7 @@ def check_outside(release: Release, admin: Path) -> None:
         expect(release.ottla(admin, "topic", "describe", "history"), "0 B local", "all records are uploaded")
 
     release.eventually(is_only_remote)
-    expect(release.ottla(user, "consume", "history", *outside), "from outside")
+    release.wait_for_output(user, ["consume", "history", *outside], "from outside")
 
 
 def check_connect(release: Release, admin: Path) -> None:
@@ -137,7 +141,7 @@ def check_new_broker(release: Release, admin: Path, installed: Object) -> None:
     before = release.uids()
     release.helm("upgrade", {**installed, "brokers": {**installed["brokers"], "count": 4}}, "--wait")
     release.wait_until_whole(admin, 4, CONTROLLERS)
-    expect(release.ottla(admin, "consume", "history", "--bootstrap", "kafka-3.example.test:9094"), "from outside")
+    release.wait_for_output(admin, ["consume", "history", "--bootstrap", "kafka-3.example.test:9094"], "from outside")
     context = ssl.create_default_context(cafile=release.authority())
 
     def has_new_certificate() -> bool:
@@ -158,7 +162,7 @@ def check(release: Release) -> str:
     admin = release.login()
     release.wait_until_whole(admin, 3, CONTROLLERS)
     release.passed("three controllers and three brokers")
-    check_disks(release)
+    release.eventually(lambda: check_disks(release))
     check_outside(release, admin)
     check_connect(release, admin)
     release.eventually(lambda: expect(release.ottla(admin, "consume", "source.events", "--read-committed"), "from the source"))

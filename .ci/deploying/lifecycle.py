@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import base64
 import functools
+import random
 
 from deploying import access, cloud
 from deploying.api import ApiError, Object, path_of
 from deploying.load import Load
-from deploying.release import NAME, Release, expect, is_ready
+from deploying.release import HELM_SECONDS, NAME, SHORT_TIMEOUT, Release, expect, is_ready
 
 VOTERS = [0, 1, 2]
 BROKERS = f"{NAME}-broker"
+BALLAST_BYTES = 12 * 2**20
 CONTENT = {
     "topics": [
         {"name": "orders", "partitions": 6, "config": {"retention.ms": 604800000}},
@@ -27,7 +30,8 @@ class Lifecycle:
 
     def __init__(self, release: Release) -> None:
         self.release = release
-        self.values: Object = dict(CONTENT)
+        # On busy cores, a deleted pod may have to wait for another one longer than by default.
+        self.values: Object = {**CONTENT, "safeStopSeconds": HELM_SECONDS}
         release.helm("install", self.values, "--wait")
         self.admin = release.login()
         self.secrets = release.secrets()
@@ -54,10 +58,14 @@ class Lifecycle:
     def check_installation(self) -> None:
         release = self.release
         assert len({broker["rack"] for broker in self.whole()["brokers"]}) == 3, "the brokers are not in three zones"
-        orders = release.ask(self.admin, "topic", "describe", "orders")
-        assert [len(partition["replicas"]) for partition in orders["partitions"]] == [3] * 6, orders
-        assert orders["configs"]["retention.ms"] == "604800000", orders
-        expect(release.ottla(self.admin, "quota", "list", "--output", "json"), "billing", "10485760")
+
+        def has_orders() -> None:
+            orders = release.ask(self.admin, "topic", "describe", "orders")
+            assert [len(partition["replicas"]) for partition in orders["partitions"]] == [3] * 6, orders
+            assert orders["configs"].get("retention.ms") == "604800000", orders
+
+        release.eventually(has_orders)
+        release.wait_for_output(self.admin, ["quota", "list", "--output", "json"], "billing", "10485760")
         access.check_brokers(release, "billing", "orders", "salaries")
         access.check_http(release, "salaries")
         release.eventually(lambda: expect(release.kubectl("exec", f"{BROKERS}-0", "--", "ottla", "topic", "list"), "orders"))
@@ -73,11 +81,15 @@ class Lifecycle:
     def grow(self) -> None:
         before = self.release.uids()
         self.upgrade(brokers={"count": 5})
-        brokers = self.whole(5)["brokers"]
+
+        def have_shares() -> None:
+            brokers = self.whole(5)["brokers"]
+            # Each zone has one replica of each partition, and its brokers share them.
+            partitions = sum(broker["replicas"] for broker in brokers) / 3
+            assert all(broker["replicas"] >= partitions / 4 for broker in brokers), f"a broker lacks its share: {brokers}"
+
+        self.release.eventually(have_shares)
         assert before.items() <= self.release.uids().items(), "adding brokers has restarted others"
-        # Each zone has one replica of each partition, and its brokers share them.
-        partitions = sum(broker["replicas"] for broker in brokers) / 3
-        assert all(broker["replicas"] >= partitions / 4 for broker in brokers), f"a broker lacks its share: {brokers}"
 
     def refuse_to_shrink(self) -> None:
         release, before = self.release, self.release.uids()
@@ -86,13 +98,61 @@ class Lifecycle:
         self.whole(5)
         said = release.helm_refusal("upgrade", {**self.values, "brokers": {"count": 3}}, "--wait")
         expect(said, "the topic wide has 5 replicas")
-        assert release.uids() == before and all(map(is_ready, release.pods().values())), "the refused upgrade has removed a pod"
+        self.whole(5)
+        assert release.uids() == before, "the refused upgrade has removed a pod"
+        self.delete_topic("wide")
 
-        def delete_topic() -> None:
-            release.attempt_ottla(self.admin, "topic", "delete", "wide")
-            assert "wide" not in [topic["name"] for topic in release.ask(self.admin, "topic", "list")]
+    def delete_topic(self, name: str) -> None:
+        def attempt() -> None:
+            self.release.attempt_ottla(self.admin, "topic", "delete", name)
+            assert name not in [topic["name"] for topic in self.release.ask(self.admin, "topic", "list")]
 
-        release.eventually(delete_topic)
+        self.release.eventually(attempt)
+
+    def cordoned(self) -> list[Object]:
+        settings = self.release.ask(self.admin, "cluster", "config")
+        return [setting for setting in settings if setting["name"] == "cordoned.log.dirs" and setting["value"]]
+
+    def start_endless_drain(self) -> set[str]:
+        """Leaves a job that has outlived Helm's timeout, and returns the uid of its pod."""
+        release = self.release
+        release.ottla(self.admin, "topic", "create", "ballast", "--partitions", 1, "--replication-factor", 1, "--if-not-exists")
+        release.ottla(self.admin, "reassign", "move", "ballast=4", "--wait")
+        # It cannot be compressed, so copying it at 1 kB/s takes hours.
+        release.ottla(self.admin, "produce", "ballast", stdin=base64.encodebytes(random.randbytes(BALLAST_BYTES)).decode())
+
+        def time_out() -> None:
+            # Helm's time may also be up before it has created the job.
+            slow = {"brokers": {"count": 3}, "scaling": {"throttle": "1kB"}}
+            release.helm_refusal("upgrade", {**self.values, **slow}, "--wait", SHORT_TIMEOUT)
+            expect(release.kubectl("get", "jobs", "--output=json"), '"--throttle=1kB"')
+
+        release.eventually(time_out)
+        release.wait_for_output(self.admin, ["reassign", "list"], "ballast")
+        release.wait("the leaving brokers are not cordoned", lambda: len(self.cordoned()) == 2)
+        drains = self.running_hooks()
+        assert drains, "the drain has ended"
+        return drains
+
+    def running_hooks(self) -> set[str]:
+        pods = self.release.pods("hook").values()
+        return {pod["metadata"]["uid"] for pod in pods if pod["status"]["phase"] not in ("Succeeded", "Failed")}
+
+    def abandon_drain(self) -> None:
+        """An upgrade with the earlier count ends the job of a drain, and undoes its work."""
+        release = self.release
+        # Its grace period is a second.
+        release.doomed |= self.start_endless_drain()
+        self.upgrade(scaling={"throttle": "1GB"})
+        release.wait("a job still runs", lambda: not self.running_hooks())
+
+        def is_undone() -> None:
+            brokers = self.whole(5)["brokers"]
+            assert all(broker["replicas"] for broker in brokers), f"a broker has no replica: {brokers}"
+            assert not self.cordoned(), "a broker is still cordoned"
+
+        release.eventually(is_undone)
+        self.delete_topic("ballast")
 
     def shrink(self) -> None:
         release = self.release
@@ -168,8 +228,12 @@ class Lifecycle:
         pod, directories = f"{BROKERS}-{lost}", {node["directory"] for node in quorum["nodes"]}
         self.destroy([pod])
         self.whole()
-        voters = [node for node in release.ask(self.admin, "quorum")["nodes"] if node["role"] == "voter"]
-        assert [node["node"] for node in voters if node["directory"] not in directories] == [lost], voters
+
+        def has_new_vote() -> None:
+            voters = [node for node in release.ask(self.admin, "quorum")["nodes"] if node["role"] == "voter"]
+            assert [node["node"] for node in voters if node["directory"] not in directories] == [lost], voters
+
+        release.eventually(has_new_vote)
 
     def lose_all_volumes(self) -> None:
         """The voters reach each other, but form no second cluster."""
@@ -193,6 +257,7 @@ def check(release: Release) -> str:
         "a rolling upgrade": life.roll,
         "from three brokers to five": life.grow,
         "unsafe ways to shrink are refused": life.refuse_to_shrink,
+        "a drain that has outlived Helm is abandoned": life.abandon_drain,
         "from five brokers to three": life.shrink,
         "a second broker is neither evicted nor stopped": life.evict,
         "all pods are replaced at once": life.delete_all,
@@ -203,7 +268,7 @@ def check(release: Release) -> str:
         load.wait_for_progress()
         release.passed(name)
     totals = load.finish()["totals"]
-    expect(release.ottla(release.login("billing"), "consume", "orders"), "first", "while one is away")
+    release.wait_for_output(release.login("billing"), ["consume", "orders"], "first", "while one is away")
     life.lose_all_volumes()
     release.passed("three empty volumes form no second cluster")
     return f"{totals['acknowledged']} records and {totals['committed_transactions']} transactions, and no violation"

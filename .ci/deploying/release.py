@@ -23,6 +23,8 @@ CHART = ROOT / "broker/chart"
 NAME = "demo"
 # A rolling upgrade takes a multiple of a single step's time.
 HELM_SECONDS = 3 * waiting.DEADLINE_SECONDS
+# For a hook that cannot end.
+SHORT_TIMEOUT = "--timeout=3s"
 # The kubelet's warnings that a working release causes too.
 HARMLESS = ("Unhealthy", "FailedMount")
 
@@ -151,6 +153,10 @@ class Release:
 
     def ask(self, login: Path, *arguments: object) -> Any:
         return json.loads(self.ottla(login, *arguments, "--output", "json"))
+
+    def wait_for_output(self, login: Path, arguments: list[str], *parts: str) -> None:
+        """Repeats a command until it prints all parts, since the broker that answers may lag."""
+        self.eventually(lambda: expect(self.ottla(login, *arguments), *parts))
 
     def wait_until_whole(self, admin: Path, brokers: int, voters: list[int]) -> Object:
         """Waits for ready pods, replicas in sync and a complete quorum. Returns the cluster's status."""

@@ -10,11 +10,13 @@ from collections.abc import Iterator
 from support.paths import ROOT
 
 from deploying.api import Object, path_of
-from deploying.release import CHART, NAME, Release, expect
+from deploying.release import CHART, NAME, SHORT_TIMEOUT, Release, expect
 
 GUIDE = ROOT / "docs/operations/kubernetes.md"
 SOURCE = {"bootstrapServers": "source:9092", "username": "mirror", "passwordSecret": "source", "caSecret": "source"}
 ALL_OPTIONS = {
+    "global": {"imageRegistry": "registry.example.test"},
+    "image": {"repository": "registry.example.test/ottla", "tag": "next@sha256:" + "0" * 64},
     "brokers": {"count": 5, "storage": {"disks": 3}},
     "controllers": {"separate": True, "count": 5},
     "tieredStorage": {"enabled": True, "url": "s3://logs/all", "endpoint": "http://store:8333", "existingSecret": "store"},
@@ -39,6 +41,7 @@ BAD_VALUES: list[tuple[Object, list[str]]] = [
     ({"minInsyncReplicas": 4}, ["minInsyncReplicas", "replicationFactor"]),
     ({"controllers": {"count": 5}}, ["controllers.count", "brokers"]),
     ({"topics": [{"name": "wide", "replicationFactor": 5}]}, ["wide", "brokers"]),
+    ({"scaling": {"throttle": "50"}}, ["throttle", "does not match"]),
     ({"brokerz": {"count": 3}}, ["brokerz"]),
     ({"brokers": {"storage": {"sise": "1Gi"}}}, ["sise"]),
     ({"config": {"listeners": "PLAINTEXT://:9092"}}, ["the chart sets listeners"]),
@@ -48,7 +51,11 @@ BAD_VALUES: list[tuple[Object, list[str]]] = [
     ({"users": [{"name": "CN=ottla-node", "existingSecret": "impostor"}]}, ["CN=ottla-node", "another name"]),
     ({"acls": [{"principal": "ann", "consumer": True, "groups": ["two\nlines"]}]}, ["acls", "groups", "does not match"]),
     ({"config": {"log.retenton.ms": 1}}, ["log.retenton.ms is misspelled"]),
-    ({"config": {"super.users": "User:eve"}}, ["the chart sets super.users"]),
+    ({"config": {"super.users": "User:eve"}}, ["the chart sets super.users", "acls"]),
+    ({"config": {"default.replication.factor": 3}}, ["use replicationFactor"]),
+    ({"users": [{"name": "ottla-services"}]}, ["ottla-services", "another name"]),
+    ({"global": {"imageRegistry": "registry.example.test"}}, ["global.imageRegistry", "image.repository"]),
+    ({"image": {"tag": "sha256:" + "0" * 64}}, ["image.tag", "TAG@sha256:DIGEST"]),
     ({"config": {"ottla.link.secret": "open"}}, ["ottla.link.secret", "secretConfig"]),
     ({"config": {"log.retention.bytes": 2**63 - 1}}, ["log.retention.bytes", "quotes"]),
     ({"controllers": {"storage": {"size": "9Gi"}}}, ["controllers.storage has no effect"]),
@@ -192,6 +199,26 @@ def check_outside_names(release: Release, values: Object) -> None:
     assert upgrade("a.test", "b.test", "z.test", "192.0.2.4")[0] != pod, "a broker keeps its old address"
 
 
+def check_unfinished_growth(release: Release) -> None:
+    """An installation needs the brokers of a scale-up whose hook has not ended. No container runs, so it cannot end."""
+
+    def brokers() -> Object:
+        return json.loads(release.kubectl("get", "statefulset", f"{NAME}-broker", "--output=json"))
+
+    def grow() -> None:
+        # Helm's time may also be up before it has changed anything.
+        release.helm_refusal("upgrade", {"brokers": {"count": 5}}, SHORT_TIMEOUT)
+        assert brokers()["spec"]["replicas"] == 5
+
+    release.helm("install", {}, "--no-hooks")
+    layout = brokers()["metadata"]["annotations"]["ottla/layout"]
+    release.kubectl("create", "configmap", f"{NAME}-formed", f"--from-literal=layout={layout}")
+    release.eventually(grow)
+    release.processes.output(*release.tool("helm"), "uninstall", NAME)
+    expect(release.helm_refusal("install", {"brokers": {"count": 4}}, "--no-hooks"), "the volumes of 5 brokers")
+    release.kubectl("delete", "--ignore-not-found", f"job/{NAME}-scale", f"configmap/{NAME}-formed")
+
+
 def check_secrets(release: Release) -> None:
     """Upgrades, and an installation over the volumes of an earlier one, keep what was generated."""
     values = {"users": [{"name": "billing"}], "connect": {"enabled": True}}
@@ -231,6 +258,7 @@ def check(release: Release) -> str:
     check_refused(release)
     check_text(release)
     with release.cluster.kubelet.holding(release.namespace):
+        check_unfinished_growth(release)
         check_secrets(release)
     check_copies(release)
     return f"{accepted}; {len(BAD_VALUES) + len(BAD_CHANGES)} bad ones are refused"
