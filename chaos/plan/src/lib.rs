@@ -7,6 +7,7 @@ mod later;
 mod mechanisms;
 mod mutate;
 mod queue;
+mod scenario;
 mod section;
 mod set;
 mod shared;
@@ -104,7 +105,7 @@ pub struct Plan {
     /// The quorum of the metadata log.
     pub quorum: QuorumPlan,
     /// Settings of all brokers, which replace the simulator's own. Those that begin with `queue.` or `tiering.` describe
-    /// the [queue](Plan::queue) and [tiered storage](Plan::tiering).
+    /// the [queue](Plan::queue) and [tiered storage](Plan::tiering), and those with `scenario` a [scenario](Plan::scenario).
     #[serde(default)]
     pub settings: Vec<(String, String)>,
     /// The clients' `request.timeout.ms`.
@@ -456,7 +457,7 @@ impl Plan {
         let is_of_section = |name: &str| {
             [QueuePlan::PREFIX, TieringPlan::PREFIX].iter().any(|prefix| name.starts_with(prefix))
         };
-        self.settings.iter().filter(move |(name, _)| !is_of_section(name))
+        self.settings.iter().filter(move |(name, _)| !is_of_section(name) && !scenario::is_of_scenario(name))
     }
 
     /// The value that `settings` gives to a numeric setting of the brokers.

@@ -6,6 +6,7 @@ impl Plan {
     /// Returns the plan with other values in some fields, written as in the plan's text. A field is one of the plan (`flush`,
     /// `events`), one inside of it (`quorum.is_found`), one of all items of a list (`clients.acks`), or of one (`clients.0.acks`).
     /// `queue` is `Generated` or `None`, and `queue.workers` is a field of the [queue](Plan::queue). [`tiering`](Plan::tiering) is set in the same way.
+    /// `scenario.FEATURE` is a feature of the plan's [scenario](Plan::scenario).
     ///
     /// # Errors
     /// The plan has no such field, or the values do not fit.
@@ -14,7 +15,8 @@ impl Plan {
         for (field, value) in fields {
             let of_section = plan
                 .with_section_field::<QueuePlan>(field, value, Plan::with_queue)
-                .or_else(|| plan.with_section_field::<TieringPlan>(field, value, Plan::with_tiering));
+                .or_else(|| plan.with_section_field::<TieringPlan>(field, value, Plan::with_tiering))
+                .or_else(|| plan.with_scenario_field(field, value));
             if let Some(changed) = of_section {
                 plan = changed?;
                 continue;
@@ -29,7 +31,12 @@ impl Plan {
             let text = replace(&plan.to_string(), field, value).ok_or_else(|| {
                 format!("this plan has no field {field}: `run` prints them all; name inner ones as in clients.acks")
             })?;
+            let scenario: Vec<_> = plan.scenario_settings().cloned().collect();
             plan = ron::from_str(&text).map_err(|e| format!("{field}={value}: {}", e.code))?;
+            // Other settings for the brokers do not make it the plan of another subsystem.
+            if plan.scenario().is_none() {
+                plan.settings.splice(..0, scenario);
+            }
             // The workers are clients of the shared topic, and go with it.
             if field == "shared" && plan.shared.is_none() {
                 plan.set_queue(None);

@@ -150,6 +150,7 @@ impl Plan {
             ("group_session_ms", self.group_session_ms, 1_500..=60_000),
             ("auditors", self.auditors as u64, 0..=100),
         ])?;
+        self.validate_scenario()?;
         self.shared.iter().try_for_each(SharedPlan::validate)?;
         if let Some(queue) = self.section::<QueuePlan>()? {
             queue.validate()?;
@@ -214,11 +215,11 @@ impl Plan {
                     Fate::Delay(ms) => ms <= LONGEST_MS,
                     Fate::Repeat(ms) => ms <= LONGEST_MS && !response && Api::REPEATABLE.contains(&api.0),
                 };
-                is_possible && node <= self.nodes && 0 < one_in
+                is_possible && node <= self.hosts() && 0 < one_in
             }
-            Fault::Stall { node, by_ms, .. } => node <= self.nodes && by_ms <= LONGEST_MS,
+            Fault::Stall { node, by_ms, .. } => node <= self.hosts() && by_ms <= LONGEST_MS,
             Fault::AtStep { node, harm, times, .. } => {
-                node <= self.nodes
+                node <= self.hosts()
                     && 0 < times
                     && (!matches!(harm, Harm::Disk | Harm::Cut) || 3 <= self.nodes)
             }
@@ -282,7 +283,7 @@ impl Plan {
             Fault::SplitVote { .. } => 3 <= self.voters(),
             Fault::Elect | Fault::Swizzle { .. } => 3 <= self.nodes,
         };
-        if fits {
+        if fits || self.fits_scenario_node(event.fault) {
             Ok(())
         } else {
             Err(format!("events: {:?} does not fit: {}", event.fault, self.limits_of(event)))
@@ -313,7 +314,7 @@ impl Plan {
             }
             Fault::Message { .. } | Fault::Stall { .. } | Fault::AtStep { .. } => format!(
                 "node is 0 to {}, one_in and times are 1 or more, and only these requests can be repeated: {}",
-                self.nodes,
+                self.hosts(),
                 Api::REPEATABLE.map(|api| api.spec().name).join(", ")
             ),
             Fault::Corrupt { file, damage, .. } if !file.reveals(damage) => {
@@ -323,6 +324,12 @@ impl Plan {
                 "it needs a shared topic with that partition, and a trim needs one that is not only compacted"
                     .into()
             }
+            _ if self.nodes < self.hosts() && !matches!(event.fault, Fault::AtEvent { .. }) => format!(
+                "brokers are the nodes 1 to {}, and the scenario's further nodes, up to {}, take only Down, Pause, Isolate, Cut, \
+                 Block, Reset, Jump, WrongClock, Message, Stall and AtStep, and its processes LoseDisk",
+                self.nodes,
+                self.hosts()
+            ),
             Fault::AtEvent { .. } => "its harm is Process, Power, Pause or Isolate".into(),
             _ => format!(
                 "nodes are 1 to {}, partitions 0 to {} with {} replicas each, and one_in is 1 or more",

@@ -69,6 +69,8 @@ pub enum Fact {
         after: Box<PartitionImage>,
         cause: Option<String>,
     },
+    /// A step of a scenario's client or process, in words.
+    Noted(String),
     /// A member of the group did or learned something.
     Member(Told),
     /// A client has learned the outcome of a transaction; `None` if it is unknown.

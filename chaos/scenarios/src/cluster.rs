@@ -1,58 +1,32 @@
-//! Simulated brokers and other processes, and the faults that strike them.
+//! Clients of the simulated clusters, and waiting for them to succeed.
 
-use std::{pin::Pin, time::Duration};
+use std::{ops::Range, time::Duration};
 
+use ottla_chaos_run::run::scenario::Control;
 use ottla_client::{Client, ClientConfig, ClientError, Security};
-use ottla_core::{config::BrokerConfig, env::Env};
-use ottla_sim::{Crash, SimEnv, World};
+use ottla_core::env::Env;
+use ottla_sim::SimEnv;
 
 /// How long the system has to recover once the faults have ended, or to succeed in spite of them.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-type Main = Box<dyn Fn(SimEnv) -> Pin<Box<dyn Future<Output = ()> + Send>>>;
-
-/// The processes that faults may strike.
-pub(crate) struct Processes {
-    world: World,
-    all: Vec<(String, Main)>,
+/// A client on the node of `env`, of [`Control::brokers`] or of [`Control::peers`].
+pub(crate) fn client_of(run: &Control, env: &SimEnv, cluster: Range<usize>) -> Client<SimEnv> {
+    client_at(env, &run.bootstrap(cluster), Security::default())
 }
 
-/// The configuration of the node `{prefix}{id}` in a cluster of three. Sessions are short and snapshots frequent.
-pub(crate) fn broker_config(prefix: &str, id: usize, more: &[(&str, &str)]) -> BrokerConfig {
-    let mut config = BrokerConfig::default();
-    for (name, value) in [
-        ("node.id", &*id.to_string()),
-        ("controller.quorum.voters", &format!("1@{prefix}1:9093,2@{prefix}2:9093,3@{prefix}3:9093")),
-        ("listeners", &format!("PLAINTEXT://{prefix}{id}:9092,CONTROLLER://{prefix}{id}:9093")),
-        ("log.dirs", "data"),
-        ("ottla.http.listener", ""),
-        ("auto.create.topics.enable", "false"),
-        ("default.replication.factor", "3"),
-        ("min.insync.replicas", "2"),
-        ("offsets.topic.num.partitions", "1"),
-        ("transaction.state.log.num.partitions", "1"),
-        ("broker.session.timeout.ms", "2000"),
-        ("broker.heartbeat.interval.ms", "500"),
-        ("metadata.log.max.record.bytes.between.snapshots", "2000"),
-    ]
-    .iter()
-    .chain(more)
-    {
-        config.set(name, value).expect("the setting is valid");
-    }
-    config
+pub(crate) fn client_at(env: &SimEnv, bootstrap: &str, security: Security) -> Client<SimEnv> {
+    let config = ClientConfig { request_timeout: Duration::from_secs(3), ..ClientConfig::new(bootstrap) };
+    Client::secured(env.clone(), config, security)
 }
 
-/// A client of the cluster whose nodes begin with `prefix`.
-pub(crate) fn client(env: &SimEnv, prefix: &str, security: Security) -> Client<SimEnv> {
-    client_of_nodes(env, prefix, 3, security)
-}
-
-/// The same for a cluster of `size` nodes.
-pub(crate) fn client_of_nodes(env: &SimEnv, prefix: &str, size: usize, security: Security) -> Client<SimEnv> {
-    let config =
-        ClientConfig::new(&Vec::from_iter((1..=size).map(|id| format!("{prefix}{id}:9092"))).join(","));
-    Client::secured(env.clone(), ClientConfig { request_timeout: Duration::from_secs(3), ..config }, security)
+/// Waits until the plan's cluster has had enough brokers at once for a topic with all its replicas.
+pub(crate) async fn wait_for_brokers(run: &Control, admin: &Client<SimEnv>) -> Result<(), String> {
+    insist(run.env(), "waiting for the brokers", || async {
+        let cluster = admin.describe_topics(Some(&[])).await?;
+        if cluster.brokers.len() < run.plan().replicas() { Err(ClientError::Timeout) } else { Ok(()) }
+    })
+    .await
 }
 
 /// Repeats a call after any error, until it succeeds or [`PATIENCE`] runs out.
@@ -65,7 +39,7 @@ pub(crate) async fn insist<T, F: Future<Output = Result<T, ClientError>>>(
     loop {
         match call().await {
             Err(_) if env.now() < deadline => env.sleep(Duration::from_millis(200)).await,
-            result => return result.map_err(|e| format!("no progress: {what}: {e}")),
+            result => return result.map_err(|e| format!("STUCK: {what}: {e}")),
         }
     }
 }
@@ -79,74 +53,7 @@ pub(crate) async fn eventually<T>(
     loop {
         match check().await {
             Err(_) if env.now() < deadline => env.sleep(Duration::from_secs(1)).await,
-            result => return result.map_err(|why| format!("no progress: {why}")),
+            result => return result.map_err(|why| format!("STUCK: {why}")),
         }
-    }
-}
-
-impl Processes {
-    pub(crate) fn new(world: &World) -> Processes {
-        Processes { world: world.clone(), all: Vec::new() }
-    }
-
-    /// Starts a process on a machine of its own, and again after each crash.
-    pub(crate) fn start<F: Future<Output = ()> + Send + 'static>(
-        &mut self,
-        name: String,
-        main: impl Fn(SimEnv) -> F + 'static,
-    ) {
-        self.world.spawn(&name, main(self.world.boot(&name)));
-        self.all.push((name, Box::new(move |env| Box::pin(main(env)))));
-    }
-
-    /// Starts a process again after the caller has crashed it.
-    pub(crate) fn boot(&self, name: &str) {
-        let (_, main) =
-            self.all.iter().find(|(known, _)| known == name).expect("the process was started before");
-        self.world.spawn(name, main(self.world.boot(name)));
-    }
-
-    /// Crashes and partitions processes for about `time`, and leaves all of them running. Returns the number of faults.
-    pub(crate) async fn disturb(&self, time: Duration) -> u64 {
-        self.disturb_with(&mut self.world.draws("scenario"), time).await
-    }
-
-    /// The same for a caller that disturbs several times, and so keeps the draws.
-    pub(crate) async fn disturb_with(&self, draws: &mut ottla_sim::draw::Stream, time: Duration) -> u64 {
-        let (world, mut faults) = (&self.world, 0);
-        let end = world.elapsed() + time;
-        while world.elapsed() < end {
-            world.sleep(Duration::from_millis(draws.range(100, 3_000))).await;
-            let at = draws.below(self.all.len() as u64) as usize;
-            let (victim, lasts) = (&self.all[at].0, Duration::from_millis(draws.range(10, 4_000)));
-            match draws.below(10) {
-                0 => self.restart(&self.all, Crash::Power, lasts).await,
-                1..=2 => self.restart(&self.all[at..=at], Crash::Power, lasts).await,
-                3..=5 => self.restart(&self.all[at..=at], Crash::Process, lasts).await,
-                6 => world.reset_connections(victim),
-                _ => {
-                    // Clients still reach it, so it may serve from stale state.
-                    let isolate = |is_blocked| {
-                        for (other, _) in self.all.iter().filter(|(other, _)| other != victim) {
-                            world.block(victim, other, is_blocked);
-                            world.block(other, victim, is_blocked);
-                        }
-                    };
-                    isolate(true);
-                    world.sleep(lasts).await;
-                    isolate(false);
-                }
-            }
-            faults += 1;
-        }
-        faults
-    }
-
-    async fn restart(&self, victims: &[(String, Main)], how: Crash, downtime: Duration) {
-        for (name, _) in victims {
-            self.world.crash(name, how).await;
-        }
-        self.world.sleep(downtime).await;
-        victims.iter().for_each(|(name, main)| self.world.spawn(name, main(self.world.boot(name))));
     }
 }

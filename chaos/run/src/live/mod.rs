@@ -94,6 +94,9 @@ pub fn feasible(plan: &Plan, hosts: bool) -> (Plan, usize) {
 /// A process cannot be started, a network cannot be made, or the plan has a fault that cannot be done.
 pub fn run(plan: &Plan, options: &Options, told: impl FnMut(&str)) -> Result<Verdict, String> {
     plan.validate()?;
+    if let Some(scenario) = plan.scenario() {
+        return Err(format!("the scenario {scenario} runs only in the simulator: use `replay`"));
+    }
     if plan.tiering().is_some() {
         return Err("tiering needs the simulated object store: use --set tiering=None".into());
     }

@@ -192,9 +192,10 @@ impl Run<'_> {
         };
         // The fault has hit nobody until the trap springs.
         self.strikes.missed += 1;
-        let (nodes, trapped) = (self.plan.nodes, self.strikes.trapped.clone());
+        let hosts: Vec<String> = (1..=self.plan.hosts()).map(|node| self.plan.host(node)).collect();
+        let trapped = self.strikes.trapped.clone();
         self.world.at_event(event, move |world, at| {
-            let Some(node) = (1..=nodes).find(|node| name(*node) == at && world.is_up(at)) else {
+            let Some(node) = (1..=hosts.len()).find(|node| hosts[node - 1] == at && world.is_up(at)) else {
                 return false;
             };
             // Otherwise a power loss would treat the disk alike at each event of a plan.
@@ -227,7 +228,7 @@ impl Run<'_> {
 
     /// A node meets a harm now.
     pub(super) fn harm(&mut self, node: usize, harm: Harm, for_ms: u64) {
-        self.deviate(&format!("hits b{node}"));
+        self.deviate(&format!("hits {}", self.plan.host(node)));
         let now = self.world.elapsed().as_millis() as u64;
         for (at, action) in moments(self.plan, now, aimed(node, harm, for_ms)) {
             self.schedule(at, action);

@@ -17,6 +17,7 @@ mod queue;
 mod remains;
 mod retained;
 mod rot;
+pub mod scenario;
 mod service;
 pub(crate) mod settings;
 mod spent;
@@ -36,7 +37,10 @@ use std::{
 };
 
 use ottla_broker::{Broker, Running};
-use ottla_core::{env::Env, situations};
+use ottla_core::{
+    env::{self, Env},
+    situations,
+};
 use ottla_net::messages::ApiKey;
 use ottla_sim::{Crash, SimEnv, World, draw::Stream, net::LinkFaults, trace::Lines};
 use tokio_util::sync::CancellationToken;
@@ -48,6 +52,7 @@ use self::{
     nemesis::{Action, timeline},
     observed::{Changes, Recorder},
     queue::QueueRun,
+    scenario::{Counts, ScenarioRun, Workload},
     service::Service,
     settings::{config, config_at, remembers_producers},
     state::{Clients, Losses, Outages, Process, Stats, Strikes},
@@ -85,9 +90,9 @@ const OPERATOR: &str = "operator";
 /// others; only the trace is told of such a run.
 ///
 /// # Panics
-/// The plan does not [fit together](Plan::validate).
+/// The plan does not [fit together](Plan::validate), or is of a [scenario](Plan::scenario): that needs its [`Workload`].
 pub fn run(plan: &Plan, keep: usize) -> Verdict {
-    run_observed(plan, keep, Recorder::default())
+    run_observed(plan, keep, Recorder::default(), None).0
 }
 
 /// Runs a plan, keeps its whole trace, and observes its replicas and clients. The run stays the same.
@@ -96,13 +101,23 @@ pub fn run(plan: &Plan, keep: usize) -> Verdict {
 /// As [`run`].
 pub fn observe(plan: &Plan) -> (Verdict, Observed) {
     let recorder = Recorder::on();
-    let verdict = run_observed(plan, usize::MAX, recorder.clone());
+    let (verdict, _) = run_observed(plan, usize::MAX, recorder.clone(), None);
     (verdict, recorder.take())
 }
 
-fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
+fn run_observed(
+    plan: &Plan,
+    keep: usize,
+    recorder: Recorder,
+    workload: Option<Workload>,
+) -> (Verdict, Counts) {
     plan.validate().expect("a plan that fits together");
-    let (seed, plan, lines) = (plan.seed, plan.clone(), Lines::last(keep));
+    assert!(
+        plan.scenario().is_some() == workload.is_some(),
+        "a plan has a workload if, and only if, it is of a scenario: run it with `ottla_chaos::run`"
+    );
+    let (seed, mut plan, lines) = (plan.seed, plan.clone(), Lines::last(keep));
+    plan.settings.splice(..0, workload.iter().flat_map(|workload| workload.settings.clone()));
     let (place, logger) = (assertion::Place::default(), &*LOGGER);
     let judged = catch_unwind(AssertUnwindSafe(|| {
         let place = place.clone();
@@ -111,7 +126,13 @@ fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
             let _logger = tracing::dispatcher::set_default(logger);
             let began = spent::now();
             let mut run = Run::new(&world, &plan, recorder);
-            let end = run.carry_out().await;
+            let end = match workload {
+                None => run.carry_out().await,
+                Some(workload) => {
+                    let workload = run.add_scenario(workload);
+                    env::until(workload, Box::pin(run.carry_out())).await.expect("only the run ends")
+                }
+            };
             run.violations.extend(end.err());
             run.violations.extend(run.queue.as_ref().and_then(|queue| queue.check_deliveries(&plan)));
             // Among losses, one with an acknowledged offset comes first: a report can follow that record.
@@ -119,8 +140,10 @@ fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
             run.observe_clients();
             // The world ends every node after this.
             run.recorder.stop();
-            let ((trace_hash, events), probes) = (world.trace_hash(), run.monitor.watch().probes.named());
-            Verdict {
+            let (trace_hash, events) = world.trace_hash();
+            let (counts, mut probes) = run.scenario.as_ref().map(ScenarioRun::results).unwrap_or_default();
+            probes.extend(run.monitor.watch().probes.named());
+            let verdict = Verdict {
                 violation: run.violations.first().cloned(),
                 violations: std::mem::take(&mut run.violations),
                 has_panicked: false,
@@ -146,14 +169,15 @@ fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
                 unmodelled: run.models.dropped(),
                 spent: Spent { total: spent::now() - began, ..run.stats.spent },
                 trace: world.trace_lines().into_iter().map(named).collect(),
-            }
+            };
+            (verdict, counts)
         })
     }));
     judged.unwrap_or_else(|panic| {
         let violation = place.violation(&*panic);
         let trace = lines.to_vec().into_iter().map(named).collect();
         let (trace_hash, events, simulated) = lines.reached();
-        Verdict {
+        let verdict = Verdict {
             trace_hash,
             events,
             simulated,
@@ -162,7 +186,8 @@ fn run_observed(plan: &Plan, keep: usize, recorder: Recorder) -> Verdict {
             has_panicked: true,
             trace,
             ..Verdict::default()
-        }
+        };
+        (verdict, Counts::new())
     })
 }
 
@@ -177,6 +202,7 @@ struct Run<'a> {
     notebook: Notebook,
     queue: Option<QueueRun>,
     tiering: Option<TieringRun>,
+    scenario: Option<ScenarioRun>,
     /// The actions that are still to be done, by time.
     timeline: VecDeque<(Duration, Action)>,
     outages: Outages,
@@ -264,6 +290,7 @@ impl<'a> Run<'a> {
             image_draws: world.draws("image"),
             queue: QueueRun::of(world, plan, &notebook),
             tiering: TieringRun::of(world, plan),
+            scenario: None,
             notebook,
             monitor,
             invariants: Invariants::of(plan.unclean),
@@ -314,7 +341,8 @@ impl<'a> Run<'a> {
                 }
                 Some(at) => self.watch_until(at).await?,
                 None if world.elapsed() < end => self.watch_until(end).await?,
-                None => break,
+                None if !self.scenario_goes_on() => break,
+                None => self.watch_until(world.elapsed() + LOOK).await?,
             }
         }
         self.stats.events_under_load = world.trace_hash().1;
@@ -322,6 +350,7 @@ impl<'a> Run<'a> {
         let progress = self.progress();
         let serves = self.serves_again().await;
         self.goes_on_late(serves)?;
+        self.recover_scenario().await?;
         let settled = self.settle_group().await;
         self.goes_on_late(settled)?;
         if self.violations.is_empty() {
@@ -364,6 +393,7 @@ impl<'a> Run<'a> {
         let mut read = read?;
         read.kept.generations.extend(self.invariants.generations());
         self.violations.extend(read.unreadable.clone());
+        self.finish_scenario().await?;
 
         // Where a leader may lack what was committed, nothing is promised of transactions.
         if 0 < plan.writers() && (!plan.unclean || plan.oracle == Oracle::Everything) {
@@ -460,6 +490,7 @@ impl<'a> Run<'a> {
             self.spring();
             self.start_again().await;
             self.ask_again().await;
+            self.serve_scenario().await;
             self.tiering.iter_mut().for_each(|tiering| tiering.advance(self.world));
             if let Some(queue) = &mut self.queue {
                 queue.supervisor.supervise().await;
@@ -476,6 +507,7 @@ impl<'a> Run<'a> {
         let found = self.found.take();
         self.goes_on(found.map_or(Ok(()), Err))?;
         self.check_nodes()?;
+        self.check_scenario()?;
         self.check_service()
     }
 
@@ -498,14 +530,18 @@ impl<'a> Run<'a> {
             .iter_mut()
             .filter(|(node, _)| guards[**node].is_some())
             .for_each(|(_, refusals)| *refusals = 0);
-        let look = Look::at(&up);
+        let mut look = Look::at(&up);
         self.changes.note(world.elapsed(), &look, &self.recorder, &mut self.monitor.watch().probes);
         self.queue.iter_mut().for_each(|queue| queue.observe(world.elapsed(), &look));
         if !is_checked {
             return Ok(());
         }
+        self.monitor.watch().scope.leave_out(&mut look.replicas);
         self.invariants.check(&look)?;
         let watch = &mut *self.monitor.watch();
+        if watch.scope.has_several_disks {
+            return watch.errors.unexpected.take().map_or(Ok(()), Err);
+        }
         let mut context = Context { world, plan, look: &look, watch, trimmed: &self.clients.trimmed };
         self.tiering
             .iter_mut()

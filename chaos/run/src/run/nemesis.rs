@@ -120,6 +120,9 @@ impl Run<'_> {
                 self.end_copies().await;
             }
         }
+        if self.act_on_host(action).await {
+            return;
+        }
         match action {
             Action::Down(node, how) => {
                 self.nodes[node].downs += 1;
@@ -343,12 +346,16 @@ impl Run<'_> {
     }
 
     fn block_clients(&mut self, links: ClientLinks, is_blocked: bool) {
-        for client in self.clients() {
+        let (host, mut clients) = (self.plan.host(links.node), self.clients());
+        clients.extend(
+            self.scenario.iter().flat_map(|scenario| scenario.names()).filter(|other| *other != host),
+        );
+        for client in clients {
             if links.outward {
-                self.block(&name(links.node), &client, is_blocked);
+                self.block(&host, &client, is_blocked);
             }
             if links.inward {
-                self.block(&client, &name(links.node), is_blocked);
+                self.block(&client, &host, is_blocked);
             }
         }
     }

@@ -22,11 +22,11 @@ pub(super) fn config_at(plan: &Plan, node: usize, host: impl Fn(usize) -> String
     let mut config = BrokerConfig::default();
     // The slowest disks of plans take seconds for a sync, and are not to count as hung.
     config.set("ottla.disk.stall.ms", "10000").expect("a time");
+    config.set("log.dirs", "data").expect("a directory");
     let place = |node: usize| (format!("{}:9092", host(node)), format!("{}:9093", host(node)));
     for (name, value) in settings(plan, node, place) {
         config.set(name, &value).expect("the plan's settings are legal");
     }
-    config.set("log.dirs", "data").expect("a directory");
     config
 }
 
@@ -130,6 +130,9 @@ pub(crate) fn settings(
         ]);
     }
     all.extend(plan.tiering().iter().flat_map(|tiering| broker_settings(tiering, URL)));
-    all.extend(plan.broker_settings().map(|(name, value)| (name.as_str(), value.clone())));
+    all.extend(
+        plan.broker_settings()
+            .map(|(name, value)| (name.as_str(), value.replace("{node}", &node.to_string()))),
+    );
     all
 }

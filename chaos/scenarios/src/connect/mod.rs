@@ -21,8 +21,9 @@ use self::{
 };
 use crate::{
     Counts, Scenario,
-    cluster::{Processes, broker_config, client, eventually, insist},
+    cluster::{eventually, insist},
     logs::read,
+    unconverted::{Processes, broker_config, client},
 };
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -34,7 +35,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "connect/skips-fencing",
         "connect/sink-ignores-its-offsets",
     ],
-    main: |world| Box::pin(main(world)),
+    unconverted: Some(|world| Box::pin(main(world))),
+    ..crate::DEFAULT
 };
 
 const WORKERS: u64 = 3;

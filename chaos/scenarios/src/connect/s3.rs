@@ -19,8 +19,9 @@ use serde_json::{Value as Json, json};
 use super::{FAULTS_LAST, WORKERS, operator::call, start_brokers, worker};
 use crate::{
     Counts, Scenario,
-    cluster::{Processes, client, eventually, insist},
+    cluster::{eventually, insist},
     logs::read,
+    unconverted::{Processes, client},
 };
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -31,7 +32,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "s3-sink/forgets-unwritten-objects",
         "s3-sink/trusts-a-free-number",
     ],
-    main: |world| Box::pin(main(world)),
+    unconverted: Some(|world| Box::pin(main(world))),
+    ..crate::DEFAULT
 };
 
 const TOPIC: &str = "events";

@@ -24,7 +24,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
     name: "link",
     about: "a linked topic is a prefix of its source, or the link has stopped and says why, whatever an operator does",
     bugs: &["link/trusts-the-source", "link/keeps-foreign-producers", "link/misses-tombstones"],
-    main: |world| Box::pin(main(world)),
+    unconverted: Some(|world| Box::pin(main(world))),
+    ..crate::DEFAULT
 };
 
 const UNCLEAN: [(&str, &str); 2] = [("unclean.leader.election.enable", "true"), ("min.insync.replicas", "1")];

@@ -26,7 +26,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "mirror/inherits-positions",
         "mirror/passes-own-records",
     ],
-    main: |world| Box::pin(main(world)),
+    unconverted: Some(|world| Box::pin(main(world))),
+    ..crate::DEFAULT
 };
 
 const COPY: &str = "A.orders";

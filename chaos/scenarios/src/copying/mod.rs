@@ -11,7 +11,10 @@ use std::time::Duration;
 use ottla_client::{Client, Security};
 use ottla_sim::{SimEnv, World};
 
-use crate::cluster::{Processes, broker_config, client_of_nodes, eventually, insist};
+use crate::{
+    cluster::{eventually, insist},
+    unconverted::{Processes, broker_config, client_of_nodes},
+};
 
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 2;

@@ -14,7 +14,8 @@ use ottla_sim::World;
 use self::{ledger::Ledger, operator::Operator};
 use crate::{
     Counts, Scenario,
-    cluster::{PATIENCE, Processes, broker_config, client},
+    cluster::PATIENCE,
+    unconverted::{Processes, broker_config, client},
 };
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -28,7 +29,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "dirs/keeps-leading",
         "dirs/trusts-old-disk",
     ],
-    main: |world| Box::pin(main(world)),
+    unconverted: Some(|world| Box::pin(main(world))),
+    ..crate::DEFAULT
 };
 
 /// The first one has the metadata.

@@ -10,10 +10,7 @@ use ottla_client::cluster_admin::Place;
 use ottla_sim::{Crash, SimEnv, World, disk::DiskFaults, draw::Stream, media::Disks};
 
 use super::{DIRS, ledger::Ledger};
-use crate::{
-    Counts,
-    cluster::{Processes, eventually},
-};
+use crate::{Counts, cluster::eventually, unconverted::Processes};
 
 /// The time for a producer to write past a bad disk: three seconds for leaders to move, and a request that times out.
 const FAILOVER_MAX: Duration = Duration::from_secs(7);

@@ -1,147 +1,132 @@
 //! The clients of the registries. Each request goes to a random instance.
 
-use std::{
-    cell::{Cell, RefCell},
-    time::Duration,
-};
+use std::time::Duration;
 
-use ottla_core::{env::Env, types::Mono};
-use ottla_http::{Method, client::Endpoint};
-use ottla_sim::SimEnv;
+use ottla_core::env::Env;
+use ottla_serde::{Method, escaped};
 use serde_json::{Value, json};
 
-use super::history::{History, LASTING};
-use crate::{Counts, cluster::PATIENCE};
+use super::{
+    changes,
+    history::LASTING,
+    requests::{Registries, Response, schema},
+};
+use crate::{cluster::PATIENCE, features::Features};
 
-pub(super) struct Workload {
-    env: SimEnv,
-    history: RefCell<History>,
-    /// Numbers the schemas.
-    next: Cell<u64>,
+const NOT_FOUND: u32 = 404;
+
+/// One client.
+pub(super) async fn run(at: &Registries, goes_on: &dyn Fn() -> bool) -> Result<(), String> {
+    let plan = at.run.plan();
+    while goes_on() {
+        at.run.env().sleep(Duration::from_millis(at.below(500))).await;
+        let context = if plan.is_on("contexts") && at.below(3) == 0 { ":.staging:" } else { "" };
+        let subject = format!("{context}{LASTING}{}", at.below(3));
+        match at.below(16) {
+            0 | 1 if plan.is_on("deletions") => changes::delete_versions(at).await?,
+            2 if plan.is_on("conflicts") => changes::conflict(at).await?,
+            3 if plan.is_on("references") => changes::refer(at).await?,
+            4 if plan.is_on("settings") => changes::restrict(at).await?,
+            5 if plan.is_on("imports") => changes::import(at).await?,
+            6 | 7 => {
+                let definition = schema("int", at.recent_number());
+                at.register(at.any(), &subject, (&definition, Value::Null), &[]).await?;
+            }
+            8 | 9 => read_by_id(at, context).await?,
+            10 => read_subject(at, &subject).await?,
+            11 => _ = at.list(at.any(), false).await?,
+            _ => _ = at.register_new(&subject).await?,
+        }
+    }
+    Ok(())
 }
 
-impl Workload {
-    pub(super) fn new(env: &SimEnv) -> Workload {
-        Workload { env: env.clone(), history: RefCell::default(), next: Cell::new(3) }
+/// Reads one of the latest ids, or one that may be given next, and then the same schema by its guid.
+async fn read_by_id(at: &Registries, context: &str) -> Result<(), String> {
+    let highest = at.history.borrow().ids(context).last().copied().unwrap_or(0);
+    let id = (highest + 2 - at.below(5) as i32).max(1);
+    let path = format!("/schemas/ids/{id}?subject={}", escaped(context));
+    let Some(body) = at.call(at.any(), (Method::GET, &path), None, &[NOT_FOUND]).await?.done() else {
+        return Ok(());
+    };
+    let path = format!("/schemas/guids/{}", body["guid"].as_str().unwrap_or_default());
+    let found = at.observe(body, json!({ "id": id }))?;
+    if let Some(body) = at.call(at.any(), (Method::GET, &path), None, &[NOT_FOUND]).await?.done() {
+        at.observe(body, json!({ "id": id, "subject": found.subject, "version": found.version }))?;
     }
+    Ok(())
+}
 
-    fn below(&self, end: u64) -> u64 {
-        self.env.random_u64() % end
-    }
-
-    /// `None` if the registry is unavailable or has no such thing. Any other refusal is a violation.
-    async fn call(
-        &self,
-        instance: u64,
-        method: Method,
-        path: &str,
-        body: Value,
-    ) -> Result<Option<Value>, String> {
-        let endpoint =
-            Endpoint::new(&format!("http://r{instance}:8081{path}"), &Default::default(), &|_| {
-                Ok(Vec::new())
-            })?;
-        let response =
-            endpoint.send(&self.env, endpoint.request(method.clone(), body.to_string())).await.ok();
-        let (status, body) = response.map_or((500, None), |response| {
-            (response.status().as_u16(), serde_json::from_slice::<Value>(response.body()).ok())
-        });
-        self.env
-            .remark(format_args!("r{instance}: {method} {path}: {status} {:.300}", json!(body).to_string()));
-        let outcome = match (status, method) {
-            (200, Method::POST) => "registrations",
-            (200, Method::DELETE) => "deletions",
-            (200 | 404, _) => "reads",
-            (500, _) => "unavailable",
-            _ => return Err(format!("r{instance} refuses {path}: {body:?}")),
+/// Reads a subject's latest version, and looks its schema up at another instance.
+async fn read_subject(at: &Registries, subject: &str) -> Result<(), String> {
+    let (instance, path) = (at.any(), format!("/subjects/{}", escaped(subject)));
+    let settled =
+        at.history.borrow().settled.keys().rfind(|(of, _)| of == subject).map(|(_, version)| *version);
+    let found =
+        match at.call(instance, (Method::GET, &format!("{path}/versions/latest")), None, &[NOT_FOUND]).await?
+        {
+            Response::Done(body) => Some(at.observe(body, Value::Null)?),
+            Response::Refused(_) => None,
+            Response::Unknown => return Ok(()),
         };
-        *self.history.borrow_mut().counts.entry(outcome).or_default() += 1;
-        Ok(body.filter(|_| status == 200))
+    // A subject that the default context lacks is looked up in the others.
+    let latest = found.as_ref().filter(|found| found.subject == subject).map(|found| found.version);
+    if latest < settled && at.must_be_current() {
+        let host = at.host(instance);
+        return Err(format!(
+            "REG-3: {subject} has had version {settled:?}, and the latest at {host} is {latest:?}"
+        ));
     }
+    if let Some(found) = found
+        && let Response::Done(body) =
+            at.call(at.any(), (Method::POST, &path), Some(json!(found.definition)), &[NOT_FOUND]).await?
+    {
+        at.observe(body, Value::Null)?;
+    }
+    Ok(())
+}
 
-    /// All schemas are compatible with each other. Returns whether the registration was acknowledged.
-    async fn register(&self, instance: u64, subject: &str, number: u64) -> Result<bool, String> {
-        let schema = format!(r#"{{"type":"int","n":{number}}}"#);
-        let Some(found) = self
-            .call(
-                instance,
-                Method::POST,
-                &format!("/subjects/{subject}/versions"),
-                json!({ "schema": schema }),
-            )
-            .await?
-        else {
-            return Ok(false);
+/// After the faults, every instance has to accept a write, and then to show all that was acknowledged.
+pub(super) async fn verify(at: &Registries) -> Result<(), String> {
+    let (env, subject) = (at.run.env(), format!("{LASTING}last"));
+    let deadline = env.now() + PATIENCE;
+    for instance in 0..at.count() {
+        loop {
+            let definition = schema("int", at.new_number());
+            if at.register(instance, &subject, (&definition, Value::Null), &[]).await?.done().is_some()
+                && at.list(instance, true).await?
+                && has_settings(at, instance).await?
+            {
+                break;
+            }
+            if deadline < env.now() {
+                return Err(format!("STUCK: {} accepts no schema after the faults", at.host(instance)));
+            }
+            env.sleep(Duration::from_millis(200)).await;
+        }
+    }
+    Ok(())
+}
+
+/// Checks the modes and configurations. Returns whether the instance has responded.
+async fn has_settings(at: &Registries, instance: usize) -> Result<bool, String> {
+    let settings = at.history.borrow().settings.clone();
+    for (path, expected) in settings {
+        let found = match at.call(instance, (Method::GET, &path), None, &[NOT_FOUND]).await? {
+            Response::Done(body) => Some(body.to_string()),
+            Response::Refused(_) => None,
+            Response::Unknown => return Ok(false),
         };
-        self.history.borrow_mut().observe(&json!({ "subject": subject, "schema": schema, "id": found["id"], "version": found["version"] })).map(|()| true)
-    }
-
-    fn new_number(&self) -> u64 {
-        self.next.replace(self.next.get() + 1)
-    }
-
-    pub(super) async fn run(&self, end: Mono) -> Result<(), String> {
-        while self.env.now() < end {
-            self.env.sleep(Duration::from_millis(self.below(500))).await;
-            let (any, lasting) = (|| 1 + self.below(3), format!("{LASTING}{}", self.below(3)));
-            match self.below(10) {
-                0..4 => _ = self.register(any(), &lasting, self.new_number()).await?,
-                // Another client may be registering this schema right now.
-                4..6 => _ = self.register(any(), &lasting, self.next.get() - self.below(3)).await?,
-                6..8 => {
-                    let id = self.history.borrow().highest_id() + 2 - self.below(5) as i64;
-                    if let Some(mut found) =
-                        self.call(any(), Method::GET, &format!("/schemas/ids/{id}"), Value::Null).await?
-                    {
-                        found["id"] = id.into();
-                        self.history.borrow_mut().observe(&found)?;
-                    }
-                }
-                _ => {
-                    let number = self.new_number();
-                    let subject = format!("brief-{number}");
-                    let delete = async |is_permanent| {
-                        self.call(
-                            any(),
-                            Method::DELETE,
-                            &format!("/subjects/{subject}?permanent={is_permanent}"),
-                            Value::Null,
-                        )
-                        .await
-                    };
-                    if self.register(any(), &subject, number).await?
-                        && delete(false).await?.is_some()
-                        && delete(true).await?.is_some()
-                    {
-                        self.history.borrow_mut().purged.insert(subject);
-                    }
-                }
-            }
+        let is_right = match (expected, &found) {
+            (Some(value), Some(found)) => found.contains(&format!("\"{value}\"")),
+            (expected, found) => expected.is_none() && found.is_none(),
+        };
+        if !is_right {
+            let host = at.host(instance);
+            return Err(format!(
+                "REG-3: {path} was acknowledged as {expected:?}, and is {found:?} at {host}"
+            ));
         }
-        Ok(())
     }
-
-    /// After the faults, every instance has to accept a write and to show all that was acknowledged.
-    pub(super) async fn verify(self, instances: u64) -> Result<Counts, String> {
-        let (deadline, subject) = (self.env.now() + PATIENCE, format!("{LASTING}last"));
-        for instance in (1..=instances).rev() {
-            loop {
-                if self.register(instance, &subject, self.new_number()).await?
-                    && let Some(Value::Array(all)) =
-                        self.call(instance, Method::GET, "/schemas?deleted=true", Value::Null).await?
-                {
-                    break self
-                        .history
-                        .borrow_mut()
-                        .check_complete(&all)
-                        .map_err(|why| format!("r{instance}: {why}"))?;
-                }
-                if deadline < self.env.now() {
-                    return Err(format!("no progress: r{instance} accepts no schema"));
-                }
-                self.env.sleep(Duration::from_millis(200)).await;
-            }
-        }
-        Ok(self.history.into_inner().counts)
-    }
+    Ok(true)
 }

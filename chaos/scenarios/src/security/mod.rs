@@ -18,7 +18,8 @@ use ottla_sim::{SimEnv, World};
 use self::history::{Ending, Tenant};
 use crate::{
     Counts, Scenario,
-    cluster::{Processes, broker_config, client, insist},
+    cluster::insist,
+    unconverted::{Processes, broker_config, client},
 };
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -30,7 +31,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "acl/forwards-as-the-broker",
         "sasl/session-never-expires",
     ],
-    main: |world| Box::pin(main(world)),
+    unconverted: Some(|world| Box::pin(main(world))),
+    ..crate::DEFAULT
 };
 
 async fn broker(env: SimEnv, id: usize) {

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use super::{APPLICATION, Simulation};
 use crate::{
     Counts,
-    cluster::{Processes, client},
+    unconverted::{Processes, client},
 };
 
 #[derive(Default)]

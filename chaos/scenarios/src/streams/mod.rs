@@ -27,8 +27,9 @@ pub(crate) use self::shop::SCENARIO;
 use self::{expectation::Expectation, instances::Instances};
 use crate::{
     Counts, Outcome,
-    cluster::{Processes, broker_config, client, eventually, insist},
+    cluster::{eventually, insist},
     logs::read,
+    unconverted::{Processes, broker_config, client},
 };
 
 const APPLICATION: &str = "app";
@@ -171,7 +172,7 @@ impl Simulation {
     /// differs from what is expected.
     pub fn simulate(&self, seed: u64) -> Outcome {
         let simulation = self.clone();
-        crate::run(seed, 200, move |world| Box::pin(simulation.run(world)))
+        crate::unconverted::run(seed, 200, move |world| Box::pin(simulation.run(world)))
     }
 
     fn encode<K: 'static, V: 'static>(

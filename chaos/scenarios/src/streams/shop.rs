@@ -19,7 +19,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "streams/keeps-aborted-state",
         "streams/skips-the-changelog",
     ],
-    main: |world| Box::pin(simulation(&world).run(world)),
+    unconverted: Some(|world| Box::pin(simulation(&world).run(world))),
+    ..crate::DEFAULT
 };
 
 const ORDERS: i64 = 300;

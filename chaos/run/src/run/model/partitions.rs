@@ -97,6 +97,7 @@ impl Models {
                 ));
             }
             if !topic.name.as_str().starts_with(SIDE_TOPIC)
+                && context.watch.scope.is_modelled(topic.name.as_str())
                 && !self.partitions.contains_key(topic.name.as_str())
             {
                 let (rules, names) = (

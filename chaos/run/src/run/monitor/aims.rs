@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use ottla_sim::{World, draw::Stream, observer::Message};
 
-use super::broker;
-use crate::plan::{Api, Fate, Fault, Harm, Point, Step};
+use crate::plan::{Api, Fate, Fault, Harm, Plan, Point, Step};
 
 /// A fault that is waiting.
 struct Armed {
@@ -19,15 +18,27 @@ struct Armed {
 /// The aimed faults of a run.
 pub(in crate::run) struct Aims {
     nodes: usize,
+    /// The names of the brokers, and then of a scenario's further nodes.
+    hosts: Vec<String>,
     armed: Vec<Armed>,
     /// Nodes that were struck at a step, with the harm and its duration. The run takes them down, and ends the harm.
     pub(in crate::run) struck: Vec<(usize, Harm, u64)>,
     draws: Stream,
 }
 
+fn number(hosts: &[String], host: &str) -> Option<usize> {
+    hosts.iter().position(|known| known == host).map(|at| at + 1)
+}
+
 impl Aims {
-    pub(super) fn new(world: &World, nodes: usize) -> Aims {
-        Aims { nodes, armed: Vec::new(), struck: Vec::new(), draws: world.draws("aimed faults") }
+    pub(super) fn new(world: &World, plan: &Plan) -> Aims {
+        let (nodes, hosts) = (plan.nodes, (1..=plan.hosts()).map(|node| plan.host(node)).collect());
+        Aims { nodes, hosts, armed: Vec::new(), struck: Vec::new(), draws: world.draws("aimed faults") }
+    }
+
+    /// The number that faults have for a host.
+    pub(super) fn number(&self, host: &str) -> Option<usize> {
+        number(&self.hosts, host)
     }
 
     pub(in crate::run) fn arm(&mut self, now: Duration, fault: Fault) {
@@ -76,7 +87,7 @@ impl Aims {
         })?;
         armed.strikes += 1;
         armed.resting = (node, world.elapsed() + Duration::from_millis(for_ms));
-        let name = crate::run::name(node);
+        let name = self.hosts[node - 1].clone();
         match harm {
             Harm::Process | Harm::Power | Harm::Disk => world.freeze(&name),
             Harm::Pause => world.hold(&name),
@@ -96,7 +107,9 @@ impl Aims {
         self.armed.iter_mut().find_map(|armed| {
             let Fault::Message { api, response, node, one_in, fate, .. } = armed.fault else { return None };
             let is_of_kind = (api.0 as i16, response) == (message.api, message.is_response);
-            let is_of_node = || node == 0 || [from, message.to].map(broker).contains(&Some(node));
+            let is_of_node = || {
+                node == 0 || [from, message.to].map(|host| number(&self.hosts, host)).contains(&Some(node))
+            };
             // Version 1 of the transaction protocol, which some of these clients speak, cannot tell a repeated request from a new one.
             let is_exempt = matches!(fate, Fate::Repeat(_)) && (from.starts_with('t') || from == "net");
             let hits = is_of_kind

@@ -76,6 +76,8 @@ pub(in crate::run) struct Errors {
     ailments: BTreeSet<(usize, Ailment)>,
     is_unclean: bool,
     tiering: Option<TieringPlan>,
+    /// Parts of lines that a scenario expects.
+    pub(in crate::run) excused: BTreeSet<&'static str>,
     pub(in crate::run) unexpected: Option<String>,
 }
 
@@ -85,6 +87,7 @@ impl Errors {
             ailments: BTreeSet::new(),
             is_unclean: plan.unclean,
             tiering: plan.tiering(),
+            excused: BTreeSet::new(),
             unexpected: None,
         }
     }
@@ -108,7 +111,7 @@ impl Errors {
     }
 
     pub(super) fn logged(&mut self, node: usize, line: &LogLine) {
-        if !line.is_error {
+        if !line.is_error || self.excused.iter().any(|part| line.text.contains(part)) {
             return;
         }
         let is_excused = match EXCUSES.iter().find(|(part, _)| line.text.contains(part)) {

@@ -4,6 +4,7 @@ pub(super) mod aims;
 pub(super) mod errors;
 pub(super) mod journals;
 pub(super) mod probes;
+pub(super) mod scope;
 pub(super) mod share_state;
 pub(super) mod writes;
 
@@ -22,6 +23,7 @@ use self::{
     aims::Aims,
     errors::Errors,
     probes::{Probe, Probes},
+    scope::Scope,
     share_state::StateWrites,
     writes::Writes,
 };
@@ -39,6 +41,7 @@ pub(super) struct Watch {
     pub(super) aims: Aims,
     pub(super) errors: Errors,
     pub(super) probes: Probes,
+    pub(super) scope: Scope,
     /// When the pending sync of these files of a node began. Only a journal needs that.
     syncs: BTreeMap<(String, Vec<Arc<str>>), Vec<Duration>>,
 }
@@ -47,6 +50,8 @@ pub(super) struct Watch {
 pub(super) struct Monitor {
     watch: Mutex<Watch>,
     recorder: Recorder,
+    /// A scenario has peers or processes, at which faults can be aimed.
+    has_further_nodes: bool,
 }
 
 /// The number of a broker, by the name of its node.
@@ -81,17 +86,32 @@ impl Monitor {
         let watch = Watch {
             writes: Writes::default(),
             share_state: StateWrites::default(),
-            aims: Aims::new(world, plan.nodes),
+            aims: Aims::new(world, plan),
             errors: Errors::new(plan),
             probes: Probes::default(),
+            scope: Scope::new(plan),
             syncs: BTreeMap::new(),
         };
-        Monitor { watch: Mutex::new(watch), recorder }
+        Monitor { watch: Mutex::new(watch), recorder, has_further_nodes: plan.nodes < plan.hosts() }
     }
 
     /// The caller lets no node take a step while it holds this.
     pub(super) fn watch(&self) -> MutexGuard<'_, Watch> {
         self.watch.lock().expect(NO_PANIC)
+    }
+
+    /// Lets the faults strike that wait for this step of a node.
+    fn aim(&self, watch: &mut Watch, world: &World, (node, name): (usize, &str), step: Step<'_>) {
+        named_steps(step, |step| {
+            if matches!(step, plan::Step::Truncate(_) | plan::Step::Rename(_) | plan::Step::Remove(_)) {
+                watch.probes.reach(Probe::Step(step), world.elapsed());
+            }
+            if let Some(harm) = watch.aims.strike(world, node, step) {
+                let now = world.elapsed();
+                watch.probes.reach(Probe::Struck(step, harm), now);
+                self.recorder.record(now, name, || Fact::Struck(format!("{step}, and right then {harm}")));
+            }
+        });
     }
 
     /// Adds a step to the journal.
@@ -142,14 +162,20 @@ impl Monitor {
 impl Observer for Monitor {
     fn step(&self, world: &World, name: &str, step: Step<'_>) {
         let node = broker(name);
-        if node.is_none() && !self.recorder.is_on() {
+        if node.is_none() && !self.recorder.is_on() && !self.has_further_nodes {
             return;
         }
         let (now, watch) = (world.elapsed(), &mut *self.watch());
         if self.recorder.is_on() {
             self.record(watch, now, name, step);
         }
-        let Some(node) = node else { return };
+        let Some(node) = node else {
+            let Some(node) = watch.aims.number(name) else { return };
+            if let Step::Log(line) = step {
+                watch.probes.reach(Probe::Logged(line.source), now);
+            }
+            return self.aim(watch, world, (node, name), step);
+        };
         match step {
             Step::Write { path, inode, at, bytes } => {
                 watch.writes.written(node, path, inode, at, bytes, now);
@@ -163,15 +189,7 @@ impl Observer for Monitor {
             }
             _ => {}
         }
-        named_steps(step, |step| {
-            if matches!(step, plan::Step::Truncate(_) | plan::Step::Rename(_) | plan::Step::Remove(_)) {
-                watch.probes.reach(Probe::Step(step), now);
-            }
-            if let Some(harm) = watch.aims.strike(world, node, step) {
-                watch.probes.reach(Probe::Struck(step, harm), now);
-                self.recorder.record(now, name, || Fact::Struck(format!("{step}, and right then {harm}")));
-            }
-        });
+        self.aim(watch, world, (node, name), step);
     }
 
     fn delivery(&self, world: &World, from: &str, message: Message<'_>) -> Delivery {
@@ -192,7 +210,8 @@ impl Observer for Monitor {
 
     fn stall(&self, world: &World, node: &str, point: &'static str) -> Duration {
         let mut watch = self.watch();
-        let Some((point, time)) = watch.aims.stall(world, broker(node), point) else { return Duration::ZERO };
+        let number = watch.aims.number(node);
+        let Some((point, time)) = watch.aims.stall(world, number, point) else { return Duration::ZERO };
         watch.probes.reach(Probe::Stalled(point), world.elapsed());
         let words = format_args!("has a task that waits {time:?} at the race point {point:?}");
         world.remark(node, format_args!("fault: {words}"));

@@ -8,11 +8,7 @@ use ottla_core::env::Env;
 use ottla_sim::draw::Stream;
 
 use super::workload::{self, Cluster, EVENTS, FILLER, KEYS, TOPICS};
-use crate::{
-    Counts,
-    cluster::{Processes, insist},
-    copying::GROUP,
-};
+use crate::{Counts, cluster::insist, copying::GROUP, unconverted::Processes};
 
 /// Compaction removes a tombstone within this time, if the topic is written to.
 const COMPACTION_LASTS: Duration = Duration::from_secs(8);

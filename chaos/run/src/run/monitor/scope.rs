@@ -1,0 +1,61 @@
+//! Which of the cluster's checks apply to a scenario's topics and disks.
+
+use std::collections::BTreeMap;
+
+use ottla_broker::inspect::ReplicaState;
+use ottla_core::share::config::STATE_TOPIC;
+
+use crate::plan::{Plan, Topic};
+
+/// The cluster's checks for a topic of a scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TopicChecks {
+    /// None: the topic is linked, has unclean elections, or changes its `cleanup.policy`.
+    None,
+    /// The invariants of replication and durability. This is the default.
+    Replication,
+    /// Also the model of the committed log. Nobody may delete the topic or its records, or change its configuration.
+    Log,
+}
+
+pub(in crate::run) struct Scope {
+    has_scenario: bool,
+    /// Brokers have several log directories. The observed writes do not tell them apart, so nothing can be modelled.
+    pub(in crate::run) has_several_disks: bool,
+    topics: BTreeMap<String, TopicChecks>,
+}
+
+impl Scope {
+    pub(super) fn new(plan: &Plan) -> Scope {
+        let own = [Topic::History, Topic::Shared, Topic::Written, Topic::Offsets, Topic::Transactions];
+        let own = own.into_iter().map(Topic::name).chain([STATE_TOPIC]);
+        Scope {
+            has_scenario: plan.scenario().is_some(),
+            has_several_disks: plan
+                .settings
+                .iter()
+                .any(|(name, dirs)| name == "log.dirs" && dirs.contains(',')),
+            topics: own.map(|topic| (topic.to_owned(), TopicChecks::Log)).collect(),
+        }
+    }
+
+    pub(in crate::run) fn set(&mut self, topic: &str, checks: TopicChecks) {
+        self.topics.insert(topic.to_owned(), checks);
+    }
+
+    /// Whether a topic may have a model of its committed log.
+    pub(in crate::run) fn is_modelled(&self, topic: &str) -> bool {
+        !self.has_scenario || self.topics.get(topic) == Some(&TopicChecks::Log)
+    }
+
+    /// Whether the invariants hold for a topic.
+    pub(in crate::run) fn is_checked(&self, topic: &str) -> bool {
+        !self.has_scenario || self.topics.get(topic) != Some(&TopicChecks::None)
+    }
+
+    /// Removes the replicas that are not checked from a look.
+    pub(in crate::run) fn leave_out<T>(&self, replicas: &mut Vec<(T, ReplicaState)>) {
+        replicas.retain(|(_, state)| self.is_checked(state.topic.as_str()));
+    }
+}

@@ -1,0 +1,286 @@
+//! Runs the workload of a subsystem's scenario beside a plan's brokers, under the plan's faults and the cluster's checks.
+
+mod control;
+mod hosts;
+
+use std::{collections::BTreeMap, pin::Pin, time::Duration};
+
+use ottla_sim::{Crash, disk::DiskFaults};
+
+pub use self::control::Control;
+use self::{
+    control::{CLIENTS, Phase, Request},
+    hosts::Host,
+};
+pub use super::monitor::scope::TopicChecks;
+use super::{
+    Action, LOOK, Observed, Run, Verdict,
+    invariants::{Invariants, Look},
+    monitor::errors::Ailment,
+    name,
+    nemesis::moments,
+    observed::Recorder,
+    run_observed,
+};
+use crate::{
+    NO_PANIC,
+    journal::Fact,
+    plan::{Oracle, Plan},
+};
+
+/// No workload takes longer than this after the plan's faults. Each has shorter deadlines of its own.
+const WORKLOAD_MAX: Duration = Duration::from_secs(900);
+
+/// How often each thing of interest has happened in a run.
+pub type Counts = BTreeMap<&'static str, u64>;
+/// The workload of a scenario, with its checks. Its error is a violation, as for [`Control::fail`].
+pub type Main = Pin<Box<dyn Future<Output = Result<(), String>>>>;
+
+/// What a scenario adds to a plan.
+pub struct Workload {
+    pub(super) settings: Vec<(String, String)>,
+    pub(super) main: Box<dyn FnOnce(Control) -> Main + Send>,
+}
+
+impl Workload {
+    /// `settings` are those of all brokers and peers, and give way to the plan's. `{node}` in a value stands for the node's id.
+    pub fn new(
+        settings: Vec<(String, String)>,
+        main: impl FnOnce(Control) -> Main + Send + 'static,
+    ) -> Workload {
+        Workload { settings, main: Box::new(main) }
+    }
+
+    /// Runs a plan with this workload, as [`run`](super::run) does without one.
+    ///
+    /// # Panics
+    /// The plan does not fit together, or names no scenario.
+    pub fn run(self, plan: &Plan, keep: usize) -> (Verdict, Counts) {
+        run_observed(plan, keep, Recorder::default(), Some(self))
+    }
+
+    /// Runs a plan with this workload, as [`observe`](super::observe) does without one.
+    ///
+    /// # Panics
+    /// As [`Workload::run`].
+    pub fn observe(self, plan: &Plan) -> (Verdict, Observed) {
+        let recorder = Recorder::on();
+        let (verdict, _) = run_observed(plan, usize::MAX, recorder.clone(), Some(self));
+        (verdict, recorder.take())
+    }
+}
+
+/// A run's side of its scenario.
+pub(super) struct ScenarioRun {
+    control: Control,
+    /// The nodes after the plan's brokers.
+    hosts: Vec<Host>,
+    /// The invariants of the second cluster.
+    invariants: Invariants,
+    /// When the plan's faults ended.
+    calm_since: Option<Duration>,
+}
+
+impl Drop for ScenarioRun {
+    /// Requests and checks may hold the control, which would then keep itself and the world.
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            let mut state = self.control.state();
+            let held = (std::mem::take(&mut state.requests), std::mem::take(&mut state.checks));
+            drop(state);
+            drop(held);
+        }
+    }
+}
+
+impl ScenarioRun {
+    /// The counts, and a coverage probe for each.
+    pub(super) fn results(&self) -> (Counts, BTreeMap<String, Duration>) {
+        let (state, scenario) = (self.control.state(), self.control.plan().scenario().unwrap_or_default());
+        let counts = state.counts.iter().map(|(what, (count, _))| (*what, *count));
+        let probes = state.counts.iter().map(|(what, (_, at))| (format!("{scenario}: {what}"), *at));
+        (counts.collect(), probes.collect())
+    }
+
+    /// The hosts that an isolated node cannot reach, beside the brokers and their clients.
+    pub(super) fn names(&self) -> impl Iterator<Item = String> + '_ {
+        self.hosts.iter().map(|host| host.name.clone()).chain([CLIENTS.to_owned()])
+    }
+
+    fn check_workload(&self) -> Result<(), String> {
+        // A check may use the control.
+        let mut checks = std::mem::take(&mut self.control.state().checks);
+        if let Err(violation) = checks.iter_mut().try_for_each(|check| check()) {
+            self.control.fail(violation);
+        }
+        let mut state = self.control.state();
+        state.checks.append(&mut checks);
+        state.violation.take().map_or(Ok(()), Err)
+    }
+}
+
+impl Run<'_> {
+    /// Adds a scenario to the run, and returns the future that drives its workload. That future never ends.
+    pub(super) fn add_scenario(&mut self, workload: Workload) -> Pin<Box<dyn Future<Output = ()>>> {
+        let control = Control::new(self.world, self.plan, self.monitor.clone(), self.recorder.clone());
+        let hosts =
+            (self.plan.nodes + 1..=self.plan.hosts()).map(|node| Host::new(self.plan, node)).collect();
+        let invariants = Invariants::of(false);
+        self.scenario = Some(ScenarioRun { control: control.clone(), hosts, invariants, calm_since: None });
+        Box::pin(async move {
+            if let Err(violation) = (workload.main)(control.clone()).await {
+                control.fail(violation);
+            }
+            control.state().wanted = Phase::Ended;
+            std::future::pending::<()>().await;
+        })
+    }
+
+    /// Carries out what the workload has asked for, and starts the processes that are due.
+    pub(super) async fn serve_scenario(&mut self) {
+        let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else { return };
+        let requests = std::mem::take(&mut control.state().requests);
+        for request in requests {
+            match request {
+                Request::Act(action) => Box::pin(self.act(action)).await,
+                Request::Inject(fault) => {
+                    for (at, action) in moments(self.plan, self.world.elapsed().as_millis() as u64, fault) {
+                        self.schedule(at, action);
+                    }
+                }
+                Request::Start(node, main) => self.host(node).replace(main),
+                Request::Disk(node, dir, faults) => {
+                    // This notes what the faults excuse.
+                    self.set_disk_faults(node, faults);
+                    self.world.set_disk_faults(&name(node), DiskFaults::default());
+                    self.world.set_faults_of_disk(&name(node), &dir, faults);
+                }
+                Request::Impair(node) => self.monitor.watch().errors.afflict(node, Ailment::DiskErrors),
+            }
+            control.state().done += 1;
+        }
+        for host in self.scenario.iter_mut().flat_map(|scenario| &mut scenario.hosts) {
+            host.supervise(&control).await;
+        }
+    }
+
+    fn host(&mut self, node: usize) -> &mut Host {
+        let scenario = self.scenario.as_mut().expect("only a scenario has further nodes");
+        &mut scenario.hosts[node - self.plan.nodes - 1]
+    }
+
+    /// Carries out an action that strikes a peer or a process. Returns `false` for any other.
+    pub(super) async fn act_on_host(&mut self, action: Action) -> bool {
+        let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
+            return false;
+        };
+        let (world, plan) = (self.world, self.plan);
+        match action {
+            Action::Down(node, how) if plan.nodes < node => self.host(node).down(world, how).await,
+            Action::Up(node) if plan.nodes < node => self.host(node).up(&control),
+            Action::LoseDisk(node) if plan.nodes < node => {
+                self.host(node).down(world, Crash::Power).await;
+                // Nothing tells whether the second cluster would survive the loss.
+                if control.peers().contains(&node) {
+                    self.soften();
+                } else {
+                    world.lose_disks(&plan.host(node));
+                    self.record(&plan.host(node), Fact::DiskLost);
+                }
+            }
+            Action::Hold(node) | Action::Release(node) if plan.nodes < node => {
+                let is_paused = matches!(action, Action::Hold(_));
+                self.record(&plan.host(node), Fact::Held(is_paused));
+                self.host(node).pause(world, is_paused);
+            }
+            Action::Block(from, to) | Action::Unblock(from, to) if plan.nodes < from.max(to) => {
+                self.block(&plan.host(from), &plan.host(to), matches!(action, Action::Block(..)));
+            }
+            Action::Reset(node) if plan.nodes < node => world.reset_connections(&plan.host(node)),
+            Action::Jump(node, by_ms) if plan.nodes < node => {
+                self.models.has_wrong_clocks = true;
+                // A machine has no clock before its first start.
+                if self.host(node).incarnation == 0 {
+                    self.miss();
+                } else {
+                    world.jump_clock(&plan.host(node), by_ms);
+                }
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Checks the workload's own rules, and the invariants of the second cluster.
+    pub(super) fn check_scenario(&mut self) -> Result<(), String> {
+        let Some(scenario) = &mut self.scenario else { return Ok(()) };
+        scenario.check_workload()?;
+        if scenario.calm_since.is_some_and(|since| since + WORKLOAD_MAX < self.world.elapsed())
+            && scenario.control.state().wanted < Phase::Ended
+        {
+            return Err(format!(
+                "STUCK: the workload has not ended {WORKLOAD_MAX:?} after the plan's faults"
+            ));
+        }
+        let peers = &scenario.hosts[..self.plan.peers()];
+        if peers.is_empty() || self.plan.oracle == Oracle::Everything {
+            return Ok(());
+        }
+        let guards: Vec<_> = peers.iter().map(|peer| peer.served.lock().expect(NO_PANIC)).collect();
+        let up: Vec<_> = guards
+            .iter()
+            .enumerate()
+            .filter_map(|(at, running)| Some((at + 1, peers[at].incarnation, running.as_ref()?)))
+            .collect();
+        let mut look = Look::at(&up);
+        self.monitor.watch().scope.leave_out(&mut look.replicas);
+        scenario.invariants.check(&look).map_err(|violation| format!("{violation} (among the peers)"))
+    }
+
+    /// Tells the workload that the plan's faults are over, and returns whether it may still inject its own.
+    pub(super) fn scenario_goes_on(&mut self) -> bool {
+        let Some(scenario) = &mut self.scenario else { return false };
+        if scenario.calm_since.is_none() {
+            scenario.calm_since = Some(self.world.elapsed());
+            self.strikes.missed += self.monitor.watch().aims.disarm();
+            self.world.at_event(u64::MAX, |_, _| true);
+        }
+        let mut state = scenario.control.state();
+        state.phase = Phase::Calm;
+        state.wanted < Phase::Healed || !state.requests.is_empty()
+    }
+
+    /// Lets the workload check the healed cluster.
+    pub(super) async fn recover_scenario(&mut self) -> Result<(), String> {
+        self.follow_scenario(Phase::Healed).await
+    }
+
+    /// Cuts the power of the peers too, and lets the workload check what is left.
+    pub(super) async fn finish_scenario(&mut self) -> Result<(), String> {
+        let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
+            return Ok(());
+        };
+        let goes_on = control.state().wanted < Phase::Ended;
+        if goes_on {
+            let world = self.world;
+            for peer in control.peers() {
+                self.host(peer).down(world, Crash::Power).await;
+            }
+            control.peers().for_each(|peer| self.host(peer).up(&control));
+        }
+        self.follow_scenario(Phase::Restarted).await
+    }
+
+    /// Begins a phase, and watches the cluster until the workload is done with it.
+    async fn follow_scenario(&mut self, phase: Phase) -> Result<(), String> {
+        let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
+            return Ok(());
+        };
+        control.state().phase = phase;
+        let goes_on = || control.state().wanted <= phase;
+        while goes_on() {
+            self.watch_until(self.world.elapsed() + LOOK).await?;
+        }
+        self.check_scenario()
+    }
+}
