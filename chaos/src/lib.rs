@@ -41,5 +41,13 @@ mod tiering_plans;
 
 pub use ottla_chaos_plan::{self as plan, Plan};
 pub use ottla_chaos_run::{
-    Verdict, check, group, history, journal, live, logs, readers, run, serve, transactions,
+    Verdict, check, group, history, journal, live, logs, readers, serve, transactions,
 };
+pub use ottla_chaos_scenarios::{run, validate};
+
+pub mod run {
+    //! Carries out any plan, also that of a subsystem's scenario.
+
+    pub use ottla_chaos_run::run::*;
+    pub use ottla_chaos_scenarios::{observe, run};
+}

@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use ottla_chaos_scenarios::{Scenario, find};
 use ottla_core::situations::Situation;
 use ottla_sim::draw::Draws;
 use serde::{Deserialize, Serialize};
 
-use crate::{Plan, Verdict, run::FAULT_NAMES};
+use crate::{Plan, Verdict, run::FAULT_NAMES, validate};
 
 /// Before so many runs, every probe is rare.
 const WARM_UP: u64 = 16;
@@ -64,8 +65,10 @@ impl Corpus {
     pub fn from_json(text: &str) -> Result<Corpus, String> {
         let Stored { runs, next_seed, probes, plans } =
             serde_json::from_str(text).map_err(|e| e.to_string())?;
-        let plans: Vec<Option<Arc<Plan>>> =
-            plans.iter().map(|text| Plan::parse(text).ok().map(Arc::new)).collect();
+        let plans: Vec<Option<Arc<Plan>>> = plans
+            .iter()
+            .map(|text| Plan::parse(text).ok().filter(|plan| validate(plan).is_ok()).map(Arc::new))
+            .collect();
         let probes = probes
             .into_iter()
             .filter_map(|(name, probe)| Some((name, probe.with(plans.get(probe.plan)?.clone()?))));
@@ -95,6 +98,11 @@ impl Corpus {
         self.runs
     }
 
+    /// The scenario of its plans, or `Some(None)` if they have none. `None` while it is empty.
+    pub fn scenario(&self) -> Option<Option<&str>> {
+        self.probes.values().next().map(|probe| probe.plan.scenario())
+    }
+
     /// Each probe that was reached, with the number of runs that have reached it.
     pub fn probes(&self) -> impl Iterator<Item = (&str, u64)> {
         self.probes.iter().map(|(name, probe)| (name.as_str(), probe.runs))
@@ -103,12 +111,17 @@ impl Corpus {
     /// The next plan to run, with its number. Half of them are generated from that number as their seed. The others are variants of
     /// a plan that has reached a rare probe.
     pub fn next_plan(&mut self) -> (u64, Plan) {
+        self.next_plan_of(None)
+    }
+
+    /// The same for the search of a scenario, if one is given.
+    pub fn next_plan_of(&mut self, scenario: Option<&Scenario>) -> (u64, Plan) {
         let seed = self.next_seed;
         self.next_seed = seed.wrapping_add(1);
         let mut draw = Draws::new(seed).stream("search", 0);
         let total: u64 = self.probes.values().map(Probe::weight).sum();
         if self.runs < WARM_UP || total == 0 || draw.below(2) == 0 {
-            return (seed, Plan::from_seed(seed));
+            return (seed, scenario.map_or_else(|| Plan::from_seed(seed), |scenario| scenario.plan(seed)));
         }
         let mut left = draw.below(total);
         let is_chosen = |probe: &&mut Probe<Arc<Plan>>| {
@@ -116,7 +129,10 @@ impl Corpus {
         };
         let probe = self.probes.values_mut().find(is_chosen).expect("the weights add up to their total");
         probe.variants += 1;
-        (seed, probe.plan.mutated(seed, probe.at_ms))
+        match probe.plan.scenario().and_then(|name| find(name).ok()) {
+            Some(scenario) => (seed, scenario.mutated(&probe.plan, seed, probe.at_ms)),
+            None => (seed, probe.plan.mutated(seed, probe.at_ms)),
+        }
     }
 
     /// Learns from a run, and returns how many probes it was the first to reach. Variants of a plan that fails would only fail again.

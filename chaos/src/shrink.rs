@@ -133,7 +133,7 @@ impl Shrinker {
 
     /// Takes a plan if it fails in the same way, with the seed with which it does.
     fn accepts(&mut self, candidate: &Plan) -> bool {
-        if *candidate == self.plan || candidate.validate().is_err() {
+        if *candidate == self.plan || crate::validate(candidate).is_err() {
             return false;
         }
         let schedules = if self.is_hasty { self.schedules.min(HASTY_SCHEDULES) } else { self.schedules };
@@ -236,7 +236,12 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
                 QuorumPlan { is_found: false, snapshot_bytes: 20_000_000, retention_bytes: 100_000_000 };
         }),
     ));
-    for (name, _) in plan.settings.clone() {
+    for _ in 1..plan.processes() {
+        all.push(("a process less", change(without_process)));
+    }
+    // Without these, the other settings and the nodes of faults would mean something else.
+    let is_structural = |name: &str| ["scenario", "scenario.peers", "scenario.processes"].contains(&name);
+    for (name, _) in plan.settings.clone().into_iter().filter(|(name, _)| !is_structural(name)) {
         all.push(("a setting less", change(move |plan| plan.settings.retain(|(other, _)| *other != name))));
     }
     all.push((
@@ -279,9 +284,15 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
 
 fn without_broker_settings(plan: &mut Plan) {
     let (queue, tiering) = (plan.queue(), plan.tiering());
-    plan.settings.clear();
+    plan.settings = plan.scenario_settings().cloned().collect();
     plan.set_queue(queue);
     plan.set_tiering(tiering);
+}
+
+/// Takes the last of a scenario's processes out of a plan, and what happens to it.
+fn without_process(plan: &mut Plan) {
+    plan.set_processes(plan.processes().saturating_sub(1));
+    *plan = plan.clone().without_misfits();
 }
 
 /// Takes a member out of a plan, and what happens to it.

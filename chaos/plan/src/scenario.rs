@@ -2,7 +2,7 @@
 //!
 //! It is stored among the `settings`, as `scenario` and `scenario.NAME`. The features belong to the scenario, which validates them.
 
-use super::{Event, Fault, Plan};
+use super::{Fault, Plan};
 
 const KEY: &str = "scenario";
 const PREFIX: &str = "scenario.";
@@ -63,8 +63,8 @@ impl Plan {
         }
     }
 
-    /// A fault in words, with the [host names](Plan::host) of a scenario's nodes.
-    pub fn in_words(&self, event: &Event) -> String {
+    /// An event or a fault in words, with the [host names](Plan::host) of a scenario's nodes.
+    pub fn in_words(&self, event: &impl ToString) -> String {
         let name = |word: &str| {
             let node: usize = word.strip_prefix('b')?.parse().ok()?;
             Some(self.host(node))

@@ -48,6 +48,12 @@ impl Scenario {
         self.with_faults(plan)
     }
 
+    /// A plan of a few seconds without faults, for at least so many brokers: what faults are added to, one at each event.
+    pub fn short_plan(&self, nodes: usize) -> Plan {
+        let nodes = nodes.max(self.nodes.iter().copied().min().unwrap_or(1));
+        Plan { seconds: 4, events: Vec::new(), ..self.plan_for(1, Some(nodes)) }
+    }
+
     /// The plan with the faults that its seed generates for its nodes and its length, in place of those that it has.
     pub(crate) fn with_faults(&self, mut plan: Plan) -> Plan {
         plan.events =
@@ -156,7 +162,7 @@ mod tests {
 
     #[test]
     fn a_mistake_is_named() {
-        let plan = crate::find("registry").expect("it exists").plan(1);
+        let plan = crate::find("registry").expect("it exists").short_plan(3);
         for (field, value, part) in [
             ("scenario.compactoin", "true", "it has "),
             ("scenario.compaction", "yes", "false, true"),

@@ -9,9 +9,10 @@ use ottla_chaos::{
     plan::{Event, Fault, Harm, Mechanism},
     run,
 };
+use ottla_chaos_scenarios::{Scenario, find};
 
 use super::{
-    COMMIT, VERSION, exit_code, in_parallel, is_over_after, json, keep_failure, mutants::replay, read,
+    COMMIT, VERSION, exit_code, in_parallel, is_over_after, json, keep_failure, mutants::replay, read_of,
     sentence, signals::stop_when_told, unlike_the_plan, with_fields,
 };
 
@@ -23,10 +24,13 @@ pub(super) struct Exhaustive {
     /// The built-in plan, by the mechanism that it exercises. `all` runs each in turn, and `--list` describes them.
     #[arg(long, value_name = "NAME", conflicts_with = "plan")]
     mechanism: Option<String>,
+    /// Add faults to a short plan of a subsystem's scenario, such as `registry`. `--set` chooses its features.
+    #[arg(long, value_name = "NAME", value_parser = find, conflicts_with = "mechanism")]
+    scenario: Option<&'static Scenario>,
     /// List the built-in plans without running anything.
     #[arg(long)]
     list: bool,
-    /// The number of nodes in the built-in plan. A mechanism that needs more gets them.
+    /// The number of nodes in the built-in plan. A mechanism or scenario that needs more gets them.
     #[arg(long, default_value_t = 1)]
     nodes: usize,
     /// The kinds of fault to inject, for example `power,pause`.
@@ -148,7 +152,7 @@ impl Exhaustive {
             plan
         };
         if let Some(kind) = self.kinds.first() {
-            with(1, kind.harm()).validate()?;
+            ottla_chaos::validate(&with(1, kind.harm()))?;
         }
         let in_time = events.clone().take_while(|_| !is_over());
         let all = in_time.flat_map(|event| self.kinds.iter().map(move |kind| with(event, kind.harm())));
@@ -168,7 +172,7 @@ impl Exhaustive {
                 bar.inc(1);
                 if verdict.violation.is_some() {
                     total.failed += 1;
-                    let fault = plan.events.last().map(ToString::to_string).unwrap_or_default();
+                    let fault = plan.events.last().map(|event| plan.in_words(event)).unwrap_or_default();
                     wrong = bar
                         .suspend(|| self.tell_failure(mechanism, total.failed, &fault, &plan, &verdict))
                         .err()
@@ -189,7 +193,11 @@ impl Exhaustive {
         if self.plan.is_some() && self.nodes != 1 {
             eprintln!("chaos: --nodes has no effect on a plan from a file: use --set nodes=N");
         }
-        let base = self.plan.as_deref().map_or_else(|| Ok(Plan::short(self.nodes)), read)?;
+        let base = match (&self.plan, self.scenario) {
+            (Some(file), scenario) => read_of(file, scenario)?,
+            (None, Some(scenario)) => scenario.short_plan(self.nodes),
+            (None, None) => Plan::short(self.nodes),
+        };
         base.validate()?;
         with_fields(&base, &self.set)
     }

@@ -45,7 +45,7 @@ const LIFE_LINES: usize = 24;
 impl Explain {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
         let (plan, name) = match self.what.parse::<u64>() {
-            Ok(seed) => (self.draw.plan(seed)?, seed.to_string()),
+            Ok(seed) => (self.draw.plan(seed)?, self.draw.name(seed)),
             Err(_) => {
                 let file = PathBuf::from(&self.what);
                 let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
@@ -123,8 +123,10 @@ pub(super) fn explain_plan(
 /// Prints the faults of the plan, and what became of them.
 fn tell_faults(plan: &Plan, page: &Page) {
     let late = |at_ms| if page.end < 1_000 * at_ms { " (the run has ended by then)" } else { "" };
-    let planned =
-        plan.events.iter().map(|event| (1_000 * event.at_ms, format!("{event}{}", late(event.at_ms))));
+    let planned = plan
+        .events
+        .iter()
+        .map(|event| (1_000 * event.at_ms, format!("{}{}", plan.in_words(event), late(event.at_ms))));
     let mut lines: Vec<_> =
         planned.chain(page.deviations.iter().map(|step| (step.at, format!("  {step}")))).collect();
     lines.sort_by_key(|(at, _)| *at);

@@ -200,11 +200,12 @@ impl Hunt {
     }
 
     fn file(&self, seed: u64, ending: &str) -> PathBuf {
+        let name = self.draw.name(seed);
         // The plan that is varied may be a failure of an earlier sweep.
-        let plan = self.failures.join(format!("{seed}.ron")).canonicalize().ok();
+        let plan = self.failures.join(format!("{name}.ron")).canonicalize().ok();
         let is_given =
             self.plan.as_ref().is_some_and(|given| plan.is_some() && given.canonicalize().ok() == plan);
-        self.failures.join(format!("{seed}{}.{ending}", if is_given { ".varied" } else { "" }))
+        self.failures.join(format!("{name}{}.{ending}", if is_given { ".varied" } else { "" }))
     }
 
     /// Writes the report of the first failure: whoever looks at it later may have no machine to run it again.

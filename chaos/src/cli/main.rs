@@ -25,7 +25,8 @@ use std::{
 };
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use ottla_chaos::{Plan, report::report, run, shrink::Shrinker};
+use ottla_chaos::{Plan, report::report, run, shrink::Shrinker, validate};
+use ottla_chaos_scenarios::{Scenario, find};
 use ottla_core::config::decode_text;
 
 use self::{
@@ -85,7 +86,8 @@ enum Command {
     /// Inject known bugs and report how many seeds, or how much time, it takes to detect each. Needs a clone of Ottla and
     /// cargo, except for `--list` and `--sources`.
     Mutants(mutants::Mutants),
-    /// Test a subsystem, such as security, with its own workload, faults and checker.
+    /// Run many seeds of a subsystem's scenario, such as security, and count what they did. Without a name, list the scenarios
+    /// and their features.
     Scenario(scenario::Scenario),
     /// Run a plan from a file.
     Replay {
@@ -128,6 +130,9 @@ enum Command {
 /// Options for generating a plan from a seed.
 #[derive(Args, Clone)]
 struct Draw {
+    /// Generate the plan of a subsystem's scenario, such as `registry`. The command `scenario` lists them.
+    #[arg(long, value_name = "NAME", value_parser = find)]
+    scenario: Option<&'static Scenario>,
     /// The cluster size. With `any`, the seed decides.
     #[arg(long, value_enum, default_value_t = Nodes::Any)]
     nodes: Nodes,
@@ -145,12 +150,20 @@ enum Nodes {
 
 impl Draw {
     fn plan(&self, seed: u64) -> Result<Plan, String> {
-        let drawn = match self.nodes {
-            Nodes::Any => Plan::from_seed(seed),
-            Nodes::One => Plan::single(seed).varied(),
-            Nodes::Several => Plan::cluster(seed).varied(),
+        let drawn = match (self.scenario, self.nodes) {
+            (None, Nodes::Any) => Plan::from_seed(seed),
+            (None, Nodes::One) => Plan::single(seed).varied(),
+            (None, Nodes::Several) => Plan::cluster(seed).varied(),
+            (Some(scenario), Nodes::Any) => scenario.plan(seed),
+            (Some(scenario), Nodes::One) => scenario.plan_for(seed, Some(1)),
+            (Some(scenario), Nodes::Several) => scenario.plan_for(seed, Some(3)),
         };
         self.change(drawn)
+    }
+
+    /// The name of a seed's files, without an ending.
+    fn name(&self, seed: u64) -> String {
+        self.scenario.map_or(seed.to_string(), |scenario| format!("{}-{seed}", scenario.name))
     }
 
     /// The command that explains a seed, on any machine.
@@ -160,7 +173,9 @@ impl Draw {
             Nodes::One => " --nodes one",
             Nodes::Several => " --nodes several",
         };
-        format!("{} {}explain {seed}{nodes}{}", invocation(), mutants::planted(), self.sets())
+        let scenario =
+            self.scenario.map_or(String::new(), |scenario| format!(" --scenario {}", scenario.name));
+        format!("{} {}explain {seed}{scenario}{nodes}{}", invocation(), mutants::planted(), self.sets())
     }
 
     /// Reads a plan in place of drawing one.
@@ -168,7 +183,7 @@ impl Draw {
         if !matches!(self.nodes, Nodes::Any) {
             eprintln!("chaos: --nodes has no effect on a plan from a file: use --set nodes=N");
         }
-        read(file)
+        read_of(file, self.scenario)
     }
 
     /// The flags that set fields, as words of a shell.
@@ -186,6 +201,7 @@ impl Draw {
 fn with_fields(plan: &Plan, set: &[String]) -> Result<Plan, String> {
     let fields = set.iter().map(|set| set.split_once('=').ok_or_else(|| format!("{set} is not FIELD=VALUE")));
     let changed = plan.with(fields.collect::<Result<Vec<_>, _>>()?)?;
+    validate(&changed)?;
     if changed.seconds < plan.seconds
         && changed.events.iter().any(|event| changed.seconds * 1_000 < event.at_ms)
     {
@@ -318,7 +334,22 @@ fn read(file: &Path) -> Result<Plan, String> {
     if text[plan.len()..].contains("\n)") {
         return Err(format!("{} has several plans: put each in its own file", file.display()));
     }
-    Plan::parse(plan).map_err(|e| format!("{}: {e}", file.display()))
+    Plan::parse(plan)
+        .and_then(|plan| validate(&plan).map(|()| plan))
+        .map_err(|e| format!("{}: {e}", file.display()))
+}
+
+/// Reads a plan, which names its scenario itself. `--scenario` must agree with that.
+fn read_of(file: &Path, scenario: Option<&Scenario>) -> Result<Plan, String> {
+    let plan = read(file)?;
+    match scenario.filter(|scenario| plan.scenario() != Some(scenario.name)) {
+        Some(other) => Err(format!(
+            "{} is not a plan of the scenario {}: leave out --scenario",
+            file.display(),
+            other.name
+        )),
+        None => Ok(plan),
+    }
 }
 
 fn write(file: &PathBuf, text: &str) -> Result<(), String> {

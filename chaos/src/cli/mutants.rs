@@ -10,9 +10,11 @@ use std::{
 
 use clap::Args;
 use ottla_chaos::{
+    Plan,
     mutants::{ALL, Mutant},
     search::Corpus,
 };
+use ottla_chaos_scenarios::{Scenario, find};
 use serde::{Deserialize, Serialize};
 
 use super::{exit_code, in_parallel, invocation, quoted};
@@ -35,6 +37,9 @@ pub(super) struct Mutants {
     /// Select only bugs whose name contains this text.
     #[arg(long, default_value = "")]
     only: String,
+    /// Select the bugs of a subsystem's scenario, such as `registry`, and search its plans for them.
+    #[arg(long, value_name = "NAME", value_parser = find)]
+    scenario: Option<&'static Scenario>,
     /// List the bugs' names without running anything.
     #[arg(long)]
     list: bool,
@@ -55,6 +60,52 @@ struct Found {
     what: Option<(u64, String)>,
 }
 
+/// A bug of the broker, or one of a subsystem with the scenario that has to find it.
+#[derive(Clone, Copy)]
+enum Bug {
+    Broker(&'static Mutant),
+    Subsystem(&'static str, &'static Scenario),
+}
+
+impl Bug {
+    fn all() -> Vec<Bug> {
+        let of_subsystems = ottla_chaos_scenarios::ALL
+            .iter()
+            .flat_map(|scenario| scenario.bugs.iter().map(move |name| Bug::Subsystem(name, scenario)));
+        ALL.iter().map(Bug::Broker).chain(of_subsystems).collect()
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Bug::Broker(mutant) => mutant.name,
+            Bug::Subsystem(name, _) => name,
+        }
+    }
+
+    fn scenario(self) -> Option<&'static Scenario> {
+        if let Bug::Subsystem(_, scenario) = self { Some(scenario) } else { None }
+    }
+
+    fn source(self) -> String {
+        match self {
+            Bug::Broker(mutant) => mutant.source.to_owned(),
+            Bug::Subsystem(_, scenario) => format!("the scenario {}", scenario.name),
+        }
+    }
+
+    /// The test with a schedule that finds it, where chance hardly does.
+    fn schedule(self) -> Option<&'static str> {
+        if let Bug::Broker(mutant) = self { mutant.schedule } else { None }
+    }
+
+    fn plans_from(self, seed: u64) -> Box<dyn Iterator<Item = Plan>> {
+        match self {
+            Bug::Broker(mutant) => Box::new(mutant.plans_from(seed)),
+            Bug::Subsystem(_, scenario) => Box::new((seed..).map(move |seed| scenario.plan(seed))),
+        }
+    }
+}
+
 /// Where the bugs are compiled in: never where `ottla` is built for users.
 const TARGET_DIR: &str = "target/mutants";
 /// Ranges of seeds begin this far apart.
@@ -62,16 +113,21 @@ const RANGE: u64 = 100_000;
 
 impl Mutants {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
-        let chosen: Vec<(usize, &Mutant)> =
-            ALL.iter().enumerate().filter(|(_, mutant)| mutant.name.contains(&self.only)).collect();
+        let is_chosen = |bug: Bug| {
+            let is_of = |wanted: &Scenario| bug.scenario().is_some_and(|own| own.name == wanted.name);
+            bug.name().contains(&self.only) && self.scenario.is_none_or(is_of)
+        };
+        let bugs = Bug::all();
+        let chosen: Vec<(usize, Bug)> =
+            bugs.iter().copied().enumerate().filter(|(_, bug)| is_chosen(*bug)).collect();
         if chosen.is_empty() {
             return Err(format!("--only {}: no mutant has that in its name; --list has all", self.only));
         }
         if self.list || self.sources {
-            for same in chosen.chunk_by(|(_, a), (_, b)| a.name == b.name) {
-                let sources: Vec<&str> =
-                    same.iter().filter(|_| self.sources).map(|(_, mutant)| mutant.source).collect();
-                println!("{}", format!("{:<40} {}", same[0].1.name, sources.join("; ")).trim_end());
+            for same in chosen.chunk_by(|(_, a), (_, b)| a.name() == b.name()) {
+                let sources: Vec<String> =
+                    same.iter().filter(|_| self.sources).map(|(_, mutant)| mutant.source()).collect();
+                println!("{}", format!("{:<40} {}", same[0].1.name(), sources.join("; ")).trim_end());
             }
             return Ok(ExitCode::SUCCESS);
         }
@@ -82,7 +138,7 @@ impl Mutants {
             return build_and_go_on();
         }
         if let Some(at) = self.search {
-            let mutant = ALL.get(at).ok_or_else(|| format!("there is no mutant {at}"))?;
+            let mutant = *bugs.get(at).ok_or_else(|| format!("there is no mutant {at}"))?;
             return self.search(mutant);
         }
         let own = env::current_exe().map_err(|e| e.to_string())?;
@@ -90,7 +146,7 @@ impl Mutants {
             "{:<36} {:>8} {:>8}  found as, by the seed; where it comes from",
             "mutant", "seeds", "seconds"
         );
-        let search = |(at, mutant): &(usize, &'static Mutant)| {
+        let search = |(at, mutant): &(usize, Bug)| {
             let mut command = Command::new(&own);
             command.args(["mutants", "--search", &at.to_string()]);
             command.args(["--ranges", &self.ranges.to_string(), "--seeds", &self.seeds.to_string()]);
@@ -104,14 +160,14 @@ impl Mutants {
         in_parallel(self.jobs, chosen.iter(), search, |(mutant, found)| {
             println!("{}", line(mutant, found.as_deref()));
             let is_found = found.is_ok_and(|found| found.iter().any(|f| f.what.is_some()));
-            (all, count) = (all && (is_found || mutant.schedule.is_some()), count + usize::from(is_found));
+            (all, count) = (all && (is_found || mutant.schedule().is_some()), count + usize::from(is_found));
         });
         println!("{count} of {} found", chosen.len());
         Ok(exit_code(all))
     }
 
-    fn search(&self, mutant: &Mutant) -> Result<ExitCode, String> {
-        plant(mutant.name)?;
+    fn search(&self, mutant: Bug) -> Result<ExitCode, String> {
+        plant(mutant.name())?;
         let range = |n: u64| {
             let began = Instant::now();
             let mut seeds = 0;
@@ -122,7 +178,7 @@ impl Mutants {
             Found { seeds, seconds: began.elapsed().as_secs_f64(), what }
         };
         let found: Vec<Found> = match self.time {
-            Some(time) => vec![search_for(time)],
+            Some(time) => vec![search_for(time, mutant.scenario())],
             None => (0..self.ranges).map(range).collect(),
         };
         println!("{}", serde_json::to_string(&found).expect("numbers and texts"));
@@ -130,12 +186,12 @@ impl Mutants {
     }
 }
 
-/// Searches without any knowledge of the bug.
-fn search_for(time: Duration) -> Found {
+/// Searches without any knowledge of the bug but its subsystem.
+fn search_for(time: Duration, scenario: Option<&Scenario>) -> Found {
     let (mut corpus, began, mut seeds, mut what) = (Corpus::default(), Instant::now(), 0, None);
     corpus.start_at(1);
     while what.is_none() && began.elapsed() < time {
-        let (number, plan) = corpus.next_plan();
+        let (number, plan) = corpus.next_plan_of(scenario);
         let verdict = ottla_chaos::run(&plan, 0);
         corpus.learn(&plan, &verdict);
         (seeds, what) = (seeds + 1, verdict.violation.map(|violation| (number, violation)));
@@ -159,8 +215,7 @@ pub(super) fn planted() -> String {
 /// Puts a bug back, by its name, for as long as this process lives. Where it is not compiled in, a program in which it is
 /// does what was asked for, and has ended.
 pub(super) fn plant_one(name: &str) -> Result<Option<ExitCode>, String> {
-    let is_of_scenario = ottla_chaos_scenarios::ALL.iter().any(|scenario| scenario.bugs.contains(&name));
-    if !is_of_scenario && !ALL.iter().any(|mutant| mutant.name == name) {
+    if !Bug::all().iter().any(|bug| bug.name() == name) {
         return Err(format!(
             "--plant {name}: there is no such mutant; `{} mutants --list` has their names",
             invocation()
@@ -184,8 +239,8 @@ fn plant(name: &str) -> Result<(), String> {
     Err(format!("{name} is not compiled in"))
 }
 
-fn line(mutant: &Mutant, found: Result<&[Found], &String>) -> String {
-    let (name, source) = (mutant.name, mutant.source);
+fn line(mutant: Bug, found: Result<&[Found], &String>) -> String {
+    let (name, source) = (mutant.name(), mutant.source());
     let found = match found {
         Ok(found) => found,
         Err(why) => return format!("{name:<36} the search failed: {why}"),
@@ -195,7 +250,7 @@ fn line(mutant: &Mutant, found: Result<&[Found], &String>) -> String {
     let Some(median) = hits.get(hits.len().saturating_sub(1) / 2) else {
         let tried: u64 = found.iter().map(|found| found.seeds).sum();
         let by_schedule =
-            mutant.schedule.map_or(String::new(), |test| format!("; by a schedule of its own: {test}"));
+            mutant.schedule().map_or(String::new(), |test| format!("; by a schedule of its own: {test}"));
         return format!("{name:<36} never, in {tried} seeds{by_schedule}; {source}");
     };
     let missed = found.len() - hits.len();

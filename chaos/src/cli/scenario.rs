@@ -26,12 +26,16 @@ impl Scenario {
     pub(super) fn carry_out(self) -> Result<ExitCode, String> {
         let Some(name) = &self.name else {
             ALL.iter().for_each(|scenario| {
-                println!(
-                    "{}: {}\n  finds with --plant: {}",
-                    scenario.name,
-                    scenario.about,
-                    scenario.bugs.join(", ")
-                )
+                println!("{}: {}", scenario.name, scenario.about);
+                for feature in scenario.features() {
+                    println!(
+                        "  scenario.{}={}: {}",
+                        feature.name,
+                        feature.distinct_values().join("|"),
+                        feature.about
+                    );
+                }
+                println!("  finds with --plant: {}", scenario.bugs.join(", "));
             });
             return Ok(ExitCode::SUCCESS);
         };
@@ -54,10 +58,10 @@ impl Scenario {
                     }
                     Err(violation) => {
                         trace.iter().for_each(|line| println!("{line}"));
+                        let chaos = format!("{} {}", invocation(), super::mutants::planted());
                         println!(
-                            "seed {seed}: {violation}\nreplay: {} {}scenario {name} --from {seed} --seeds 1 --trace 100000",
-                            invocation(),
-                            super::mutants::planted()
+                            "seed {seed}: {violation}\nreplay: {chaos}scenario {name} --from {seed} --seeds 1 --trace 100000\n\
+                             explain: {chaos}explain {seed} --scenario {name}"
                         );
                         return Ok(ExitCode::FAILURE);
                     }

@@ -13,6 +13,7 @@ use std::{
 
 use clap::Args;
 use ottla_chaos::{Plan, Verdict, run, search::Corpus};
+use ottla_chaos_scenarios::{Scenario, find};
 
 use super::{
     COMMIT, VERSION, build, exit_code, explain, in_parallel, is_over_after, json, keep_failure, sentence,
@@ -27,9 +28,13 @@ pub(super) struct Search {
     /// Start no more than this many runs.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     runs: Option<u64>,
-    /// Keep what the search learns in this file, and continue from it if it exists.
-    #[arg(long, value_name = "FILE", default_value = "target/chaos/corpus.json")]
-    corpus: PathBuf,
+    /// Search the plans of a subsystem's scenario, such as `registry`.
+    #[arg(long, value_name = "NAME", value_parser = find)]
+    scenario: Option<&'static Scenario>,
+    /// Keep what the search learns in this file, and continue from it if it exists. Defaults to `target/chaos/corpus.json`, or
+    /// to `corpus-NAME.json` there for a scenario.
+    #[arg(long, value_name = "FILE")]
+    corpus: Option<PathBuf>,
     /// The first seed, unless the corpus is further already.
     #[arg(long, default_value_t = 1)]
     from: u64,
@@ -60,6 +65,14 @@ impl Search {
             return Err("nothing would run: --time must be above 0".into());
         }
         let mut corpus = self.load()?;
+        if let Some(other) = corpus.scenario().filter(|of| *of != self.scenario.map(|scenario| scenario.name))
+        {
+            let option = other.map_or("no --scenario".to_owned(), |name| format!("--scenario {name}"));
+            return Err(format!(
+                "{} is of a search with {option}: name another file with --corpus",
+                self.corpus().display()
+            ));
+        }
         corpus.start_at(self.from);
         // A search that cannot keep its corpus would repeat the same runs each night.
         self.save(&corpus)?;
@@ -67,7 +80,8 @@ impl Search {
         let (is_over, is_told, began) = (is_over_after(Some(self.time)), stop_when_told(), Instant::now());
         let has_enough = || self.max_failures.is_some_and(|most| most <= failures.load(Ordering::Relaxed));
         let next = || {
-            (!is_over() && !is_told() && !has_enough()).then(|| corpus.lock().expect(UNBROKEN).next_plan())
+            (!is_over() && !is_told() && !has_enough())
+                .then(|| corpus.lock().expect(UNBROKEN).next_plan_of(self.scenario))
         };
         let plans = iter::from_fn(next).take(self.runs.map_or(usize::MAX, |runs| runs as usize));
         let (mut runs, mut new, mut simulated, mut saved) = (0, 0, 0.0, began);
@@ -112,16 +126,26 @@ impl Search {
                 "{} coverage probes in {} runs of {}, {new} of them new",
                 probes.len(),
                 corpus.runs(),
-                self.corpus.display()
+                self.corpus().display()
             );
             println!("{failed} failed");
         }
         self.save(&corpus).map(|()| exit_code(failed == 0))
     }
 
+    /// What the names of a scenario's files have before their ending.
+    fn suffix(&self) -> String {
+        self.scenario.map_or(String::new(), |scenario| format!("-{}", scenario.name))
+    }
+
+    fn corpus(&self) -> PathBuf {
+        self.corpus.clone().unwrap_or_else(|| format!("target/chaos/corpus{}.json", self.suffix()).into())
+    }
+
     fn load(&self) -> Result<Corpus, String> {
-        let file = self.corpus.display();
-        match fs::read(&self.corpus) {
+        let path = self.corpus();
+        let file = path.display();
+        match fs::read(&path) {
             Ok(bytes) => Corpus::from_json(&String::from_utf8_lossy(&bytes)).map_err(|why| {
                 format!("{file} is not a corpus ({why}): name another file with --corpus, or remove this one")
             }),
@@ -132,14 +156,15 @@ impl Search {
 
     /// Replaces the file in one step, so that a search that is killed leaves a complete one.
     fn save(&self, corpus: &Corpus) -> Result<(), String> {
-        let next = self.corpus.with_added_extension(format!("{}.tmp", std::process::id()));
+        let path = self.corpus();
+        let next = path.with_added_extension(format!("{}.tmp", std::process::id()));
         write(&next, &corpus.to_json())?;
-        fs::rename(&next, &self.corpus).map_err(|e| format!("{}: {e}", self.corpus.display()))
+        fs::rename(&next, &path).map_err(|e| format!("{}: {e}", path.display()))
     }
 
     /// Prints a run, and keeps its plan if it fails: a variant cannot be generated again from a seed.
     fn tell(&self, number: u64, plan: &Plan, verdict: &Verdict) {
-        let file = self.failures.join(format!("search-{number}.ron"));
+        let file = self.failures.join(format!("search{}-{number}.ron", self.suffix()));
         let command = verdict.violation.as_ref().map(|violation| {
             keep_failure(&file, plan, violation).unwrap_or_else(|why| eprintln!("chaos: {why}"));
             eprintln!("run {number} fails: {}  # at {}", explain::command(&file), build());

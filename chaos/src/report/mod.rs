@@ -134,7 +134,7 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         plan: plan.to_string(),
         leaders: leaders(&moments, lane_of_node, &spans, end),
         spans,
-        faults: plan.events.iter().map(|event| (1_000 * event.at_ms, event.fault.to_string())).collect(),
+        faults: plan.events.iter().map(|event| (1_000 * event.at_ms, plan.in_words(&event.fault))).collect(),
         messages: journal.iter().filter_map(|entry| message(entry, &lane_of)).collect(),
         partition: name,
         moments: moments

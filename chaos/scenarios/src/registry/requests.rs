@@ -110,7 +110,8 @@ impl Registries {
         let now_ms = self.run.world().elapsed().as_millis() as u64;
         let is_before_faults =
             self.run.has_faults() && self.run.plan().events.iter().all(|event| now_ms < event.at_ms);
-        self.requires_current.get() || is_before_faults
+        let has_fast_links = self.run.plan().lost_one_in == 0 && self.run.plan().latency_ms <= 20;
+        has_fast_links && (self.requires_current.get() || is_before_faults)
     }
 
     /// Sends a request. A refusal is a violation unless its code is `expected`, or its class such as 404 is.
