@@ -3,7 +3,7 @@
 use std::{ops::Range, time::Duration};
 
 use ottla_chaos_run::run::scenario::Control;
-use ottla_client::{Client, ClientConfig, ClientError, Security};
+use ottla_client::{Client, ClientConfig, ClientError, ErrorCode, Security};
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 
@@ -25,6 +25,23 @@ pub(crate) async fn wait_for_brokers(run: &Control, admin: &Client<SimEnv>) -> R
     insist(run.env(), "waiting for the brokers", || async {
         let cluster = admin.describe_topics(Some(&[])).await?;
         if cluster.brokers.len() < run.plan().replicas() { Err(ClientError::Timeout) } else { Ok(()) }
+    })
+    .await
+}
+
+/// Creates a topic in spite of faults: an attempt whose response was lost may have created it.
+pub(crate) async fn create_topic(
+    admin: &Client<SimEnv>,
+    name: &str,
+    (partitions, replicas): (i32, usize),
+    configs: &[(&str, &str)],
+) -> Result<(), String> {
+    let configs = Vec::from_iter(configs.iter().map(|(name, value)| (name.to_string(), value.to_string())));
+    insist(admin.env(), &format!("creating {name}"), || async {
+        match admin.create_topic(name, partitions, replicas as i16, &configs).await {
+            Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) => Ok(()),
+            result => result,
+        }
     })
     .await
 }

@@ -27,7 +27,7 @@ use ottla_sim::SimEnv;
 use self::{records::Records, requests::Registries};
 use crate::{
     Feature, Scenario, Settings,
-    cluster::{client_of, insist, wait_for_brokers},
+    cluster::{client_of, create_topic, insist, wait_for_brokers},
     faults,
     features::Features,
 };
@@ -140,11 +140,7 @@ async fn main(run: Control) -> Result<(), String> {
     run.check_topic(TOPIC, TopicChecks::Log);
     wait_for_brokers(&run, &admin).await?;
     if !plan.is_on("creates_topic") {
-        let compacted = [("cleanup.policy".to_owned(), "compact".to_owned())];
-        insist(env, "creating the topic", || {
-            admin.create_topic(TOPIC, 1, plan.replicas() as i16, &compacted)
-        })
-        .await?;
+        create_topic(&admin, TOPIC, (1, plan.replicas()), &[("cleanup.policy", "compact")]).await?;
     }
     if plan.is_on("older_protocol") {
         insist(env, "downgrading", || downgrade_transactions(&admin)).await?;

@@ -19,7 +19,7 @@ use super::{
     requests::{Registries, TIMEOUT},
 };
 use crate::{
-    cluster::{eventually, insist},
+    cluster::{create_topic, eventually},
     features::Features,
     logs,
 };
@@ -65,10 +65,9 @@ impl<'a> Records<'a> {
             "json" => Some(SchemaType::Json),
             _ => None,
         };
-        let (topic, replicas) = (format!("{LASTING}rows"), run.plan().replicas() as i16);
+        let (topic, replicas) = (format!("{LASTING}rows"), run.plan().replicas());
         if format.is_some() {
-            let validated = [("confluent.value.schema.validation".to_owned(), "true".to_owned())];
-            insist(run.env(), "creating a topic", || admin.create_topic(&topic, 1, replicas, &validated))
+            create_topic(admin, &topic, (1, replicas), &[("confluent.value.schema.validation", "true")])
                 .await?;
         }
         let (registry, deserializer) = (at.client_of_all(), Deserializer::new(at.client_of_all()));
