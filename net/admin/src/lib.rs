@@ -11,6 +11,7 @@ pub mod reassign;
 pub mod reset;
 pub mod scale;
 pub mod schemas;
+pub mod shape;
 pub mod sizes;
 pub mod status;
 pub mod stopping;

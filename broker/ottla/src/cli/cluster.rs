@@ -13,7 +13,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use ottla_admin::status::Status;
+use ottla_admin::{shape::Shape, status::Status};
 use ottla_client::Client;
 use ottla_core::{
     config,
@@ -60,6 +60,11 @@ enum ClusterCommand {
         /// Shows the log levels instead.
         #[arg(long)]
         loggers: bool,
+    },
+    /// Prints the brokers, racks, voters, replicas and durability settings as JSON, for `ottla chaos rehearse --shape`.
+    Shape {
+        #[command(flatten)]
+        connect: Connect,
     },
     /// Changes settings of running brokers.
     Alter {
@@ -119,6 +124,7 @@ impl ClusterArguments {
                 ClusterCommand::Unregister { connect, .. }
                 | ClusterCommand::Alter { connect, .. }
                 | ClusterCommand::Config { connect, .. }
+                | ClusterCommand::Shape { connect }
                 | ClusterCommand::Finalize { connect },
             ) => Some(connect),
             Some(ClusterCommand::Start { .. }) | None => None,
@@ -192,6 +198,14 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         Some(ClusterCommand::Config { connect, node, all, loggers }) => {
             super::configuration::print_brokers(&connect.client(&env).await?, node, all, loggers, output)
                 .await
+        }
+        Some(ClusterCommand::Shape { connect }) => {
+            let shape = Shape::read(&connect.client(&env).await?).await?;
+            let text = match output {
+                Output::Text => serde_json::to_string_pretty(&shape)?,
+                Output::Json => serde_json::to_string(&shape)?,
+            };
+            Ok(writeln!(stdout(), "{text}")?)
         }
         Some(ClusterCommand::Alter { connect, node, configs, deleted, log_levels }) => {
             let configs = settings(&configs)?;

@@ -5,6 +5,7 @@ mod survey;
 
 use std::collections::BTreeMap;
 
+pub(crate) use self::survey::missing as missing_voters;
 pub use self::{
     minimums::Minimums,
     survey::{Survey, being_reassigned},

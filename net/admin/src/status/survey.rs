@@ -260,7 +260,7 @@ fn offline(node: i32, metadata: &MetadataResponse) -> usize {
 }
 
 /// The voters that do not follow the leader of the quorum, and why.
-fn missing(partition: &PartitionData) -> BTreeMap<i32, &'static str> {
+pub(crate) fn missing(partition: &PartitionData) -> BTreeMap<i32, &'static str> {
     let voters = &partition.current_voters;
     let newest = voters.iter().map(|state| state.last_fetch_timestamp).max().unwrap_or_default();
     let why = |voter: &ReplicaState| {
