@@ -23,7 +23,7 @@ pub use ottla_chaos_check::{history, records as check};
 use ottla_chaos_plan as plan;
 pub use run::{LOOK, nemesis::aimed, verdict::is_invariant};
 pub use run::{Verdict, run};
-pub use serve::serve;
+pub use serve::{serve, start_broker, stop_broker};
 pub use workload::{TOPIC, name as record_name};
 
 const NO_PANIC: &str = "a run ends with its first panic";

@@ -3,7 +3,7 @@
 
 use std::{future::Future, pin::Pin};
 
-use ottla_broker::Broker;
+use ottla_broker::{Broker, Running, StartError};
 use ottla_core::config::BrokerConfig;
 use ottla_sim::SimEnv;
 
@@ -16,4 +16,16 @@ pub fn serve(env: SimEnv, config: BrokerConfig) -> Pin<Box<dyn Future<Output = (
         let _running = Broker::start(env, config).await.expect("it starts");
         std::future::pending::<()>().await;
     })
+}
+
+type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// Works like [`Broker::start`].
+pub fn start_broker(env: SimEnv, config: BrokerConfig) -> Boxed<Result<Running<SimEnv>, StartError>> {
+    Box::pin(Broker::start(env, config))
+}
+
+/// Works like [`Running::stop`].
+pub fn stop_broker(running: Running<SimEnv>) -> Boxed<()> {
+    Box::pin(running.stop())
 }

@@ -11,6 +11,7 @@ mod identity;
 mod live;
 mod mutants;
 mod progress;
+mod rehearse;
 mod scenario;
 mod search;
 mod signals;
@@ -78,6 +79,9 @@ enum Command {
     /// Measure how often a configuration loses records under given faults:
     /// `ask --nodes 5 --flush page-cache --fault '2 power'`.
     Ask(ask::Ask),
+    /// Simulate a fault in the shape of a running Ottla or Kafka cluster, and name the topics that would stop or could lose
+    /// records: `rehearse -b ADDRESS --fault 'rack b loses power'`.
+    Rehearse(rehearse::Rehearse),
     /// Tabulate which guarantees hold for each configuration and fault class, with the seeds that violate them.
     Guarantees(guarantees::Guarantees),
     /// Run a plan against real broker processes, with the same clients and checkers. Faults that need the simulator
@@ -272,6 +276,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         }),
         Command::Explain(explain) => explain.carry_out(),
         Command::Ask(ask) => ask.carry_out(),
+        Command::Rehearse(rehearse) => rehearse.carry_out(),
         Command::Hunt(hunt) => hunt.carry_out(),
         Command::Search(search) => search.carry_out(),
         Command::Exhaustive(exhaustive) => exhaustive.carry_out(),
@@ -301,6 +306,9 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
 }
 
 fn replay(files: &[PathBuf], set: &[String], telling: &Telling) -> Result<ExitCode, String> {
+    if files.iter().all(|file| rehearse::is_plan_file(file)) {
+        return rehearse::replay(files, set, telling);
+    }
     let plans: Result<Vec<Plan>, String> = files.iter().map(|file| with_fields(&read(file)?, set)).collect();
     let mut failed = Vec::new();
     for (file, plan) in files.iter().zip(plans?) {
@@ -328,6 +336,7 @@ fn read(file: &Path) -> Result<Plan, String> {
         return Err(format!("{seed} is not a file: `run --seed {seed} > FILE` writes the plan of that seed"));
     }
     let text = read_text(file)?;
+    rehearse::refuse_plan(file, &text)?;
     telling::warn_of_other_origin(file, &text);
     // `run` prints the verdict behind the plan.
     let plan = text.find("\n)\n").map_or(&*text, |end| &text[..end + 3]);

@@ -30,7 +30,7 @@ impl Telling {
         if self.since.is_some() { usize::MAX } else { self.trace }
     }
 
-    fn tell_trace(&self, verdict: &Verdict) {
+    pub(super) fn tell_trace(&self, verdict: &Verdict) {
         let time = |line: &&String| line.split_whitespace().next().and_then(|ms| ms.parse::<f64>().ok());
         let is_before = |line: &&String| time(line).zip(self.since).is_some_and(|(ms, s)| ms < s * 1_000.0);
         let mut lines = verdict.trace.iter().skip_while(is_before).peekable();
@@ -89,7 +89,7 @@ pub(super) fn with_origin(plan: &Plan, violation: &str) -> String {
 }
 
 /// The text of a plan that need not fail, below a comment that says where it is from.
-pub(super) fn saved(plan: &Plan) -> String {
+pub(super) fn saved(plan: &impl std::fmt::Display) -> String {
     format!("// Saved at {}.\n{plan}", origin())
 }
 

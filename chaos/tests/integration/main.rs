@@ -7,6 +7,7 @@ mod commands;
 mod hostile;
 mod pipelining;
 mod promises;
+mod rehearsal;
 mod scenarios;
 mod subsystems;
 mod sweep;
