@@ -474,6 +474,18 @@ pub const ALL: &[Mutant] = &[
         Plans::Several,
         0,
     ),
+    scheduled(
+        breaking(
+            mutant(
+                "controller/trusts-an-unheard-copy",
+                "a copy of a running broker's disk takes its place before a new controller has heard from it",
+                Plans::Several,
+                0,
+            ),
+            &["APART"],
+        ),
+        "chaos/tests/interleavings/copy-at-a-new-controller.ron",
+    ),
     queue(
         "share/acquires-while-storing",
         "KAFKA-18084: a record is acquired while its release is being stored",

@@ -114,7 +114,10 @@ pub fn register(
             return Ok((doubt(image, node, unclean_default, r.doubts()), known.epoch));
         }
         let is_same_directory = known.directories == r.directories;
-        match sessions.earlier(node, r.incarnation, is_same_directory, now) {
+        // A copy of a directory has its id too. A restarted broker also has the earlier process's addresses, or is this controller.
+        let is_in_place = known.endpoints == r.endpoints || r.connection == 0;
+        planted!("controller/trusts-an-unheard-copy": is_in_place = true);
+        match sessions.earlier(node, r.incarnation, is_same_directory && is_in_place, now) {
             Earlier::Ended => {}
             Earlier::Unknown => {
                 let why = format!("Broker {node} may still be running as another process: retry.");

@@ -167,21 +167,15 @@ impl Sessions {
     /// Judges the process that a broker's id belongs to, when another asks for the id.
     ///
     /// The end of a process ends its connection, which [`Sessions::lost`] tells. A machine that lost its power ends none:
-    /// two heartbeats at the least are missing after half of the session. `is_same_directory` says that both have one log
-    /// directory, so that the other process is most likely the next one: it need not wait for a heartbeat that a new
-    /// controller has not had yet.
-    pub(super) fn earlier(
-        &mut self,
-        node: NodeId,
-        other: Uuid,
-        is_same_directory: bool,
-        now: Mono,
-    ) -> Earlier {
+    /// two heartbeats at the least are missing after half of the session. A new controller that has had no
+    /// heartbeat yet waits for one for a whole session, unless `is_successor` says that the other process has taken the
+    /// earlier one's place.
+    pub(super) fn earlier(&mut self, node: NodeId, other: Uuid, is_successor: bool, now: Mono) -> Earlier {
         let timeout = self.timeout;
         let Some(session) = self.brokers.get_mut(&node) else { return Earlier::Ended };
         let is_silent = match session.heard_at {
             Some(at) => at + timeout / 2 <= now,
-            None => is_same_directory,
+            None => is_successor,
         };
         if session.deadline <= now || is_silent {
             return Earlier::Ended;
