@@ -227,7 +227,7 @@ pub(crate) struct CompactionSettings {
 }
 
 /// The least and the most memory for keys.
-const COMPACTION_BYTES: [usize; 2] = [1 << 20, 1 << 31];
+const COMPACTION_BYTES: [usize; 2] = [1 << 10, 1 << 31];
 /// The lowest rate: a look at the setting comes within some seconds.
 const COMPACTION_RATE_MIN: f64 = 65_536.0;
 
