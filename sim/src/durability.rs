@@ -37,6 +37,17 @@ impl DiskState {
 }
 
 impl World {
+    /// Returns what the device has of a file under this name: the least that a power loss would leave.
+    pub fn durable_file(&self, node: &str, path: &str) -> Option<Vec<u8>> {
+        let (now, mut state, prefix) = (self.now_ns(), self.state(), format!("{node}:"));
+        state.disks.iter_mut().filter(|(key, _)| key.starts_with(&prefix)).find_map(|(_, disk)| {
+            disk.settle_syncs(now);
+            let Entry::File(inode) = disk.durable_names.get(path)? else { return None };
+            let has_directory = parent(path).is_empty() || disk.durable_names.contains_key(parent(path));
+            has_directory.then(|| disk.inodes[*inode].durable.clone())
+        })
+    }
+
     /// Returns the state of a write that [`Step::Write`](crate::observer::Step::Write) has reported.
     pub fn durability(&self, node: &str, path: &str, inode: usize, at: u64, bytes: &[u8]) -> Durability {
         let (now, mut state) = (self.now_ns(), self.state());

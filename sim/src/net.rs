@@ -25,7 +25,7 @@ use crate::{
     disk::SimRegion,
     draw::{self, Draws},
     frames::{Frames, Scanned},
-    observer::{Message, Step},
+    observer::{Message, Segment, Step},
     timers::{Awaited, SimSleep},
     trace::{fnv, hash},
     world::{Crash, Life, World},
@@ -169,6 +169,8 @@ pub(crate) struct NetState {
     pipes: Vec<Arc<Pipe>>,
     source: Draws,
     next_port: u16,
+    /// How many connections were made.
+    connections: u64,
 }
 
 impl NetState {
@@ -181,6 +183,7 @@ impl NetState {
             pipes: Vec::new(),
             source,
             next_port: 40_000,
+            connections: 0,
         }
     }
 
@@ -286,6 +289,8 @@ pub struct SimStream {
     asks: bool,
     /// The port that was connected to.
     port: u16,
+    /// The number of the connection.
+    connection: u64,
     /// Both ends share them.
     frames: Arc<Mutex<Frames>>,
 }
@@ -391,6 +396,8 @@ impl SimNetwork {
         };
         let (there, back) = (pipe(own, to, out), pipe(to, own, inn));
         let frames = Arc::<Mutex<Frames>>::default();
+        state.net.connections += 1;
+        let connection = state.net.connections;
         let theirs = SimStream {
             network: SimNetwork { world: self.world.clone(), life: up },
             out: back.clone(),
@@ -399,6 +406,7 @@ impl SimNetwork {
             peer: own.clone(),
             asks: false,
             port,
+            connection,
             frames: frames.clone(),
         };
         state.net.pipes.retain(|p| 1 < Arc::strong_count(p));
@@ -417,6 +425,7 @@ impl SimNetwork {
                 peer: to.clone(),
                 asks: true,
                 port,
+                connection,
                 frames,
             }),
         ))
@@ -491,6 +500,11 @@ impl SimStream {
             self.put(bytes, Duration::ZERO);
             return;
         };
+        observer.segment(
+            world,
+            from,
+            Segment { to, connection: self.connection, is_response: !self.asks, bytes: &bytes },
+        );
         let message = |api| Message { to, api, is_response: !self.asks };
         let Scanned { apis, delay, is_dropped, repeats } = {
             let mut frames = self.frames.lock().expect("a run ends with its first panic");

@@ -17,6 +17,20 @@ pub struct Message<'a> {
     pub is_response: bool,
 }
 
+/// The next bytes of one direction of a connection.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Segment<'a> {
+    /// The node that receives them.
+    pub to: &'a str,
+    /// The connection's number, which is the same in both directions.
+    pub connection: u64,
+    /// Whether the sender is the node that accepted the connection.
+    pub is_response: bool,
+    /// The bytes. A message may span several segments.
+    pub bytes: &'a Bytes,
+}
+
 /// What the network does with a [`Message`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
@@ -113,6 +127,11 @@ pub struct LogLine {
 pub trait Observer: Send + Sync {
     /// Takes in a step of `node`.
     fn step(&self, world: &World, node: &str, step: Step<'_>);
+
+    /// Takes in the bytes that `from` sends, whether or not they will arrive. The sending task holds none of its node's locks.
+    fn segment(&self, world: &World, from: &str, segment: Segment<'_>) {
+        let _ = (world, from, segment);
+    }
 
     /// Decides what happens to a message that `from` sends.
     fn delivery(&self, world: &World, from: &str, message: Message<'_>) -> Delivery {

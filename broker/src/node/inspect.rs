@@ -138,6 +138,11 @@ impl<E: Env> Running<E> {
         self.broker.replicas.filter_map(|partition| partition.state())
     }
 
+    /// Returns the state of one replica, unless the node lacks it or it is offline.
+    pub fn replica(&self, topic_id: Uuid, index: PartitionIndex) -> Option<ReplicaState> {
+        self.broker.replicas.find_by_id(topic_id, index)?.state()
+    }
+
     /// Whether the cluster has no other node.
     pub fn is_alone(&self) -> bool {
         self.broker.quorum.image().brokers().count() <= 1 && self.broker.quorum.members().voters.len() <= 1
