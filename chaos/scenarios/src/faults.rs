@@ -4,6 +4,8 @@ use ottla_chaos_plan::{Api, Event, Fate, Fault, Harm, Operations, Plan, Point, S
 use ottla_client::messages::ApiKey;
 use ottla_sim::{Crash, draw::Stream};
 
+use crate::Scenario;
+
 /// The cluster forms before this time.
 const START_MS: u64 = 1_500;
 /// The number of kinds that [`of_kind`] knows.
@@ -73,7 +75,7 @@ fn is_pointless(fault: &Fault) -> bool {
 
 /// A few of the faults that the seed generates for a plan without a scenario, and a few kinds that are aimed at the subsystem. Some
 /// may not fit the plan.
-pub(crate) fn generate(plan: &Plan, apis: &[ApiKey], draw: &mut Stream) -> Vec<Event> {
+pub(crate) fn generate(scenario: &Scenario, plan: &Plan, draw: &mut Stream) -> Vec<Event> {
     // Without faults, a scenario's checks excuse nothing.
     if draw.below(16) == 0 {
         return Vec::new();
@@ -98,19 +100,19 @@ pub(crate) fn generate(plan: &Plan, apis: &[ApiKey], draw: &mut Stream) -> Vec<E
             at_ms = START_MS + draw.below(span_ms + 1);
         }
         let kind = pick(draw, &kinds);
-        events.extend(of_kind(plan, apis, kind, draw).into_iter().map(|fault| Event { at_ms, fault }));
+        events.extend(of_kind(scenario, plan, kind, draw).into_iter().map(|fault| Event { at_ms, fault }));
     }
     events
 }
 
 /// Generates faults that begin together. Two in three strike a peer or a process, if the plan has any.
-pub(crate) fn of_kind(plan: &Plan, apis: &[ApiKey], kind: u64, draw: &mut Stream) -> Vec<Fault> {
+pub(crate) fn of_kind(scenario: &Scenario, plan: &Plan, kind: u64, draw: &mut Stream) -> Vec<Fault> {
     let (nodes, hosts) = (plan.nodes, plan.hosts());
     let (first, last) = if nodes < hosts && draw.below(3) != 0 { (nodes + 1, hosts) } else { (1, nodes) };
     let node = draw.range(first as u64, last as u64) as usize;
     let most_ms = pick(draw, &[300, 2_000, 5_000]);
     let (for_ms, how) = (draw.range(most_ms / 4, most_ms), pick(draw, &[Crash::Process, Crash::Power]));
-    let (api, any) = (Api(pick(draw, apis)), pick(draw, &[0, 0, node]));
+    let (api, any) = (Api(pick(draw, scenario.apis)), pick(draw, &[0, 0, node]));
     let harm = pick(draw, &[Harm::Process, Harm::Power, Harm::Pause, Harm::Pause, Harm::Isolate]);
     let (peers, times) = (nodes + 1..=nodes + plan.peers(), draw.range(1, 3));
     let fault = match kind {
@@ -126,6 +128,10 @@ pub(crate) fn of_kind(plan: &Plan, apis: &[ApiKey], kind: u64, draw: &mut Stream
         5 => Fault::Block { from: node, to: draw.range(1, hosts as u64) as usize, for_ms },
         6 if draw.below(2) == 0 => Fault::AllDown { how, for_ms: for_ms / 4 },
         6 => return (first..=last).map(|node| Fault::Down { node, how, for_ms }).collect(),
+        8 | 10 | 13 if !scenario.steps.is_empty() && draw.below(3) != 0 => {
+            let harm = pick(draw, &[Harm::Power, Harm::Power, Harm::Process]);
+            Fault::AtStep { node, step: pick(draw, scenario.steps), harm, for_ms: for_ms / 2, times }
+        }
         7 | 8 => {
             let fate = pick(draw, &[Fate::Drop, Fate::Delay(for_ms)]);
             let is_frequent = matches!(api.0, ApiKey::Produce | ApiKey::Fetch);

@@ -18,7 +18,7 @@ mod unconverted;
 
 use std::collections::BTreeMap;
 
-use ottla_chaos_plan::{Fault, Plan};
+use ottla_chaos_plan::{Fault, Plan, Step};
 use ottla_chaos_run::{
     Verdict,
     run::{
@@ -53,6 +53,8 @@ pub struct Scenario {
     seconds: u64,
     /// The APIs at which faults are aimed.
     apis: &'static [ApiKey],
+    /// The steps on files at which faults are aimed.
+    steps: &'static [Step],
     /// Adjusts a generated plan before it gets its faults, where one choice depends on another.
     shape: fn(&mut Plan, &mut Stream),
     /// Refuses combinations of features and fields.
@@ -76,6 +78,7 @@ const DEFAULT: Scenario = Scenario {
     processes: &[0],
     seconds: 14,
     apis: &[ApiKey::Produce, ApiKey::Fetch],
+    steps: &[],
     shape: |_, _| {},
     fits: |_| Ok(()),
     takes: |_, fault| faults::is_ordinary(fault),

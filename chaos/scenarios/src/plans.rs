@@ -57,7 +57,7 @@ impl Scenario {
     /// The plan with the faults that its seed generates for its nodes and its length, in place of those that it has.
     pub(crate) fn with_faults(&self, mut plan: Plan) -> Plan {
         plan.events =
-            faults::generate(&plan, self.apis, &mut Draws::new(plan.seed).stream("scenario's faults", 0));
+            faults::generate(self, &plan, &mut Draws::new(plan.seed).stream("scenario's faults", 0));
         self.without_misfits(plan)
     }
 
@@ -90,7 +90,7 @@ impl Scenario {
                 let rare_ms = rare_ms.filter(|at_ms| *at_ms < last_ms + 5_000);
                 let mut at_ms = rare_ms.unwrap_or_else(|| draw.below(last_ms)).saturating_sub(1);
                 for _ in 0..draw.range(1, 3) {
-                    let faults = faults::of_kind(plan, self.apis, draw.below(KINDS), draw);
+                    let faults = faults::of_kind(self, plan, draw.below(KINDS), draw);
                     variant.events.extend(faults.into_iter().map(|fault| Event { at_ms, fault }));
                     at_ms += pick(draw, &[1, 5, 30, 300]);
                 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use ottla_chaos_run::run::scenario::Control;
 use ottla_client::{
     Client,
     cluster_admin::Place,
@@ -18,17 +19,14 @@ use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
 use crate::{
-    Counts,
-    cluster::{eventually, insist},
+    cluster::{create_topic, eventually},
     logs,
 };
 
-const PARTITIONS: i32 = 6;
-
 #[derive(Clone, Default)]
 struct Partition {
-    /// The offset and the number of each acknowledged record.
-    acknowledged: BTreeSet<(i64, u64)>,
+    /// The number of each acknowledged record, by its offset.
+    acknowledged: BTreeMap<i64, u64>,
     /// The records below this offset may be deleted.
     may_start: i64,
     /// Those below this one must be.
@@ -37,6 +35,7 @@ struct Partition {
 
 #[derive(Clone)]
 pub(super) struct Ledger {
+    run: Control,
     pub(super) client: Client<SimEnv>,
     partitions: Arc<Mutex<BTreeMap<Place, Partition>>>,
 }
@@ -46,20 +45,23 @@ fn value(number: u64) -> String {
 }
 
 impl Ledger {
-    pub(super) fn new(client: &Client<SimEnv>) -> Ledger {
-        Ledger { client: client.clone(), partitions: Arc::default() }
+    pub(super) fn new(run: &Control, client: &Client<SimEnv>) -> Ledger {
+        Ledger { run: run.clone(), client: client.clone(), partitions: Arc::default() }
     }
 
     pub(super) fn places(&self) -> Vec<Place> {
         self.partitions.lock().keys().cloned().collect()
     }
 
-    pub(super) async fn create(&self, topic: &str, replicas: i16) -> Result<(), String> {
-        let create = || self.client.create_topic(topic, PARTITIONS, replicas, &[]);
-        insist(self.client.env(), "creating a topic", create).await?;
+    pub(super) async fn create(
+        &self,
+        topic: &str,
+        (partitions, replicas): (i32, usize),
+    ) -> Result<(), String> {
+        create_topic(&self.client, topic, (partitions, replicas), &[]).await?;
         self.partitions
             .lock()
-            .extend((0..PARTITIONS).map(|index| ((topic.to_owned(), index), Partition::default())));
+            .extend((0..partitions).map(|index| ((topic.to_owned(), index), Partition::default())));
         Ok(())
     }
 
@@ -71,9 +73,16 @@ impl Ledger {
     async fn send(&self, producer: &Producer<SimEnv>, place: &Place) -> Result<(), String> {
         let ((topic, index), number) = (place, self.client.env().random_u64());
         let record = ProducerRecord { partition: Some(*index), ..ProducerRecord::new(topic, value(number)) };
-        let report =
-            producer.deliver(record).await.map_err(|e| format!("{topic}-{index} takes no record: {e}"))?;
-        self.partitions.lock().entry(place.clone()).or_default().acknowledged.insert((report.offset, number));
+        let report = producer
+            .deliver(record)
+            .await
+            .map_err(|e| format!("DIRS-3: {topic}-{index} takes no record in time: {e}"))?;
+        let offset = report.offset;
+        let earlier =
+            self.partitions.lock().entry(place.clone()).or_default().acknowledged.insert(offset, number);
+        if earlier.is_some() {
+            self.run.fail(format!("DIRS-1: {topic}-{index} has acknowledged two records at offset {offset}"));
+        }
         Ok(())
     }
 
@@ -95,22 +104,23 @@ impl Ledger {
         join_all(places.iter().map(|place| self.send(&producer, place))).await.into_iter().collect()
     }
 
-    /// Deletes the older half of a partition's acknowledged records.
-    pub(super) async fn trim(&self, place: &Place) {
+    /// Deletes the older half of a partition's acknowledged records, if it is one of these. If `must_hold`, no later
+    /// leader may have them.
+    pub(super) async fn trim(&self, place: &Place, must_hold: bool) {
         let start = {
             let mut partitions = self.partitions.lock();
-            let Partition { acknowledged, may_start, .. } = partitions.entry(place.clone()).or_default();
+            let Some(Partition { acknowledged, may_start, .. }) = partitions.get_mut(place) else { return };
             let middle = acknowledged.iter().nth(acknowledged.len() / 2).map_or(0, |(offset, _)| *offset);
             *may_start = middle.max(*may_start);
             *may_start
         };
-        if self.client.delete_records(&place.0, place.1, start).await.is_ok() {
+        if self.client.delete_records(&place.0, place.1, start).await.is_ok() && must_hold {
             self.partitions.lock().entry(place.clone()).or_default().must_start = start;
         }
     }
 
-    /// Checks that each log has its acknowledged records, none twice, and none that was deleted.
-    pub(super) async fn verify(&self) -> Result<Counts, String> {
+    /// Checks that each log has its acknowledged records, none twice, and none that was deleted. Returns their number.
+    pub(super) async fn verify(&self) -> Result<u64, String> {
         let (partitions, mut checked) = (self.partitions.lock().clone(), 0);
         for ((topic, index), Partition { acknowledged, may_start, must_start }) in partitions {
             let records =
@@ -118,24 +128,24 @@ impl Ledger {
                     .await?;
             if let Some(first) = records.first().filter(|first| first.offset < must_start) {
                 return Err(format!(
-                    "{topic}-{index} starts at {}, but was deleted up to {must_start}",
+                    "DIRS-1: {topic}-{index} starts at {}, but was deleted up to {must_start}",
                     first.offset
                 ));
             }
             if BTreeSet::from_iter(records.iter().map(|record| &record.value)).len() < records.len() {
-                return Err(format!("{topic}-{index} has a record twice"));
+                return Err(format!("DIRS-1: {topic}-{index} has a record twice"));
             }
             let values =
                 BTreeMap::from_iter(records.iter().map(|record| (record.offset, record.value.as_deref())));
-            for (offset, number) in acknowledged.range((may_start, 0)..) {
+            for (offset, number) in acknowledged.range(may_start..) {
                 if values.get(offset) != Some(&Some(value(*number).as_bytes())) {
                     return Err(format!(
-                        "{topic}-{index} has lost the acknowledged record at offset {offset}"
+                        "DIRS-1: {topic}-{index} has lost the acknowledged record at offset {offset}"
                     ));
                 }
                 checked += 1;
             }
         }
-        Ok(Counts::from([("records", checked)]))
+        Ok(checked)
     }
 }

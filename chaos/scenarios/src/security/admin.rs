@@ -11,7 +11,7 @@ use ottla_client::{
         ApiKey,
         generated::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
     },
-    security::Scram,
+    security::Secret,
 };
 use ottla_core::{
     env::Env,
@@ -19,92 +19,152 @@ use ottla_core::{
 };
 use ottla_sim::SimEnv;
 
-use super::history::{Effects, Ending, SESSION_MAX, TOPIC, Tenant};
-use crate::cluster::insist;
+use super::{
+    history::{Effects, Ending, TOPIC, Tenant},
+    logins,
+};
+use crate::{cluster::insist, features::Features};
 
 /// Simulated wall clocks differ by up to two seconds, and run at slightly different rates.
 const CLOCK_SLACK: Duration = Duration::from_millis(2_100);
 const DRIFT_SLACK: Duration = Duration::from_millis(10);
+/// The iterations of a user's first password, and of its second. Only they tell a description which of them is in force.
+const ITERATIONS: [u32; 2] = [4_096, 4_097];
 
-fn acls(tenant: &Tenant, permission: Permission) -> [Acl; 3] {
-    [(ResourceType::Topic, TOPIC), (ResourceType::Topic, &tenant.name), (ResourceType::Group, &tenant.name)]
-        .map(|(kind, name)| Acl {
-            permission,
-            pattern_type: PatternType::Prefixed,
-            ..Acl::allow(&format!("User:{}", tenant.name), Operation::All, kind, name)
-        })
+/// The ACLs for all that a tenant may do.
+fn acls(tenant: &Tenant, permission: Permission) -> Vec<Acl> {
+    let acl = |operation, kind, (pattern_type, name): (PatternType, &str)| Acl {
+        permission,
+        pattern_type,
+        ..Acl::allow(&format!("User:{}", tenant.name), operation, kind, name)
+    };
+    let common = match tenant.run.plan().word(if permission == Permission::Allow { "allow" } else { "deny" })
+    {
+        "prefixed" => (PatternType::Prefixed, &TOPIC[..3]),
+        "wildcard" => (PatternType::Literal, "*"),
+        _ => (PatternType::Literal, TOPIC),
+    };
+    let own = [ResourceType::Topic, ResourceType::Group, ResourceType::TransactionalId]
+        .map(|kind| acl(Operation::All, kind, (PatternType::Prefixed, tenant.name.as_str())));
+    let common =
+        [Operation::Read, Operation::Write].map(|operation| acl(operation, ResourceType::Topic, common));
+    own.into_iter().chain(common).collect()
+}
+
+/// ACLs that each differ in one field from one that would allow something.
+fn near_misses(tenant: &Tenant) -> Vec<Acl> {
+    let misses = |acl: Acl| {
+        [
+            Acl { host: "192.0.2.1".into(), ..acl.clone() },
+            Acl { principal: acl.principal.to_lowercase().replace("user:", "User:"), ..acl.clone() },
+            Acl { name: format!("{}x", acl.name.replace('*', "")), ..acl.clone() },
+            Acl { operation: Operation::Describe, ..acl },
+        ]
+    };
+    acls(tenant, Permission::Allow).into_iter().flat_map(misses).collect()
 }
 
 /// Takes a tenant through its life.
 pub(super) async fn manage(admin: &Client<SimEnv>, tenant: &Tenant) -> Result<(), String> {
-    let (env, name) = (admin.env(), &tenant.name);
-    let random_time = || Duration::from_millis(500 + env.random_u64() % 8_000);
+    let (env, name, plan) = (admin.env(), &tenant.name, tenant.run.plan());
+    let random_time = |most_ms: u64| Duration::from_millis(300 + env.random_u64() % most_ms);
+    let note = |words: &str| tenant.run.note("clients", format_args!("{words} {name}"));
     // Every retry, by this client or by a broker, comes after a pause of at least this length.
     let note_grant = |began: Mono| {
         tenant.history.lock().may_be_granted_again |= Duration::from_millis(50) <= env.now().since(began)
     };
-    let (password, allowed, began) = (name.as_str().into(), acls(tenant, Permission::Allow), env.now());
-    if tenant.ending == Ending::TokenExpired {
-        let (mut history, lifetime) = (tenant.history.lock(), 3 * random_time());
+    let (scram, began) = (logins::scram(plan), env.now());
+    let [password, second] = [name.as_str(), "second"].map(Secret::from);
+    if tenant.ending.has_fixed_token() {
+        let (mut history, lifetime) =
+            (tenant.history.lock(), Duration::from_secs(3) + random_time(800 * plan.seconds));
         history.token_expiry = Some(Timestamp(env.wall().0 + lifetime.as_millis() as i64));
-        history.revoked = [began + lifetime + CLOCK_SLACK; 3];
-    } else {
-        insist(env, "creating a user", || admin.set_password(name, Scram::Sha256, &password, 4_096)).await?;
+        history.revoked.fill(began + lifetime + CLOCK_SLACK);
+    } else if logins::uses_scram(plan, tenant.ending)
+        && (tenant.ending != Ending::UserDeleted || plan.word("users") != "initial")
+    {
+        insist(env, "creating a user", || admin.set_password(name, scram, &password, ITERATIONS[0])).await?;
+        if matches!(tenant.ending, Ending::UserDeleted | Ending::PasswordChanged) {
+            note_grant(began);
+        }
+    }
+    env.sleep(random_time(250 * plan.seconds)).await;
+    let began = env.now();
+    let allowed =
+        if tenant.ending == Ending::Stranger { near_misses(tenant) } else { acls(tenant, Permission::Allow) };
+    tenant.history.lock().granted = began;
+    note("begins to grant access to");
+    insist(env, "granting access", || admin.create_acls(&allowed)).await?;
+    if tenant.ending == Ending::AclsDeleted {
         note_grant(began);
     }
-    env.sleep(random_time()).await;
-    let began = env.now();
-    tenant.history.lock().granted = began;
-    insist(env, "granting access", || admin.create_acls(&allowed)).await?;
-    note_grant(began);
-    env.sleep(random_time()).await;
-    let (filters, denied) = (allowed.map(AclFilter::from), acls(tenant, Permission::Deny));
+    if tenant.ending == Ending::Never {
+        let shown = applied_everywhere(admin, tenant).await?.into_iter().max();
+        tenant.history.lock().shown = shown.unwrap_or(Mono::NEVER);
+    }
+    if matches!(tenant.ending, Ending::Never | Ending::Stranger) || tenant.ending.has_fixed_token() {
+        return Ok(());
+    }
+    env.sleep(random_time(500 * plan.seconds)).await;
+    let (filters, denied) =
+        (Vec::from_iter(allowed.into_iter().map(AclFilter::from)), acls(tenant, Permission::Deny));
     insist(env, "revoking access", || async {
         match tenant.ending {
             Ending::AclsDeleted => admin.delete_acls(&filters).await.map(drop),
             Ending::Denied => admin.create_acls(&denied).await,
-            Ending::UserDeleted => match admin.delete_password(name, Scram::Sha256).await {
+            Ending::PasswordChanged => admin.set_password(name, scram, &second, ITERATIONS[1]).await,
+            _ => match admin.delete_password(name, scram).await {
                 Err(ClientError::Broker(ErrorCode::ResourceNotFound, _)) => Ok(()),
                 result => result,
             },
-            Ending::Never | Ending::TokenExpired => Ok(()),
         }
     })
     .await?;
-    let (committed, applied) = (env.now(), applied_everywhere(admin, name).await?);
+    note("has revoked the access of");
+    let (committed, applied) = (env.now(), applied_everywhere(admin, tenant).await?);
+    note("has seen every broker apply the revocation for");
     let mut history = tenant.history.lock();
-    match tenant.ending {
-        Ending::AclsDeleted | Ending::Denied => {
-            (history.revoked, history.revoked_at_controller) = (applied, committed)
-        }
-        Ending::UserDeleted => history.revoked = applied.map(|at| at + SESSION_MAX + DRIFT_SLACK),
-        Ending::Never | Ending::TokenExpired => {}
+    if matches!(tenant.ending, Ending::AclsDeleted | Ending::Denied) {
+        (history.revoked, history.revoked_at_controller) = (applied, committed);
+    } else {
+        let session = Duration::from_millis(plan.number("session_ms"));
+        history.revoked = applied.into_iter().map(|at| at + session + DRIFT_SLACK).collect();
     }
     Ok(())
 }
 
 /// Writes a marker behind all earlier changes, and returns when each broker has shown it.
-async fn applied_everywhere(admin: &Client<SimEnv>, name: &str) -> Result<[Mono; 3], String> {
+async fn applied_everywhere(admin: &Client<SimEnv>, tenant: &Tenant) -> Result<Vec<Mono>, String> {
     let (env, marker) =
-        (admin.env(), [Acl::allow("User:marker", Operation::Describe, ResourceType::Group, name)]);
+        (admin.env(), [Acl::allow("User:marker", Operation::Describe, ResourceType::Group, &tenant.name)]);
     insist(env, "writing a marker", || admin.create_acls(&marker)).await?;
     let filter = &AclFilter::from(marker[0].clone());
-    let times = try_join_all((1..=3).map(|id| async move {
+    try_join_all(tenant.run.brokers().map(|id| async move {
         let at_broker = admin
-            .reconfigured(ClientConfig { bootstrap: vec![format!("b{id}:9092")], ..admin.config().clone() });
+            .reconfigured(ClientConfig { bootstrap: vec![logins::address(id)], ..admin.config().clone() });
         insist(env, "a broker applying an ACL", || async {
             at_broker.describe_acls(filter).await?.first().map(|_| env.now()).ok_or(ClientError::Timeout)
         })
         .await
-    }));
-    Ok(times.await?.try_into().expect("there are three brokers"))
+    }))
+    .await
+}
+
+/// Has the topics of the coordinators created, which no tenant's direct request does.
+pub(super) async fn create_internal_topics(admin: &Client<SimEnv>) -> Result<(), String> {
+    for key_type in [0, 1] {
+        let find =
+            FindCoordinatorRequest { key_type, coordinator_keys: vec!["any".into()], ..Default::default() };
+        insist(admin.env(), "finding a coordinator", || {
+            admin.call::<_, FindCoordinatorResponse>(ApiKey::FindCoordinator, &find)
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn effects(admin: &Client<SimEnv>, tenants: &[Arc<Tenant>]) -> Result<Effects, String> {
     insist(admin.env(), "reading the cluster's state", || async {
-        // This also creates the topic of the offsets.
-        let find = FindCoordinatorRequest { coordinator_keys: vec!["any".into()], ..Default::default() };
-        admin.call::<_, FindCoordinatorResponse>(ApiKey::FindCoordinator, &find).await?;
         let mut ids: BTreeSet<String> = admin
             .describe_topics(None)
             .await?
@@ -113,15 +173,22 @@ pub(super) async fn effects(admin: &Client<SimEnv>, tenants: &[Arc<Tenant>]) -> 
             .filter_map(|topic| Some(topic.name.as_ref()?.to_string()))
             .collect();
         ids.extend(admin.list_groups().await?.iter().map(|group| group.group_id.to_string()));
-        let mut consumer = Consumer::new(admin.clone(), ConsumerConfig::default());
+        let (end, mut consumer) =
+            (admin.list_offset(TOPIC, 0, -1).await?, Consumer::new(admin.clone(), ConsumerConfig::default()));
         consumer.assign(TOPIC, 0, Position::Earliest).await?;
-        while let Some(record) = consumer.next().await? {
-            ids.insert(String::from_utf8_lossy(&record.value.unwrap_or_default()).into());
+        while consumer.position(TOPIC, 0).is_some_and(|position| position < end) {
+            let values = consumer.poll().await?.into_iter().map(|record| record.value.unwrap_or_default());
+            ids.extend(values.map(|value| String::from_utf8_lossy(&value).into_owned()));
         }
         let (users, all) = (admin.list_users().await?, admin.describe_acls(&AclFilter::default()).await?);
+        ids.extend(all.iter().map(|acl| acl.name.clone()));
+        let has_first_password = |tenant: &Tenant| {
+            users.get(&tenant.name).is_some_and(|of| of.values().any(|count| *count == ITERATIONS[0] as i32))
+        };
         let restored = tenants.iter().filter(|tenant| match tenant.ending {
             Ending::AclsDeleted => acls(tenant, Permission::Allow).iter().any(|acl| all.contains(acl)),
             Ending::UserDeleted => users.contains_key(&tenant.name),
+            Ending::PasswordChanged => has_first_password(tenant),
             _ => false,
         });
         Ok(Effects { ids, restored: restored.map(|tenant| tenant.name.clone()).collect() })
