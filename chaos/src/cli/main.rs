@@ -9,6 +9,7 @@ mod guarantees;
 mod hunt;
 mod identity;
 mod live;
+mod model;
 mod mutants;
 mod progress;
 mod rehearse;
@@ -93,6 +94,8 @@ enum Command {
     /// Run many seeds of a subsystem's scenario, such as security, and count what they did. Without a name, list the scenarios
     /// and their features.
     Scenario(scenario::Scenario),
+    /// Check one state machine, such as Raft, alone: in every state within small bounds, or under random schedules.
+    Model(model::Model),
     /// Run a plan from a file.
     Replay {
         /// One or more plan files, as printed by `run` or saved by `hunt`.
@@ -282,6 +285,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         Command::Exhaustive(exhaustive) => exhaustive.carry_out(),
         Command::Guarantees(guarantees) => guarantees.carry_out(),
         Command::Live(live) => live.carry_out(),
+        Command::Model(model) => model.carry_out(),
         Command::Mutants(mutants) => mutants.carry_out(),
         Command::Scenario(scenario) => scenario.carry_out(),
         Command::Replay { file, set, telling } => replay(&file, &set, &telling),

@@ -5,6 +5,7 @@ mod clients;
 mod cluster;
 mod commands;
 mod hostile;
+mod model;
 mod pipelining;
 mod promises;
 mod rehearsal;
