@@ -111,3 +111,23 @@ fn each_scenario_finds_its_bugs() {
         }
     }
 }
+
+#[test]
+fn the_failure_of_a_scenario_is_shrunk_and_explained() {
+    let _planted = fail::FailScenario::setup();
+    fail::cfg("acl/ignores-deny", "return").expect("the name of a bug");
+    let scenario = ottla_chaos_scenarios::find("security").expect("it exists");
+    let failing = (1..=20).find_map(|seed| ottla_chaos::shrink::Shrinker::new(&scenario.plan(seed), 2, 2));
+    let mut shrinker = failing.expect("a seed finds it");
+    while shrinker.step(|_| ()) {}
+    let small = shrinker.plan();
+    assert!(small.events.is_empty(), "{small}");
+    assert_eq!(Vec::from_iter(small.features()), [("denials", "true")]);
+    let page = report(small, "");
+    assert!(
+        explain(small, &page)[0].contains("SEC-1: an operation of Denied"),
+        "{:?}",
+        page.verdict.violation
+    );
+    assert!(page.life.iter().any(|step| step.what.contains("Denied-")), "{:#?}", page.life);
+}

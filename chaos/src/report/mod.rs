@@ -9,6 +9,7 @@ mod group;
 mod nodes;
 mod quorum;
 mod record;
+mod scenario;
 mod step;
 mod transaction;
 
@@ -109,7 +110,8 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let moments: Vec<&Moment> = of_topic.filter(|m| m.partition == partition).collect();
     let lane_of_node = |node: usize| lane_of.get(&*format!("b{node}")).copied().unwrap_or(0);
     let name = format!("{}-{partition}", culprit.topic());
-    let Story { subject, life, cause } = quorum::story(violation, &culprit, journal)
+    let Story { subject, life, cause } = scenario::story(plan, violation, journal)
+        .or_else(|| quorum::story(violation, &culprit, journal))
         .or_else(|| group::story(violation, &culprit, journal))
         .or_else(|| transaction::story(violation, &culprit, &name, journal))
         .unwrap_or_else(|| record::story(sentence, &culprit, &name, &observed, &moments));

@@ -382,3 +382,24 @@ fn the_nodes_of_a_live_run_end_when_it_is_killed() {
     drop(run);
     ottla_harness::wait_for("the nodes to end", || (nodes() == 0).then_some(()));
 }
+
+#[test]
+fn a_scenario_takes_the_commands_of_plans() {
+    let dir = tempdir().unwrap();
+    let short = "--scenario registry --set seconds=3 --set 'events=[]' --set scenario.records=none";
+    let [told, _] = chaos(&dir, &format!("run --seed 1 {short}"), 0);
+    fs::write(dir.path().join("plan.ron"), &told).unwrap();
+    let [again, _] = chaos(&dir, "replay plan.ron", 0);
+    assert!(told.contains(r#"("scenario", "registry")"#) && again.contains("holds"), "{told}");
+    chaos(&dir, "search --scenario registry --runs 1 --corpus corpus.json", 0);
+    for (words, part) in [
+        ("search --runs 1 --corpus corpus.json", "--scenario registry"),
+        ("explain plan.ron --scenario disks", "leave out --scenario"),
+        ("replay plan.ron --set scenario.records=xml", "none, avro"),
+        ("hunt --scenario registri", "registry"),
+        ("run --seed 1 --scenario security --nodes one", "needs 3 or more"),
+    ] {
+        let [_, why] = chaos(&dir, words, 2);
+        assert!(why.contains(part), "{words}: {why}");
+    }
+}

@@ -76,12 +76,12 @@ impl Ledger {
         let report = producer
             .deliver(record)
             .await
-            .map_err(|e| format!("DIRS-3: {topic}-{index} takes no record in time: {e}"))?;
+            .map_err(|e| format!("DIRS-5: {topic}-{index} takes no record in time: {e}"))?;
         let offset = report.offset;
         let earlier =
             self.partitions.lock().entry(place.clone()).or_default().acknowledged.insert(offset, number);
         if earlier.is_some() {
-            self.run.fail(format!("DIRS-1: {topic}-{index} has acknowledged two records at offset {offset}"));
+            self.run.fail(format!("DIRS-3: {topic}-{index} has acknowledged two records at offset {offset}"));
         }
         Ok(())
     }
@@ -128,19 +128,19 @@ impl Ledger {
                     .await?;
             if let Some(first) = records.first().filter(|first| first.offset < must_start) {
                 return Err(format!(
-                    "DIRS-1: {topic}-{index} starts at {}, but was deleted up to {must_start}",
+                    "DIRS-3: {topic}-{index} starts at {}, but was deleted up to {must_start}",
                     first.offset
                 ));
             }
             if BTreeSet::from_iter(records.iter().map(|record| &record.value)).len() < records.len() {
-                return Err(format!("DIRS-1: {topic}-{index} has a record twice"));
+                return Err(format!("DIRS-3: {topic}-{index} has a record twice"));
             }
             let values =
                 BTreeMap::from_iter(records.iter().map(|record| (record.offset, record.value.as_deref())));
             for (offset, number) in acknowledged.range(may_start..) {
                 if values.get(offset) != Some(&Some(value(*number).as_bytes())) {
                     return Err(format!(
-                        "DIRS-1: {topic}-{index} has lost the acknowledged record at offset {offset}"
+                        "DIRS-3: {topic}-{index} has lost the acknowledged record at offset {offset}"
                     ));
                 }
                 checked += 1;

@@ -72,7 +72,7 @@ impl<'a> Mover<'a> {
                 && !all[broker].iter().any(|dir| dir.path == *path && dir.replicas.contains_key(place))
             {
                 return Err(format!(
-                    "DIRS-2: b{broker} has agreed to move {}-{} to {path}, and has not",
+                    "DIRS-4: b{broker} has agreed to move {}-{} to {path}, and has not",
                     place.0, place.1
                 ));
             }

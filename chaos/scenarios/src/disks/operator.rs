@@ -187,7 +187,7 @@ impl<'a> Operator<'a> {
         let dirs = &self.settle().await?[&victim.broker];
         for (place, path) in moves.iter().filter(|(place, _)| accepted.contains(place)) {
             if !dirs.iter().any(|dir| dir.path == *path && dir.replicas.contains_key(place)) {
-                return Err(format!("DIRS-2: {}-{} has not moved to {path}", place.0, place.1));
+                return Err(format!("DIRS-4: {}-{} has not moved to {path}", place.0, place.1));
             }
             self.run.count("moved replicas", 1);
         }
@@ -209,14 +209,14 @@ impl<'a> Operator<'a> {
         };
         cordon(Some(&from.path)).await?;
         let moves =
-            log_dirs::plan_drain(&victim.dirs, from).ok_or("DIRS-2: the other directories have no space")?;
+            log_dirs::plan_drain(&victim.dirs, from).ok_or("DIRS-4: the other directories have no space")?;
         let (nodes, address) = (&self.nodes, address(victim.broker));
         insist(client.env(), "draining", || log_dirs::move_replicas(nodes, &address, &moves)).await?;
         self.create_late_topic().await?;
         if let Some((topic, index)) =
             self.victim(victim.broker, victim.at).await?.dirs[victim.at].replicas.keys().next()
         {
-            return Err(format!("DIRS-2: {topic}-{index} is in a directory that was cordoned and drained"));
+            return Err(format!("DIRS-4: {topic}-{index} is in a directory that was cordoned and drained"));
         }
         cordon(None).await
     }
