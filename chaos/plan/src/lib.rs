@@ -7,6 +7,7 @@ mod later;
 mod mechanisms;
 mod mutate;
 mod queue;
+mod races;
 mod scenario;
 mod section;
 mod set;

@@ -33,6 +33,7 @@ impl Plan {
                     plan.events.push(Event { at_ms, fault: self.upset(draw) });
                 }
             }
+            6 if draw.below(3) != 0 => plan.add_race(at_ms.saturating_sub(1), draw),
             _ => {
                 let (at_ms, faults) = (at_ms.saturating_sub(1), self.aimed_faults(draw.below(KINDS), draw));
                 plan.events

@@ -8,6 +8,7 @@ use ottla_sim::{
 use super::{
     Event, Fault, Flush, Operations, Plan, SharedPlan, Timestamps,
     faults::{KINDS, pick},
+    races,
 };
 
 /// Settings of brokers with small limits and short times. The settings of one row go together.
@@ -74,6 +75,10 @@ impl Plan {
             self.have_one_long_fault(&mut draws.stream("long fault", 0));
         } else {
             self.add_aimed_faults(&mut draws.stream("aimed faults", 0));
+            let draw = &mut draws.stream("race", 0);
+            if races::FIRST_SEED <= self.seed && draw.below(2) == 0 {
+                self.add_race(draw.range(START_MS, 1_000 * self.seconds / 2), draw);
+            }
         }
         self.postpones = true;
         self.without_misfits().with_queue_by_chance().with_tiering_by_chance()
