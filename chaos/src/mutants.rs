@@ -146,7 +146,8 @@ const fn rare_tiering(name: &'static str, source: &'static str, breaks: &'static
 }
 
 /// Transactions that are there in part, or not at all, or never end.
-const TRANSACTIONS: &[&str] = &["LOST", "ABORTED", "TORN", "TWICE", "COPIED", "ZOMBIE", "READ OPEN", "STUCK"];
+const TRANSACTIONS: &[&str] =
+    &["LOST", "ABORTED", "TORN", "TWICE", "COPIED", "ZOMBIE", "READ OPEN", "STUCK", "TXN", "EARLY RESPONSE"];
 
 /// All of them.
 pub const ALL: &[Mutant] = &[
@@ -260,7 +261,7 @@ pub const ALL: &[Mutant] = &[
             300,
         ),
         // The file of the vote may be cut off, too: then the node does not start.
-        &["RAFT-2", "STUCK"],
+        &["RAFT-2", "RAFT-10", "RAFT-11", "STUCK"],
     ),
     mutant("raft/commits-alone", "openraft #1802: progress without a majority", Plans::Several, 0),
     scheduled(
@@ -361,7 +362,7 @@ pub const ALL: &[Mutant] = &[
     transaction("compaction/forgets-markers", "KAFKA-8351: transactions that never end, by compaction", 0),
     breaking(
         mutant("group/waits-for-nobody", "KIP-848: partitions in two hands (KAFKA-16147)", Plans::Group, 100),
-        &["GROUP-1"],
+        &["GROUP-1", "BOTH OWN"],
     ),
     mutant("group/keeps-its-generation", "a rebalance that fences nobody", Plans::Group, 0),
     // A transaction whose start a crash has taken back stays open in its partitions.
@@ -375,7 +376,17 @@ pub const ALL: &[Mutant] = &[
                 100,
             ),
             // The coordinator of transactions is a shard too: a crash takes back an abort that it has confirmed.
-            &["COMMIT LOST", "LOST", "SKIPPED", "TWO OWNERS", "COPIED", "ABORTED", "NOT STORED"],
+            &[
+                "COMMIT LOST",
+                "LOST",
+                "SKIPPED",
+                "TWO OWNERS",
+                "COPIED",
+                "ABORTED",
+                "NOT STORED",
+                "EARLY RESPONSE",
+                "TXN-3",
+            ],
         )
     },
     // Bugs that the simulator found in Ottla.
@@ -608,7 +619,7 @@ pub const ALL: &[Mutant] = &[
     tiering(
         "remote/restart-forgets-producers",
         "a replica that restarts at the manifest's end has no producer state",
-        &["SEQUENCE", "WRONG FETCH", "ABORTED"],
+        &["SEQUENCE", "WRONG FETCH", "ABORTED", "FILE-3", "FILE-4"],
     ),
     tiering("remote/names-only-local-aborts", "redpanda#7819", &["WRONG FETCH", "ABORTED"]),
     tiering(

@@ -49,6 +49,7 @@ impl Run<'_> {
     pub(super) async fn heal(&mut self) {
         self.world.trace("plan", format_args!("heal"));
         (self.outages.split, self.has_healed) = (None, true);
+        self.deadlines.restart();
         self.strikes.missed += self.monitor.watch().aims.disarm();
         self.world.at_event(u64::MAX, |_, _| true);
         self.end_copies().await;

@@ -3,6 +3,8 @@
 mod assertion;
 mod catch_up;
 mod copies;
+mod deadlines;
+mod decisions;
 mod harm;
 mod heal;
 mod images;
@@ -46,6 +48,8 @@ use ottla_sim::{Crash, SimEnv, World, draw::Stream, net::LinkFaults, trace::Line
 use tokio_util::sync::CancellationToken;
 
 use self::{
+    deadlines::Deadlines,
+    decisions::Brokers,
     invariants::{Invariants, Look},
     model::{Context, Models},
     monitor::Monitor,
@@ -137,6 +141,8 @@ fn run_observed(
             run.violations.extend(run.queue.as_ref().and_then(|queue| queue.check_deliveries(&plan)));
             // Among losses, one with an acknowledged offset comes first: a report can follow that record.
             run.violations.sort_by_key(|text| (gravity(text), !text.contains(", acknowledged for ")));
+            // What a wrong decision has led to is graver than the decision.
+            run.violations.extend(run.monitor.watch().findings.take());
             run.observe_clients();
             // The world ends every node after this.
             run.recorder.stop();
@@ -219,6 +225,7 @@ struct Run<'a> {
     invariants: Invariants,
     models: Models,
     service: Service,
+    deadlines: Deadlines,
     violations: Vec<String>,
     stats: Stats,
     recorder: Recorder,
@@ -272,12 +279,14 @@ fn links(plan: &Plan) -> LinkFaults {
 impl<'a> Run<'a> {
     fn new(world: &'a World, plan: &'a Plan, recorder: Recorder) -> Run<'a> {
         let monitor = Arc::new(Monitor::new(world, plan, recorder.clone()));
+        let nodes: Vec<Process> = (0..=plan.nodes).map(|_| Process::default()).collect();
+        monitor.watch().decisions.brokers = Brokers::new(nodes.iter().map(|node| &node.served));
         world.set_observer(monitor.clone());
         let notebook = Notebook::new(world);
         Run {
             world,
             plan,
-            nodes: (0..=plan.nodes).map(|_| Process::default()).collect(),
+            nodes,
             operator: world.boot(OPERATOR),
             clients: Clients::of(plan),
             timeline: timeline(plan, plan.postpones),
@@ -296,6 +305,7 @@ impl<'a> Run<'a> {
             invariants: Invariants::of(plan.unclean),
             models: Models::new(config(plan, 1)),
             service: Service::default(),
+            deadlines: Deadlines::new(plan),
             violations: Vec::new(),
             stats: Stats::default(),
             recorder,
@@ -508,6 +518,7 @@ impl<'a> Run<'a> {
         self.goes_on(found.map_or(Ok(()), Err))?;
         self.check_nodes()?;
         self.check_scenario()?;
+        self.check_deadlines();
         self.check_service()
     }
 
@@ -537,6 +548,7 @@ impl<'a> Run<'a> {
             return Ok(());
         }
         self.monitor.watch().scope.leave_out(&mut look.replicas);
+        self.monitor.watch().check_leaders(world, &look);
         self.invariants.check(&look)?;
         let watch = &mut *self.monitor.watch();
         if watch.scope.has_several_disks {

@@ -113,6 +113,7 @@ impl Run<'_> {
         }
         world.trace("plan", format_args!("{action:?}"));
         self.service.owed_since = world.elapsed();
+        self.deadlines.note(&action);
         if let Some((kind, is_on)) = kind(&action) {
             situations::fault(kind, is_on);
             // A copy may only be there while its node is.

@@ -139,7 +139,7 @@ impl Run<'_> {
     }
 
     /// The healthy nodes, if they are a majority of the voters and can serve every partition.
-    fn enough_healthy(&self) -> Option<BTreeSet<usize>> {
+    pub(super) fn enough_healthy(&self) -> Option<BTreeSet<usize>> {
         let (nodes, views, watch) = (1..=self.plan.nodes, self.quorum(), self.monitor.watch());
         let is_blocked = |from: &str, to: &str| {
             self.outages.blocks.get(&(from.to_owned(), to.to_owned())).is_some_and(|count| 0 < *count)

@@ -4,28 +4,30 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use ottla_broker::inspect::ReplicaState;
 use ottla_core::{
-    controller::{Image, PartitionImage, records::Record},
+    controller::{Image, PartitionImage, records::Record, snapshot},
     raft::control::{Control, controls_of},
     record::batch::records,
-    types::NodeId,
+    types::{LeaderEpoch, NodeId},
 };
 use ottla_sim::durability::Durability;
 
-use super::Context;
+use super::{Context, elections::Decision};
 use crate::{
     notebook::Confirmation,
     operator::Effect,
     run::{
-        monitor::{errors::Ailment, writes::Written},
+        monitor::{
+            errors::Ailment,
+            writes::{METADATA_LOG as LOG, Written},
+        },
         name,
     },
 };
 
-const LOG: &str = "__cluster_metadata-0";
-
 /// The metadata after one committed batch.
 struct Version {
     end: i64,
+    epoch: LeaderEpoch,
     image: Arc<Image>,
     /// Empty before the first record of voters.
     voters: BTreeSet<i32>,
@@ -58,13 +60,12 @@ impl Metadata {
     }
 
     /// RAFT-9: what the controller has committed is durable on a majority. META-4: every image is the replay of the log.
-    pub(super) fn advance(&mut self, context: &Context<'_>) -> Result<(), String> {
+    pub(super) fn advance(&mut self, context: &mut Context<'_>) -> Result<(), String> {
         // The log of a controller has every committed record. Another node may have skipped some with a snapshot.
         let controllers = context.views().filter(|(_, view)| view.controls.is_some());
-        if let Some((node, view)) =
-            controllers.max_by_key(|(_, view)| view.replayed).filter(|_| !self.is_lost)
-        {
-            let committed = context.watch.writes.committed(LOG, node, self.end(), view.replayed.0);
+        let newest = controllers.map(|(node, view)| (node, view.replayed.0)).max_by_key(|(_, end)| *end);
+        if let Some((node, end)) = newest.filter(|_| !self.is_lost) {
+            let committed = context.watch.writes.committed(LOG, node, self.end(), end);
             match committed.filter(|batches| !batches.iter().any(|batch| is_in_doubt(context, node, batch))) {
                 Some(batches) => batches.iter().try_for_each(|batch| self.append(context, node, batch))?,
                 None => self.is_lost = true,
@@ -72,6 +73,12 @@ impl Metadata {
             let disk_losses = context.world.counts().disk_losses;
             if std::mem::replace(&mut self.disk_losses, disk_losses) != disk_losses {
                 self.disk_lost_at = Some(context.world.elapsed());
+            }
+        }
+        for (node, path) in std::mem::take(&mut context.watch.writes.snapshots) {
+            match self.check_snapshot(context, node, &path) {
+                Some(result) => context.watch.findings.note(context.world, result),
+                None => context.watch.writes.snapshots.push((node, path)),
             }
         }
         for (node, view) in context.views() {
@@ -90,7 +97,40 @@ impl Metadata {
         Ok(())
     }
 
-    fn append(&mut self, context: &Context<'_>, controller: usize, written: &Written) -> Result<(), String> {
+    /// META-5: a snapshot has the committed metadata, voters and epoch of its offset. `None` if the model is not that far yet.
+    fn check_snapshot(&self, context: &Context<'_>, node: usize, path: &str) -> Option<Result<(), String>> {
+        let id = path.rsplit_once('/').and_then(|(_, file)| snapshot::parse_file_name(file));
+        let Some(id) = id.filter(|_| !self.is_lost && !context.watch.errors.has(node, Ailment::Corruption))
+        else {
+            return Some(Ok(()));
+        };
+        let version =
+            self.versions.get(self.versions.partition_point(|version| version.end < id.offset.0))?;
+        // A later snapshot may have replaced it by now.
+        let Some(bytes) = context.world.read_file(&name(node), path) else { return Some(Ok(())) };
+        let flaw = match snapshot::read(&bytes, id) {
+            Err(why) => format!("cannot be read: {why}"),
+            Ok(_) if (version.end, version.epoch) != (id.offset.0, id.epoch) => {
+                format!("should end at offset {} of epoch {}", version.end, version.epoch)
+            }
+            Ok((image, ..)) if image != *version.image => format!("is not the replay of {LOG}"),
+            Ok((_, members, _))
+                if !version.voters.is_empty()
+                    && !members.voters.nodes().map(|voter| voter.0).eq(version.voters.iter().copied()) =>
+            {
+                format!("does not have the voters {:?}", version.voters)
+            }
+            Ok(_) => return Some(Ok(())),
+        };
+        Some(Err(format!("META-5: node {node} has written the snapshot {path}, which {flaw}")))
+    }
+
+    fn append(
+        &mut self,
+        context: &mut Context<'_>,
+        controller: usize,
+        written: &Written,
+    ) -> Result<(), String> {
         let (batch, last) = (written.batch(), self.versions.last());
         let before = last.map(|last| last.voters.clone()).unwrap_or_default();
         let (mut image, mut voters) =
@@ -104,8 +144,15 @@ impl Metadata {
                 }
             }
         } else {
+            let mut decision = Decision::default();
             for record in records(batch.payload()) {
-                image.replay(&Record::decode(record.value.unwrap_or_default()).map_err(unreadable)?);
+                decision.replay(
+                    &mut image,
+                    &Record::decode(record.value.unwrap_or_default()).map_err(unreadable)?,
+                );
+            }
+            if let Err(violation) = decision.check(context, &image) {
+                context.watch.findings.add(context.world, written.first_at, &violation);
             }
         }
         // A new voter set counts from when it is appended, which may be before this batch is committed. It differs by one voter.
@@ -128,7 +175,8 @@ impl Metadata {
         let replicated =
             context.watch.writes.replicated_at(LOG, written, majority).filter(|_| !has_lost_disks);
         let (replicated, seen) = (replicated.unwrap_or(written.at), context.world.elapsed());
-        self.versions.push(Version { end: written.end(), image: Arc::new(image), voters, replicated, seen });
+        let (end, epoch) = (written.end(), batch.leader_epoch());
+        self.versions.push(Version { end, epoch, image: Arc::new(image), voters, replicated, seen });
         Ok(())
     }
 

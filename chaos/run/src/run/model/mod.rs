@@ -1,6 +1,9 @@
 //! Models of what is committed, built from the writes that the simulated disks receive, and the checks against them.
 
+pub(super) mod coordinators;
 mod durability;
+mod elections;
+mod files;
 mod groups;
 mod metadata;
 mod partitions;
@@ -13,8 +16,8 @@ use ottla_chaos_check::log::Clock;
 use ottla_core::config::BrokerConfig;
 use ottla_sim::World;
 
-use self::metadata::Metadata;
 pub(super) use self::partitions::Partition;
+use self::{coordinators::Coordinators, files::Files, metadata::Metadata};
 use super::{invariants::Look, monitor::Watch};
 use crate::{
     notebook::{Confirmation, Notes, Reading},
@@ -45,6 +48,8 @@ impl Context<'_> {
 pub(super) struct Models {
     config: BrokerConfig,
     metadata: Metadata,
+    files: Files,
+    pub(super) coordinators: Coordinators,
     groups: groups::Groups,
     share_states: share_state::ShareStates,
     /// The clients that have owned partitions, with their member ids.
@@ -65,6 +70,8 @@ impl Models {
         Models {
             config,
             metadata: Metadata::default(),
+            files: Files::default(),
+            coordinators: Coordinators::default(),
             groups: groups::Groups::default(),
             share_states: share_state::ShareStates::default(),
             members: BTreeSet::new(),
@@ -93,6 +100,8 @@ impl Models {
     /// # Errors
     /// The violation.
     pub(super) fn check(&mut self, context: &mut Context<'_>, notes: &mut Notes) -> Result<(), String> {
+        let files = self.files.check(context, self.has_wrong_clocks);
+        context.watch.findings.note(context.world, files);
         durability::check(context)?;
         self.metadata.advance(context)?;
         self.confirmations.append(&mut notes.confirmations);
@@ -101,6 +110,7 @@ impl Models {
         // An unclean election may replace committed records.
         if !context.plan.unclean {
             self.advance_partitions(context)?;
+            self.coordinators.check(context, &self.partitions, self.has_wrong_clocks);
             self.note_markers(&context.watch.writes);
             self.check_compacted(context)?;
             self.readings.extend(readings);

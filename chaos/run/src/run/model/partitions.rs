@@ -12,7 +12,7 @@ use ottla_core::{
 };
 use ottla_sim::World;
 
-use super::{Context, Models, groups::Groups, share_state::ShareStates};
+use super::{Context, Models, coordinators::Coordinators, groups::Groups, share_state::ShareStates};
 use crate::{
     notebook::{Confirmation, Reading},
     operator::{Effect, SIDE_TOPIC, is_recreated},
@@ -130,6 +130,7 @@ impl Models {
                 state,
                 &mut self.groups,
                 &mut self.share_states,
+                &mut self.coordinators,
             )?;
             let own = Some((*node, *incarnation, state.epoch));
             if state.leads && state.high_watermark == state.log_end {
@@ -314,6 +315,7 @@ impl Partition {
         state: &ReplicaState,
         groups: &mut Groups,
         share_states: &mut ShareStates,
+        coordinators: &mut Coordinators,
     ) -> Result<(), String> {
         let Some(log) = self.log.as_mut().filter(|log| log.end() < state.high_watermark.0) else {
             return Ok(());
@@ -329,6 +331,7 @@ impl Partition {
         {
             Some(batches) => batches.iter().try_for_each(|written| {
                 log.append(&written.batch(), written.at)?;
+                coordinators.append(state.topic.as_str(), state.index.0, written);
                 if state.topic.as_str() == Topic::Offsets.name() {
                     groups.append(&written.batch())
                 } else if state.topic.as_str() == STATE_TOPIC {

@@ -74,6 +74,15 @@ impl Aims {
         })
     }
 
+    /// The same, or a message may be repeated.
+    pub(in crate::run) fn disturbs(&self, now: Duration) -> bool {
+        let repeats = |armed: &Armed| match armed.fault {
+            Fault::Message { fate: Fate::Repeat(ms), .. } => now < armed.until + Duration::from_millis(ms),
+            _ => false,
+        };
+        self.hinders(now) || self.armed.iter().any(repeats)
+    }
+
     /// Begins a harm if a fault waits for this step, before the node goes on.
     pub(super) fn strike(&mut self, world: &World, node: usize, taken: Step) -> Option<Harm> {
         if self.struck.iter().any(|(struck, ..)| *struck == node) {

@@ -16,7 +16,7 @@ use std::{
 
 use ottla_sim::{
     World,
-    observer::{Delivery, Message, Observer, Step},
+    observer::{Delivery, Message, Observer, Segment, Step},
 };
 
 use self::{
@@ -27,7 +27,10 @@ use self::{
     share_state::StateWrites,
     writes::Writes,
 };
-use super::observed::Recorder;
+use super::{
+    decisions::{Decisions, Findings},
+    observed::Recorder,
+};
 use crate::{
     NO_PANIC,
     journal::Fact,
@@ -42,6 +45,8 @@ pub(super) struct Watch {
     pub(super) errors: Errors,
     pub(super) probes: Probes,
     pub(super) scope: Scope,
+    pub(super) decisions: Decisions,
+    pub(super) findings: Findings,
     /// When the pending sync of these files of a node began. Only a journal needs that.
     syncs: BTreeMap<(String, Vec<Arc<str>>), Vec<Duration>>,
 }
@@ -55,7 +60,7 @@ pub(super) struct Monitor {
 }
 
 /// The number of a broker, by the name of its node.
-fn broker(node: &str) -> Option<usize> {
+pub(super) fn broker(node: &str) -> Option<usize> {
     node.strip_prefix('b')?.parse().ok()
 }
 
@@ -90,6 +95,8 @@ impl Monitor {
             errors: Errors::new(plan),
             probes: Probes::default(),
             scope: Scope::new(plan),
+            decisions: Decisions::new(plan),
+            findings: Findings::default(),
             syncs: BTreeMap::new(),
         };
         Monitor { watch: Mutex::new(watch), recorder, has_further_nodes: plan.nodes < plan.hosts() }
@@ -176,13 +183,18 @@ impl Observer for Monitor {
             }
             return self.aim(watch, world, (node, name), step);
         };
+        watch.check_step(world, node, step);
         match step {
             Step::Write { path, inode, at, bytes } => {
                 watch.writes.written(node, path, inode, at, bytes, now);
                 watch.writes.note_local_start(world, node, path, bytes);
                 watch.share_state.written(path, bytes, now);
             }
-            Step::Rename { from, to } => watch.writes.renamed(node, from, to),
+            Step::Rename { from, to } => {
+                watch.writes.renamed(node, from, to);
+                watch.writes.cut(node, from, now);
+            }
+            Step::Truncate { path, .. } | Step::Remove(path) => watch.writes.cut(node, path, now),
             Step::Log(line) => {
                 watch.probes.reach(Probe::Logged(line.source), now);
                 watch.errors.logged(node, line);
@@ -190,6 +202,10 @@ impl Observer for Monitor {
             _ => {}
         }
         self.aim(watch, world, (node, name), step);
+    }
+
+    fn segment(&self, world: &World, from: &str, segment: Segment<'_>) {
+        self.watch().check_segment(world, from, segment);
     }
 
     fn delivery(&self, world: &World, from: &str, message: Message<'_>) -> Delivery {

@@ -53,6 +53,10 @@ pub(in crate::run) enum Probe {
     },
     /// The committed state of a partition has changed.
     Changed(Shape, Shape),
+    /// A response has this error code.
+    Refused(Api, i16),
+    /// A window is open in which a fault meets the code that handles a race.
+    Race(&'static str),
 }
 
 impl fmt::Display for Probe {
@@ -71,6 +75,8 @@ impl fmt::Display for Probe {
                 write!(f, "a {api} {} is {fate}", if *is_response { "response" } else { "request" })
             }
             Probe::Changed(before, after) => write!(f, "a partition goes from ({before}) to ({after})"),
+            Probe::Refused(api, code) => write!(f, "a {api} request is refused with the error {code}"),
+            Probe::Race(window) => f.write_str(window),
         }
     }
 }

@@ -17,6 +17,9 @@ use ottla_sim::World;
 
 use super::journals::Journals;
 
+/// The directory of the metadata log.
+pub(in crate::run) const METADATA_LOG: &str = "__cluster_metadata-0";
+
 /// A batch, and where and when a node has written it.
 #[derive(Clone)]
 pub(in crate::run) struct Written {
@@ -25,6 +28,8 @@ pub(in crate::run) struct Written {
     pub(in crate::run) inode: usize,
     pub(in crate::run) position: u64,
     pub(in crate::run) at: Duration,
+    /// When any node first wrote it. That is known only for the batches of transactions and of coordinators.
+    pub(in crate::run) first_at: Duration,
 }
 
 impl Written {
@@ -47,6 +52,8 @@ pub(in crate::run) struct Chain {
     pub(in crate::run) verified: i64,
     /// The batches below this offset were found there, or in a journal file that has not been retired since.
     pub(in crate::run) journaled: i64,
+    /// When the node last truncated or removed a segment.
+    pub(in crate::run) cut_at: Duration,
 }
 
 impl Chain {
@@ -87,6 +94,10 @@ pub(in crate::run) struct Writes {
     pub(in crate::run) checkpointed: BTreeSet<usize>,
     /// The local starts that have not been checked.
     pub(in crate::run) local_starts: Vec<LocalStartWrite>,
+    /// The snapshots of the metadata that nodes have put in place and that have not been checked, each with its path.
+    pub(in crate::run) snapshots: Vec<(usize, String)>,
+    /// The time of each batch's first write, by base offset, leader epoch and checksum. A later write may replace that one.
+    first_writes: BTreeMap<(i64, i32, u32), Duration>,
 }
 
 impl Writes {
@@ -131,7 +142,10 @@ impl Writes {
                 chain.batches.pop_last();
             }
             (chain.verified, chain.journaled) = (chain.verified.min(base), chain.journaled.min(base));
-            chain.batches.insert(base, Written { bytes, path: path.clone(), inode, position, at });
+            let is_dated = batch.is_transactional() || path.starts_with("__");
+            let key = (base, batch.leader_epoch().0, batch.crc());
+            let first_at = if is_dated { *self.first_writes.entry(key).or_insert(at) } else { at };
+            chain.batches.insert(base, Written { bytes, path: path.clone(), inode, position, at, first_at });
         }
     }
 
@@ -147,6 +161,16 @@ impl Writes {
             self.compacted.insert((node, parent(from).to_owned()));
         } else if to == RECOVERY_POINT_FILE {
             self.checkpointed.insert(node);
+        } else if parent(to) == METADATA_LOG && to.ends_with(".checkpoint") {
+            self.snapshots.push((node, to.to_owned()));
+        }
+    }
+
+    /// Notes that a file or directory is truncated, renamed or removed.
+    pub(super) fn cut(&mut self, node: usize, path: &str, now: Duration) {
+        let partition = if path.ends_with(".log") { parent(path) } else { path };
+        if let Some(chain) = self.chains.get_mut(partition).and_then(|chains| chains.get_mut(&node)) {
+            chain.cut_at = now;
         }
     }
 

@@ -1,0 +1,106 @@
+//! What a check can consult at the moment of a decision: devices, earlier writes, and the state of running nodes.
+
+use std::{
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use ottla_broker::{
+    Running,
+    inspect::{QuorumView, ReplicaState},
+};
+use ottla_core::{
+    controller::Image,
+    types::{PartitionId, PartitionIndex, Uuid},
+};
+use ottla_sim::{SimEnv, World, durability::Durability};
+
+use crate::run::{
+    monitor::{
+        errors::{Ailment, Errors},
+        scope::Scope,
+        writes::{Chain, Writes, Written},
+    },
+    name,
+};
+
+/// The brokers by node id. The references are weak because the world owns its observer, and each broker refers to the world.
+#[derive(Default)]
+pub(in crate::run) struct Brokers(Vec<Weak<Mutex<Option<Running<SimEnv>>>>>);
+
+impl Brokers {
+    pub(in crate::run) fn new<'a>(
+        served: impl Iterator<Item = &'a Arc<Mutex<Option<Running<SimEnv>>>>>,
+    ) -> Brokers {
+        Brokers(served.map(Arc::downgrade).collect())
+    }
+
+    /// Looks at a node, if it serves.
+    fn with<T>(&self, node: usize, look: impl FnOnce(&Running<SimEnv>) -> T) -> Option<T> {
+        let served = self.0.get(node)?.upgrade()?;
+        let running = served.try_lock().ok()?;
+        running.as_ref().map(look)
+    }
+}
+
+pub(super) struct Evidence<'a> {
+    pub(super) world: &'a World,
+    pub(super) now: Duration,
+    pub(super) writes: &'a Writes,
+    pub(super) errors: &'a Errors,
+    pub(super) scope: &'a Scope,
+    pub(super) brokers: &'a Brokers,
+    /// The newest committed metadata at the last periodic check.
+    pub(super) image: &'a Image,
+}
+
+/// The name of a replica's partition, which is also that of its directory.
+pub(super) fn name_of(state: &ReplicaState) -> String {
+    format!("{}-{}", state.topic, state.index)
+}
+
+impl Evidence<'_> {
+    pub(super) fn serves(&self, node: usize) -> bool {
+        self.brokers.with(node, |_| ()).is_some()
+    }
+
+    pub(super) fn quorum(&self, node: usize) -> Option<QuorumView> {
+        self.brokers.with(node, Running::quorum)
+    }
+
+    /// The state of a replica whose topic is checked. The node's current task must not hold that replica's lock.
+    pub(super) fn replica(&self, node: usize, id: PartitionId) -> Option<ReplicaState> {
+        let state = self.brokers.with(node, |running| running.replica(id.topic, id.index))??;
+        self.scope.is_checked(state.topic.as_str()).then_some(state)
+    }
+
+    /// The same, if the replica leads.
+    pub(super) fn leader(&self, node: usize, id: PartitionId) -> Option<ReplicaState> {
+        self.replica(node, id).filter(|state| state.leads)
+    }
+
+    /// Identifies a partition of a message, which has either its topic's id or its name.
+    pub(super) fn partition(&self, topic: Uuid, name: &str, index: i32) -> Option<PartitionId> {
+        let topic = if topic == Uuid::ZERO { self.image.topic(name)?.id } else { topic };
+        Some(PartitionId { topic, index: PartitionIndex(index) })
+    }
+
+    /// Whether a fault has ever damaged a file of the node.
+    pub(super) fn is_corrupt(&self, node: usize) -> bool {
+        self.errors.has(node, Ailment::Corruption)
+    }
+
+    pub(super) fn durability(&self, node: usize, written: &Written) -> Durability {
+        self.world.durability(&name(node), &written.path, written.inode, written.position, &written.bytes)
+    }
+
+    /// Whether a power loss could take a batch from a node.
+    pub(super) fn is_volatile(&self, node: usize, chain: &Chain, written: &Written) -> bool {
+        chain.journaled < written.end()
+            && match self.durability(node, written) {
+                Durability::Durable | Durability::Replaced => false,
+                Durability::Unsynced => !self.writes.journals.has(self.world, node, &written.bytes),
+                Durability::Unnamed => true,
+            }
+    }
+}

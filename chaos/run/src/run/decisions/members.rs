@@ -1,0 +1,223 @@
+//! Compares what the members of a group believe with each other (BOTH OWN), and with their sessions (EVICTED).
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use ottla_core::{
+    errors::ErrorCode,
+    types::{LeaderEpoch, PartitionId, PartitionIndex, Uuid},
+};
+use ottla_net::messages::generated::{
+    consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse},
+    join_group::{JoinGroupRequest, JoinGroupResponse},
+};
+
+/// Clocks drift by less than this during a session.
+const DRIFT: Duration = Duration::from_millis(100);
+
+/// A coordinator's response to a member.
+#[derive(Clone, Copy)]
+pub(super) struct Exchange<'a> {
+    pub(super) group: &'a str,
+    pub(super) member: &'a str,
+    pub(super) asked: Duration,
+    pub(super) now: Duration,
+    /// The leader epoch of the coordinator's partition, if the node still leads it. Coordinators of different epochs may disagree.
+    pub(super) coordinator: Option<LeaderEpoch>,
+}
+
+#[derive(Default)]
+struct Member {
+    /// When it last sent any request.
+    heard_at: Duration,
+    /// The coordinator that has accepted its last request, and the time until which that must keep it.
+    lease: Option<(LeaderEpoch, Duration)>,
+    /// The same for the request before the one that is pending.
+    earlier_lease: Option<(LeaderEpoch, Duration)>,
+    /// In the classic protocol: the shorter of its two timeouts, and whether it has its assignment of this generation.
+    timeout: Duration,
+    is_synced: bool,
+    /// In the consumer protocol: its last assignment, and whether it has yet to report that it has given a part up.
+    assigned: BTreeSet<PartitionId>,
+    is_revoking: bool,
+    /// The partitions that it reports as its own, each since when.
+    owned: BTreeMap<PartitionId, Duration>,
+}
+
+/// A time in which a member has reported a partition as its own, and a coordinator has accepted that.
+struct Ownership {
+    member: String,
+    since: Duration,
+    until: Duration,
+    coordinator: LeaderEpoch,
+}
+
+pub(in crate::run) struct Members {
+    /// The shortest session of the consumer protocol.
+    session: Duration,
+    /// By group and member id.
+    members: BTreeMap<(String, String), Member>,
+    /// The last ownership of each partition in each group.
+    owners: BTreeMap<(String, PartitionId), Ownership>,
+}
+
+fn partitions<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> BTreeSet<PartitionId> {
+    let of_topic = |(topic, indexes): (Uuid, &'a Vec<i32>)| {
+        indexes.iter().map(move |index| PartitionId { topic, index: PartitionIndex(*index) })
+    };
+    topics.flat_map(of_topic).collect()
+}
+
+/// The assignment in a response, if it has one.
+pub(super) fn assignment(response: &ConsumerGroupHeartbeatResponse) -> Option<BTreeSet<PartitionId>> {
+    let topics = &response.assignment.as_ref()?.topic_partitions;
+    Some(partitions(topics.iter().map(|topic| (topic.topic_id, &topic.partitions))))
+}
+
+fn reported(request: &ConsumerGroupHeartbeatRequest) -> Option<BTreeSet<PartitionId>> {
+    Some(partitions(
+        request.topic_partitions.as_ref()?.iter().map(|topic| (topic.topic_id, &topic.partitions)),
+    ))
+}
+
+impl Member {
+    /// Checks the error code of a heartbeat.
+    fn check_kept(&self, exchange: Exchange<'_>, code: i16) -> Result<(), String> {
+        match self.earlier_lease {
+            Some((coordinator, until))
+                if code == ErrorCode::UnknownMemberId.code()
+                    && exchange.coordinator == Some(coordinator)
+                    && exchange.now + DRIFT < until =>
+            {
+                Err(format!(
+                    "EVICTED: the coordinator has removed {} from group {}, although its session lasts until {until:.3?}",
+                    exchange.member, exchange.group
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Members {
+    pub(super) fn new(session: Duration) -> Members {
+        Members { session, members: BTreeMap::new(), owners: BTreeMap::new() }
+    }
+
+    fn member(&mut self, group: &str, member: &str) -> &mut Member {
+        self.members.entry((group.to_owned(), member.to_owned())).or_default()
+    }
+
+    /// When a member last sent a request to a coordinator.
+    pub(in crate::run) fn heard_at(&self, group: &str, member: &str) -> Duration {
+        self.members
+            .get(&(group.to_owned(), member.to_owned()))
+            .map_or(Duration::ZERO, |member| member.heard_at)
+    }
+
+    /// Takes in a request that extends a session, but on which no lease is based.
+    pub(super) fn heard(&mut self, now: Duration, group: &str, member: &str) {
+        self.member(group, member).heard_at = now;
+    }
+
+    /// Takes in a heartbeat of either protocol.
+    pub(super) fn beats(&mut self, now: Duration, group: &str, member: &str) {
+        let member = self.member(group, member);
+        (member.heard_at, member.earlier_lease) = (now, member.lease.take());
+    }
+
+    /// Ends the leases of a group, because a request may have removed any of its members.
+    pub(super) fn leaves(&mut self, group: &str) {
+        for (_, member) in self.members.iter_mut().filter(|((of, _), _)| of == group) {
+            (member.lease, member.earlier_lease, member.is_synced) = (None, None, false);
+        }
+    }
+
+    pub(super) fn joins(&mut self, now: Duration, request: &JoinGroupRequest) {
+        *self.member(&request.group_id, &request.member_id) = Member { heard_at: now, ..Member::default() };
+    }
+
+    pub(super) fn joined(&mut self, request: &JoinGroupRequest, response: &JoinGroupResponse) {
+        let timeout_ms = request.session_timeout_ms.min(request.rebalance_timeout_ms).max(0);
+        self.member(&request.group_id, &response.member_id).timeout =
+            Duration::from_millis(timeout_ms as u64);
+    }
+
+    pub(super) fn synced(&mut self, group: &str, member: &str, code: i16) {
+        self.member(group, member).is_synced = code == 0;
+    }
+
+    /// Takes in the response to a heartbeat of the classic protocol. No rebalance had begun if it has no error.
+    pub(super) fn beaten(&mut self, exchange: Exchange<'_>, code: i16) -> Result<(), String> {
+        let member = self.member(exchange.group, exchange.member);
+        member.is_synced &= code == 0;
+        let until = exchange.asked + member.timeout;
+        member.lease = exchange.coordinator.filter(|_| member.is_synced).map(|epoch| (epoch, until));
+        member.check_kept(exchange, code)
+    }
+
+    /// Takes in a heartbeat of the consumer protocol.
+    pub(super) fn reports(&mut self, now: Duration, request: &ConsumerGroupHeartbeatRequest) {
+        self.beats(now, &request.group_id, &request.member_id);
+        let member = self.member(&request.group_id, &request.member_id);
+        if request.member_epoch <= 0 {
+            *member = Member { heard_at: now, is_revoking: true, ..Member::default() };
+        } else if let Some(reported) = reported(request) {
+            member.owned.retain(|partition, _| reported.contains(partition));
+            // A coordinator may take a partition back at once if the member has not reported it yet.
+            for partition in reported.intersection(&member.assigned) {
+                member.owned.entry(*partition).or_insert(now);
+            }
+        }
+    }
+
+    /// Takes in the response to such a heartbeat.
+    pub(super) fn accepted(
+        &mut self,
+        exchange: Exchange<'_>,
+        request: &ConsumerGroupHeartbeatRequest,
+        response: &ConsumerGroupHeartbeatResponse,
+    ) -> Result<(), String> {
+        let until = exchange.asked + self.session;
+        let member = self.member(exchange.group, exchange.member);
+        if response.error_code != 0 {
+            // The coordinator may have begun a revocation all the same.
+            member.is_revoking = true;
+            return member.check_kept(exchange, response.error_code);
+        }
+        if let Some(assigned) = assignment(response) {
+            member.is_revoking |= !member.assigned.is_subset(&assigned);
+            member.assigned = assigned;
+        }
+        if let Some(reported) = reported(request) {
+            member.is_revoking = !reported.is_subset(&member.assigned);
+        }
+        let Some(coordinator) = exchange.coordinator.filter(|_| 0 < request.member_epoch) else {
+            return Ok(());
+        };
+        member.lease = (!member.is_revoking).then_some((coordinator, until));
+        for (partition, since) in
+            member.owned.clone().into_iter().filter(|(_, since)| *since <= exchange.asked)
+        {
+            let own =
+                Ownership { member: exchange.member.to_owned(), since, until: exchange.asked, coordinator };
+            if let Some(other) = self.owners.insert((exchange.group.to_owned(), partition), own)
+                && other.member != exchange.member
+                && other.coordinator == coordinator
+                && other.since.max(since) < other.until.min(exchange.asked)
+            {
+                return Err(format!(
+                    "BOTH OWN: at {:.3?}, both {} and {} of group {} own partition {}, and the coordinator accepts the heartbeats of both",
+                    other.since.max(since),
+                    other.member,
+                    exchange.member,
+                    exchange.group,
+                    partition.index
+                ));
+            }
+        }
+        Ok(())
+    }
+}

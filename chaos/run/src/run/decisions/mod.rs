@@ -1,0 +1,391 @@
+//! Checks the decisions of brokers at the moment when they send or write them. This file passes each message to its checks.
+
+mod acknowledgements;
+mod commits;
+mod evidence;
+mod fetches;
+mod findings;
+mod in_sync;
+mod members;
+mod producers;
+mod refusals;
+pub(super) mod statements;
+mod storage;
+mod voters;
+mod votes;
+mod watermarks;
+mod wire;
+
+use std::{sync::Arc, time::Duration};
+
+use ottla_broker::inspect::ReplicaState;
+use ottla_core::{
+    controller::Image,
+    group::partition_of,
+    log::checkpoint::HIGH_WATERMARK_FILE,
+    types::{Offset, PartitionId, PartitionIndex, Uuid},
+};
+use ottla_net::messages::{
+    Request, Response,
+    generated::fetch::{FetchRequest, FetchResponse},
+};
+use ottla_sim::{
+    World,
+    observer::{Segment, Step},
+};
+
+use self::{
+    commits::Commits,
+    evidence::Evidence,
+    fetches::Fetches,
+    in_sync::InSync,
+    members::{Exchange, Members},
+    statements::{OfProducer, Statement, Subject},
+    voters::Voters,
+    votes::Votes,
+    watermarks::Watermarks,
+    wire::{Asked, Sent, Wire},
+};
+pub(super) use self::{evidence::Brokers, findings::Findings, producers::Producers};
+use super::{
+    config,
+    invariants::Look,
+    monitor::{
+        Watch, broker,
+        probes::{Probe, Probes},
+        writes::METADATA_LOG,
+    },
+};
+use crate::plan::{Api, Flush, Oracle, Plan, Topic};
+
+/// The id of the metadata log's topic.
+const METADATA_TOPIC: Uuid = Uuid(1u128.to_be_bytes());
+
+/// The checks of a run's decisions, and their sources.
+pub(super) struct Decisions {
+    is_on: bool,
+    wire: Wire,
+    pub(super) brokers: Brokers,
+    /// The newest committed metadata, with its end offset.
+    newest: (Offset, Arc<Image>),
+    pub(super) checks: Checks,
+}
+
+/// What the checks remember.
+pub(super) struct Checks {
+    must_sync: bool,
+    is_unclean: bool,
+    voters: Voters,
+    votes: Votes,
+    commits: Commits,
+    fetches: Fetches,
+    watermarks: Watermarks,
+    in_sync: InSync,
+    pub(super) producers: Producers,
+    pub(super) members: Members,
+    /// The statements that the model has not taken yet.
+    pub(super) statements: Vec<Statement>,
+}
+
+impl Decisions {
+    pub(super) fn new(plan: &Plan) -> Decisions {
+        let session_ms = config(plan, 1).number("group.consumer.min.session.timeout.ms");
+        let checks = Checks {
+            must_sync: plan.flush == Flush::Each,
+            is_unclean: plan.unclean,
+            voters: Voters::default(),
+            votes: Votes::default(),
+            commits: Commits::default(),
+            fetches: Fetches::default(),
+            watermarks: Watermarks::default(),
+            in_sync: InSync::default(),
+            producers: Producers::default(),
+            members: Members::new(Duration::from_millis(session_ms as u64)),
+            statements: Vec::new(),
+        };
+        let (is_on, newest) = (plan.oracle == Oracle::Promise, Default::default());
+        Decisions { is_on, wire: Wire::default(), brokers: Brokers::default(), newest, checks }
+    }
+}
+
+impl Watch {
+    /// Runs checks with the evidence of this moment, unless the plan turns them off.
+    fn decide(
+        &mut self,
+        world: &World,
+        check: impl FnOnce(&Evidence<'_>, &mut Wire, &mut Checks, &mut Findings, &mut Probes),
+    ) {
+        let Watch { decisions, writes, errors, scope, findings, probes, .. } = self;
+        let Decisions { is_on, wire, brokers, newest: (_, image), checks } = decisions;
+        if *is_on && !scope.has_several_disks {
+            let evidence = Evidence { world, now: world.elapsed(), writes, errors, scope, brokers, image };
+            check(&evidence, wire, checks, findings, probes);
+        }
+    }
+
+    /// Checks the messages that a segment completes, if their connection leads to a broker.
+    pub(super) fn check_segment(&mut self, world: &World, from: &str, segment: Segment<'_>) {
+        let (client, server) = if segment.is_response { (segment.to, from) } else { (from, segment.to) };
+        let Some(server) = broker(server) else { return };
+        self.decide(world, |evidence, wire, checks, findings, probes| {
+            wire.take(segment, evidence.now, |sent| match sent {
+                Sent::Request(request) => {
+                    findings.note(world, checks.request(evidence, broker(client), server, request));
+                }
+                Sent::Response(asked, response) => {
+                    refusals::error_codes(response, |code| {
+                        if code != 0 {
+                            probes.reach(Probe::Refused(Api(asked.request.key()), code), evidence.now);
+                        }
+                    });
+                    findings.note(world, checks.response(evidence, server, asked, response));
+                }
+            });
+        });
+    }
+
+    /// Checks a step of a broker's disk, before the model of its writes takes that in.
+    pub(super) fn check_step(&mut self, world: &World, node: usize, step: Step<'_>) {
+        self.decide(world, |evidence, _, checks, findings, _| match step {
+            Step::Write { path, bytes, .. } if path.starts_with(METADATA_LOG) && path.ends_with(".log") => {
+                checks.voters.written(bytes);
+            }
+            Step::Write { path, bytes, .. } if path.strip_suffix(".tmp") == Some(HIGH_WATERMARK_FILE) => {
+                findings.note(world, storage::check_high_watermarks(evidence, node, bytes));
+            }
+            Step::Truncate { path, len } if path.ends_with(".log") && !checks.is_unclean => {
+                findings.note(world, storage::check_truncation(evidence, node, path, len));
+            }
+            _ => {}
+        });
+    }
+
+    /// Checks the leaders at a periodic look. A leader on the controller's node sends its proposals in no message.
+    pub(super) fn check_leaders(&mut self, world: &World, look: &Look<'_>) {
+        let newest = &mut self.decisions.newest;
+        if let Some(view) =
+            look.views.iter().max_by_key(|view| view.replayed).filter(|view| newest.0 < view.replayed)
+        {
+            *newest = (view.replayed, view.image.clone());
+        }
+        self.decide(world, |evidence, _, checks, findings, probes| {
+            for ((node, ..), state) in look.replicas.iter().filter(|(_, state)| state.leads) {
+                let Some(committed) = evidence.image.partition(state.topic_id, state.index) else { continue };
+                if state.epoch < committed.leader_epoch && state.high_watermark < state.log_end {
+                    probes.reach(Probe::Race("a replaced leader has uncommitted records"), evidence.now);
+                } else if !state.proposed.is_empty()
+                    && state.partition_epoch < Some(committed.partition_epoch.0)
+                {
+                    probes.reach(
+                        Probe::Race("a leader has not heard the outcome of its proposal"),
+                        evidence.now,
+                    );
+                }
+                findings.note(world, checks.leader(evidence, *node, state));
+            }
+        });
+    }
+}
+
+impl Checks {
+    fn leader(&mut self, evidence: &Evidence<'_>, node: usize, state: &ReplicaState) -> Result<(), String> {
+        self.watermarks.check(evidence, &self.fetches, node, state)?;
+        match evidence.image.partition(state.topic_id, state.index) {
+            Some(committed) => self.in_sync.check(evidence, &self.fetches, (node, state), committed),
+            None => Ok(()),
+        }
+    }
+
+    /// Takes in a request to the broker `to`. `from` is its sender, if that is a broker too.
+    fn request(
+        &mut self,
+        evidence: &Evidence<'_>,
+        from: Option<usize>,
+        to: usize,
+        request: &Request,
+    ) -> Result<(), String> {
+        let now = evidence.now;
+        match (request, from) {
+            (Request::Fetch(request), _) => return self.fetch(evidence, from, request),
+            (Request::Vote(request), Some(from)) => return self.votes.asked(evidence, from, to, request),
+            (Request::BeginQuorumEpoch(request), Some(_)) => {
+                return self.votes.announced(&self.voters, request);
+            }
+            (Request::AlterPartition(request), Some(from)) => {
+                for topic in &request.topics {
+                    for partition in &topic.partitions {
+                        let id = PartitionId {
+                            topic: topic.topic_id,
+                            index: PartitionIndex(partition.partition_index),
+                        };
+                        evidence
+                            .leader(from, id)
+                            .map_or(Ok(()), |state| self.leader(evidence, from, &state))?;
+                    }
+                }
+            }
+            (Request::WriteTxnMarkers(request), Some(from)) => {
+                for marker in &request.markers {
+                    let marked = OfProducer::Marked { commits: marker.transaction_result };
+                    let subject = Subject::Producer(marker.producer_id, marker.producer_epoch, marked);
+                    self.state(evidence, from, now, subject);
+                }
+            }
+            (Request::InitProducerId(request), _) => self.producers.asked_to_start(request),
+            (Request::EndTxn(request), _) => self.producers.asked_to_end(request),
+            (Request::JoinGroup(request), _) => self.members.joins(now, request),
+            (Request::SyncGroup(request), _) => {
+                self.members.heard(now, &request.group_id, &request.member_id)
+            }
+            (Request::OffsetCommit(request), _) => {
+                self.members.heard(now, &request.group_id, &request.member_id)
+            }
+            (Request::Heartbeat(request), _) => {
+                self.members.beats(now, &request.group_id, &request.member_id)
+            }
+            (Request::LeaveGroup(request), _) => self.members.leaves(&request.group_id),
+            (Request::ConsumerGroupHeartbeat(request), _) => self.members.reports(now, request),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Takes in a follower's fetch.
+    fn fetch(
+        &mut self,
+        evidence: &Evidence<'_>,
+        from: Option<usize>,
+        request: &FetchRequest,
+    ) -> Result<(), String> {
+        let (follower, mut result) = (&request.replica_state, Ok(()));
+        for topic in &request.topics {
+            let is_metadata = topic.topic_id == METADATA_TOPIC;
+            let known = evidence.image.topic_by_id(topic.topic_id);
+            let known = known.filter(|known| evidence.scope.is_checked(known.name.as_str()));
+            for fetch in &topic.partitions {
+                let name = if is_metadata {
+                    self.commits.fetched(follower.replica_id, fetch);
+                    Some(METADATA_LOG.to_owned())
+                } else {
+                    let id = PartitionId { topic: topic.topic_id, index: PartitionIndex(fetch.partition) };
+                    self.fetches.note(id, follower.replica_id, follower.replica_epoch, fetch);
+                    known.map(|known| format!("{}-{}", known.name, fetch.partition))
+                };
+                if let Some((node, name)) = from.zip(name) {
+                    let must_sync = is_metadata || self.must_sync;
+                    result = result.and(fetches::check_position(evidence, node, &name, fetch, must_sync));
+                }
+            }
+        }
+        result
+    }
+
+    /// Takes in a leader's response to a follower.
+    fn fetched(
+        &mut self,
+        evidence: &Evidence<'_>,
+        node: usize,
+        response: &FetchResponse,
+    ) -> Result<(), String> {
+        for topic in &response.responses {
+            for partition in topic.partitions.iter().filter(|partition| partition.error_code == 0) {
+                let id =
+                    PartitionId { topic: topic.topic_id, index: PartitionIndex(partition.partition_index) };
+                if topic.topic_id == METADATA_TOPIC {
+                    self.commits.reveal(evidence, &self.voters, node, partition.high_watermark)?;
+                } else if let Some(state) = evidence.leader(node, id) {
+                    self.leader(evidence, node, &state)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps a coordinator's statement for the model, which an unclean election leaves without a log.
+    fn state(&mut self, evidence: &Evidence<'_>, node: usize, asked: Duration, subject: Subject) {
+        if !self.is_unclean {
+            self.statements.extend(Statement::new(evidence, node, asked, subject));
+        }
+    }
+
+    /// Takes in a response of the broker `node`.
+    fn response(
+        &mut self,
+        evidence: &Evidence<'_>,
+        node: usize,
+        asked: &Asked,
+        response: &Response,
+    ) -> Result<(), String> {
+        for subject in statements::subjects(evidence, &asked.request, response) {
+            self.state(evidence, node, asked.at, subject);
+        }
+        match (&asked.request, response) {
+            (_, Response::Fetch(response)) => return self.fetched(evidence, node, response),
+            (Request::Produce(request), Response::Produce(response)) => {
+                for topic in &response.responses {
+                    for partition in
+                        topic.partition_responses.iter().filter(|partition| partition.error_code == 0)
+                    {
+                        let id = evidence.partition(topic.topic_id, &topic.name, partition.index);
+                        let Some(state) = id.and_then(|id| evidence.leader(node, id)) else { continue };
+                        acknowledgements::check_batch(
+                            evidence,
+                            (node, &state),
+                            asked.at,
+                            request.acks,
+                            partition,
+                        )?;
+                        self.leader(evidence, node, &state)?;
+                    }
+                }
+            }
+            (Request::WriteTxnMarkers(request), Response::WriteTxnMarkers(response)) => {
+                return acknowledgements::check_markers(evidence, node, asked.at, request, response);
+            }
+            (Request::Vote(request), Response::Vote(response)) => {
+                return self.votes.answered(evidence, node, asked.at, request, response);
+            }
+            (_, Response::BrokerRegistration(_) | Response::AlterPartition(_)) => {
+                return acknowledgements::check_controller(evidence, node, response);
+            }
+            (_, Response::AllocateProducerIds(block)) => {
+                self.producers.allocated(block)?;
+                return acknowledgements::check_controller(evidence, node, response);
+            }
+            (Request::InitProducerId(request), Response::InitProducerId(response)) => {
+                return self.producers.started(evidence.now, request, response, self.is_unclean);
+            }
+            (Request::JoinGroup(request), Response::JoinGroup(response)) => {
+                self.members.joined(request, response)
+            }
+            (Request::SyncGroup(request), Response::SyncGroup(response)) => {
+                self.members.synced(&request.group_id, &request.member_id, response.error_code);
+            }
+            (Request::LeaveGroup(request), _) => self.members.leaves(&request.group_id),
+            (Request::Heartbeat(request), Response::Heartbeat(response)) => {
+                let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
+                return self.members.beaten(exchange, response.error_code);
+            }
+            (Request::ConsumerGroupHeartbeat(request), Response::ConsumerGroupHeartbeat(response)) => {
+                let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
+                return self.members.accepted(exchange, request, response);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+fn exchange<'a>(
+    evidence: &Evidence<'_>,
+    node: usize,
+    asked: &Asked,
+    group: &'a str,
+    member: &'a str,
+) -> Exchange<'a> {
+    let coordinator = evidence.image.topic(Topic::Offsets.name()).and_then(|topic| {
+        let index = PartitionIndex(partition_of(group, topic.partitions.len() as i32));
+        Some(evidence.leader(node, PartitionId { topic: topic.id, index })?.epoch)
+    });
+    Exchange { group, member, asked: asked.at, now: evidence.now, coordinator }
+}

@@ -1,0 +1,45 @@
+//! Compares a segment's offset index and time index with its batches.
+
+use ottla_core::log::index::{Entry, OffsetEntry, TimeEntry};
+
+use super::Segment;
+
+/// Returns the end of a sentence about a wrong entry. The indexes are sparse, so none has to exist.
+pub(super) fn check(segment: &Segment<'_>) -> Result<(), String> {
+    let (base, end) = (segment.base, segment.end());
+    for entry in segment.read(base, "index").chunks_exact(OffsetEntry::BYTES).map(OffsetEntry::read) {
+        let offset = base + i64::from(entry.relative);
+        if end <= offset {
+            break;
+        }
+        let position = segment.ending_at(offset).map(|at| segment.batches[at].0);
+        if position != Some(entry.position as usize) {
+            return Err(format!(
+                "its offset index has byte {} for offset {offset}, whose batch is at {position:?}",
+                entry.position
+            ));
+        }
+    }
+    let (mut seen, mut largest) = (0, i64::MIN);
+    for entry in segment.read(base, "timeindex").chunks_exact(TimeEntry::BYTES).map(TimeEntry::read) {
+        let offset = base + i64::from(entry.relative);
+        if end <= offset {
+            break;
+        }
+        let Some(at) = segment.ending_at(offset).filter(|at| seen <= *at) else {
+            return Err(format!(
+                "its time index has offset {offset}, which is out of order or ends no batch"
+            ));
+        };
+        largest =
+            segment.batches[seen..=at].iter().map(|(_, batch)| batch.max_timestamp()).fold(largest, i64::max);
+        seen = at + 1;
+        if entry.timestamp != largest {
+            return Err(format!(
+                "its time index has the timestamp {} for offset {offset}, where the largest is {largest}",
+                entry.timestamp
+            ));
+        }
+    }
+    Ok(())
+}
