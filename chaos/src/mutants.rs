@@ -497,6 +497,18 @@ pub const ALL: &[Mutant] = &[
         ),
         "chaos/tests/interleavings/copy-at-a-new-controller.ron",
     ),
+    scheduled(
+        breaking(
+            mutant(
+                "client/pauses-after-a-reset",
+                "a consumer backs off after each reset of its position, and retention passes it again",
+                Plans::One,
+                0,
+            ),
+            &["STUCK"],
+        ),
+        "chaos/tests/interleavings/consumer-behind-retention.ron",
+    ),
     queue(
         "share/acquires-while-storing",
         "KAFKA-18084: a record is acquired while its release is being stored",

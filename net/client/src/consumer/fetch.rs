@@ -479,7 +479,8 @@ impl<E: Env> Consumer<E> {
     async fn reset(&mut self, key: Key) -> Result<(), ClientError> {
         let (topic, partition) = &key;
         self.client.forget(topic);
-        self.setback = Some(ClientError::Broker(ErrorCode::OffsetOutOfRange, format!("{topic}-{partition}")));
+        let refusal = ClientError::Broker(ErrorCode::OffsetOutOfRange, format!("{topic}-{partition}"));
+        let earlier = self.setback.replace(refusal);
         let start = self.client.find_offset(topic, *partition, -2, false).await?;
         let end = self.client.find_offset(topic, *partition, -1, false).await?;
         let latest =
@@ -492,6 +493,12 @@ impl<E: Env> Consumer<E> {
                  {offset}",
                 at.offset
             );
+            // A move forward is progress. During a pause, retention could pass the new position too, again and again.
+            let has_advanced = at.offset < offset;
+            ottla_base::planted!("client/pauses-after-a-reset": has_advanced = false);
+            if has_advanced {
+                self.setback = earlier;
+            }
             self.was_truncated |= offset < at.offset;
             *at = At::new(offset, -1);
         }
