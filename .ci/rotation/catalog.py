@@ -158,5 +158,6 @@ SUITES = [
 STEPS = {
     # Benchmarks give figures and no verdict, so they are only compiled or type-checked. .ci/failover is too slow for CI.
     "lints": ".ci/run .ci/checkout .ci/scripts .ci/suites .ci/rotation .ci/*-benchmark .ci/failover */benches/* net/beside",
-    "tests": "*/tests/* docs broker/harness broker/testing/fixture chaos/src chaos/rehearsal chaos/examples chaos/build.rs",
+    "tests": "*/tests/* docs broker/harness broker/testing/fixture chaos/src chaos/model chaos/rehearsal chaos/examples "
+    "chaos/build.rs",
 }
