@@ -54,6 +54,13 @@ struct Ownership {
     coordinator: LeaderEpoch,
 }
 
+/// A generation of a classic group, as a coordinator has announced it.
+struct Generation {
+    number: i32,
+    since: Duration,
+    coordinator: LeaderEpoch,
+}
+
 pub(in crate::run) struct Members {
     /// The shortest session of the consumer protocol.
     session: Duration,
@@ -61,6 +68,10 @@ pub(in crate::run) struct Members {
     members: BTreeMap<(String, String), Member>,
     /// The last ownership of each partition in each group.
     owners: BTreeMap<(String, PartitionId), Ownership>,
+    /// The last generation of each classic group.
+    generations: BTreeMap<String, Generation>,
+    /// The groups that have used the consumer protocol. In those, each classic member has a generation of its own.
+    converted: BTreeSet<String>,
 }
 
 fn partitions<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> BTreeSet<PartitionId> {
@@ -103,7 +114,13 @@ impl Member {
 
 impl Members {
     pub(super) fn new(session: Duration) -> Members {
-        Members { session, members: BTreeMap::new(), owners: BTreeMap::new() }
+        Members {
+            session,
+            members: BTreeMap::new(),
+            owners: BTreeMap::new(),
+            generations: BTreeMap::new(),
+            converted: BTreeSet::new(),
+        }
     }
 
     fn member(&mut self, group: &str, member: &str) -> &mut Member {
@@ -139,28 +156,69 @@ impl Members {
         *self.member(&request.group_id, &request.member_id) = Member { heard_at: now, ..Member::default() };
     }
 
-    pub(super) fn joined(&mut self, request: &JoinGroupRequest, response: &JoinGroupResponse) {
+    pub(super) fn joined(
+        &mut self,
+        now: Duration,
+        coordinator: Option<LeaderEpoch>,
+        request: &JoinGroupRequest,
+        response: &JoinGroupResponse,
+    ) {
+        if let Some(coordinator) = coordinator.filter(|_| response.error_code == 0) {
+            let generation = Generation { number: response.generation_id, since: now, coordinator };
+            self.generations.insert(request.group_id.to_string(), generation);
+        }
         let timeout_ms = request.session_timeout_ms.min(request.rebalance_timeout_ms).max(0);
         self.member(&request.group_id, &response.member_id).timeout =
             Duration::from_millis(timeout_ms as u64);
     }
 
-    pub(super) fn synced(&mut self, group: &str, member: &str, code: i16) {
-        self.member(group, member).is_synced = code == 0;
+    /// A member whose request succeeds keeps its partitions, so its generation must be the present one.
+    fn check_generation(&self, exchange: Exchange<'_>, generation: i32, code: i16) -> Result<(), String> {
+        let Exchange { group, member, asked, coordinator, .. } = exchange;
+        match self.generations.get(group).filter(|_| code == 0 && !self.converted.contains(group)) {
+            Some(last)
+                if generation < last.number
+                    && last.since < asked
+                    && Some(last.coordinator) == coordinator =>
+            {
+                Err(format!(
+                    "BOTH OWN: the coordinator accepts {member} of group {group} in generation {generation}, although it has begun generation {}",
+                    last.number
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn synced(
+        &mut self,
+        exchange: Exchange<'_>,
+        generation: i32,
+        code: i16,
+    ) -> Result<(), String> {
+        self.member(exchange.group, exchange.member).is_synced = code == 0;
+        self.check_generation(exchange, generation, code)
     }
 
     /// Takes in the response to a heartbeat of the classic protocol. No rebalance had begun if it has no error.
-    pub(super) fn beaten(&mut self, exchange: Exchange<'_>, code: i16) -> Result<(), String> {
+    pub(super) fn beaten(
+        &mut self,
+        exchange: Exchange<'_>,
+        generation: i32,
+        code: i16,
+    ) -> Result<(), String> {
         let member = self.member(exchange.group, exchange.member);
         member.is_synced &= code == 0;
         let until = exchange.asked + member.timeout;
         member.lease = exchange.coordinator.filter(|_| member.is_synced).map(|epoch| (epoch, until));
-        member.check_kept(exchange, code)
+        member.check_kept(exchange, code)?;
+        self.check_generation(exchange, generation, code)
     }
 
     /// Takes in a heartbeat of the consumer protocol.
     pub(super) fn reports(&mut self, now: Duration, request: &ConsumerGroupHeartbeatRequest) {
         self.beats(now, &request.group_id, &request.member_id);
+        self.converted.insert(request.group_id.to_string());
         let member = self.member(&request.group_id, &request.member_id);
         if request.member_epoch <= 0 {
             *member = Member { heard_at: now, is_revoking: true, ..Member::default() };
@@ -219,5 +277,59 @@ impl Members {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COORDINATOR: Option<LeaderEpoch> = Some(LeaderEpoch(1));
+
+    fn at(seconds: u64) -> Exchange<'static> {
+        let now = Duration::from_secs(seconds);
+        Exchange { group: "g", member: "m", asked: now, now, coordinator: COORDINATOR }
+    }
+
+    fn join(members: &mut Members, seconds: u64, member: &'static str, generation_id: i32) {
+        let request = JoinGroupRequest {
+            group_id: "g".into(),
+            session_timeout_ms: 10_000,
+            rebalance_timeout_ms: 10_000,
+            ..JoinGroupRequest::default()
+        };
+        let response =
+            JoinGroupResponse { generation_id, member_id: member.into(), ..JoinGroupResponse::default() };
+        members.joined(at(seconds).now, COORDINATOR, &request, &response);
+    }
+
+    /// Returns the id of the violation that a heartbeat in generation 1 shows, after one that was accepted at second 2.
+    fn judged(exchange: Exchange<'_>, code: ErrorCode, has_rebalanced: bool) -> Option<String> {
+        let mut members = Members::new(Duration::ZERO);
+        join(&mut members, 0, "m", 1);
+        members.synced(at(1), 1, 0).unwrap();
+        members.beaten(at(2), 1, 0).unwrap();
+        if has_rebalanced {
+            join(&mut members, 3, "other", 2);
+        }
+        members.beats(exchange.asked, "g", "m");
+        let violation = members.beaten(exchange, 1, code.code()).err()?;
+        Some(violation.split_once(':')?.0.to_owned())
+    }
+
+    #[test]
+    fn a_member_is_kept_for_its_session() {
+        let successor = Exchange { coordinator: Some(LeaderEpoch(2)), ..at(5) };
+        assert_eq!(judged(at(5), ErrorCode::UnknownMemberId, false).as_deref(), Some("EVICTED"));
+        assert_eq!(judged(at(12), ErrorCode::UnknownMemberId, false), None);
+        assert_eq!(judged(successor, ErrorCode::UnknownMemberId, false), None);
+    }
+
+    #[test]
+    fn only_the_present_generation_is_accepted() {
+        let overtaken = Exchange { asked: Duration::from_secs(2), ..at(5) };
+        assert_eq!(judged(at(5), ErrorCode::None, true).as_deref(), Some("BOTH OWN"));
+        assert_eq!(judged(at(5), ErrorCode::IllegalGeneration, true), None);
+        assert_eq!(judged(overtaken, ErrorCode::None, true), None);
     }
 }

@@ -23,7 +23,7 @@ use ottla_core::{
     controller::Image,
     group::partition_of,
     log::checkpoint::HIGH_WATERMARK_FILE,
-    types::{Offset, PartitionId, PartitionIndex, Uuid},
+    types::{LeaderEpoch, Offset, PartitionId, PartitionIndex, Uuid},
 };
 use ottla_net::messages::{
     Request, Response,
@@ -355,16 +355,20 @@ impl Checks {
             (Request::InitProducerId(request), Response::InitProducerId(response)) => {
                 return self.producers.started(evidence.now, request, response, self.is_unclean);
             }
-            (Request::JoinGroup(request), Response::JoinGroup(response)) => {
-                self.members.joined(request, response)
-            }
+            (Request::JoinGroup(request), Response::JoinGroup(response)) => self.members.joined(
+                evidence.now,
+                coordinator(evidence, node, &request.group_id),
+                request,
+                response,
+            ),
             (Request::SyncGroup(request), Response::SyncGroup(response)) => {
-                self.members.synced(&request.group_id, &request.member_id, response.error_code);
+                let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
+                return self.members.synced(exchange, request.generation_id, response.error_code);
             }
             (Request::LeaveGroup(request), _) => self.members.leaves(&request.group_id),
             (Request::Heartbeat(request), Response::Heartbeat(response)) => {
                 let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
-                return self.members.beaten(exchange, response.error_code);
+                return self.members.beaten(exchange, request.generation_id, response.error_code);
             }
             (Request::ConsumerGroupHeartbeat(request), Response::ConsumerGroupHeartbeat(response)) => {
                 let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
@@ -376,6 +380,13 @@ impl Checks {
     }
 }
 
+/// The leader epoch in which a node coordinates a group, if it does.
+fn coordinator(evidence: &Evidence<'_>, node: usize, group: &str) -> Option<LeaderEpoch> {
+    let topic = evidence.image.topic(Topic::Offsets.name())?;
+    let index = PartitionIndex(partition_of(group, topic.partitions.len() as i32));
+    Some(evidence.leader(node, PartitionId { topic: topic.id, index })?.epoch)
+}
+
 fn exchange<'a>(
     evidence: &Evidence<'_>,
     node: usize,
@@ -383,9 +394,11 @@ fn exchange<'a>(
     group: &'a str,
     member: &'a str,
 ) -> Exchange<'a> {
-    let coordinator = evidence.image.topic(Topic::Offsets.name()).and_then(|topic| {
-        let index = PartitionIndex(partition_of(group, topic.partitions.len() as i32));
-        Some(evidence.leader(node, PartitionId { topic: topic.id, index })?.epoch)
-    });
-    Exchange { group, member, asked: asked.at, now: evidence.now, coordinator }
+    Exchange {
+        group,
+        member,
+        asked: asked.at,
+        now: evidence.now,
+        coordinator: coordinator(evidence, node, group),
+    }
 }

@@ -13,6 +13,8 @@ use crate::plan::Topic;
 pub(in crate::run) enum OfGroup {
     /// An offset is stored. `generation` is negative if no member has committed it.
     Offset { topic: String, index: i32, offset: i64, member: String, generation: i32 },
+    /// An offset is the group's present one.
+    Fetched { topic: String, index: i32, offset: i64 },
     /// A member of the classic protocol has this assignment.
     Synced { member: String, generation: i32, assignment: Bytes },
     /// A member of the consumer protocol has this epoch, and at least these partitions.
@@ -78,16 +80,18 @@ impl Statement {
     }
 }
 
+/// The name of a topic in a message, which has either that or its id.
+fn topic_name<'a>(evidence: &'a Evidence<'_>, id: Uuid, name: &'a str) -> Option<&'a str> {
+    if id == Uuid::ZERO { Some(name) } else { Some(evidence.image.topic_by_id(id)?.name.as_str()) }
+}
+
 /// The statements of a successful response.
 pub(super) fn subjects(evidence: &Evidence<'_>, request: &Request, response: &Response) -> Vec<Subject> {
     let mut subjects = Vec::new();
     match (request, response) {
         (Request::OffsetCommit(request), Response::OffsetCommit(response)) => {
             for topic in &request.topics {
-                let name = match topic.topic_id {
-                    Uuid::ZERO => Some(&*topic.name),
-                    id => evidence.image.topic_by_id(id).map(|known| known.name.as_str()),
-                };
+                let name = topic_name(evidence, topic.topic_id, &topic.name);
                 let results = response
                     .topics
                     .iter()
@@ -127,6 +131,26 @@ pub(super) fn subjects(evidence: &Evidence<'_>, request: &Request, response: &Re
                     };
                     Some(Subject::Group(request.group_id.to_string(), offset))
                 }));
+            }
+        }
+        (Request::OffsetFetch(request), Response::OffsetFetch(response)) => {
+            let mut fetched = |group: &str, topic: &str, index: i32, offset: i64| {
+                let said = OfGroup::Fetched { topic: topic.to_owned(), index, offset };
+                subjects.extend((0 <= offset).then(|| Subject::Group(group.to_owned(), said)));
+            };
+            // Up to version 7, a request is for one group.
+            for topic in &response.topics {
+                for told in &topic.partitions {
+                    fetched(&request.group_id, &topic.name, told.partition_index, told.committed_offset);
+                }
+            }
+            for group in &response.groups {
+                for topic in &group.topics {
+                    let Some(name) = topic_name(evidence, topic.topic_id, &topic.name) else { continue };
+                    for told in &topic.partitions {
+                        fetched(&group.group_id, name, told.partition_index, told.committed_offset);
+                    }
+                }
             }
         }
         (Request::SyncGroup(request), Response::SyncGroup(response)) if response.error_code == 0 => {

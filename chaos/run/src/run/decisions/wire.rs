@@ -14,7 +14,7 @@ use ottla_net::{
 use ottla_sim::observer::Segment;
 
 /// The APIs that a check looks at. Others are not decoded.
-const CHECKED: [ApiKey; 17] = [
+const CHECKED: [ApiKey; 18] = [
     ApiKey::Fetch,
     ApiKey::Produce,
     ApiKey::Vote,
@@ -27,6 +27,7 @@ const CHECKED: [ApiKey; 17] = [
     ApiKey::WriteTxnMarkers,
     ApiKey::TxnOffsetCommit,
     ApiKey::OffsetCommit,
+    ApiKey::OffsetFetch,
     ApiKey::JoinGroup,
     ApiKey::SyncGroup,
     ApiKey::Heartbeat,

@@ -107,6 +107,16 @@ impl GroupLog {
                 }
                 reasons.is_empty().then(|| format!("the commit of offset {offset} of {topic}-{index}"))
             }
+            OfGroup::Fetched { topic, index, offset } => {
+                let mut all = self
+                    .offsets
+                    .get(&(group.to_owned(), topic.clone(), *index, *offset))
+                    .into_iter()
+                    .flatten();
+                let is_stored =
+                    all.any(|at| at.at <= statement.at && statement.may_rely_on(at.partition, at.offset));
+                (!is_stored).then(|| format!("the offset {offset} of {topic}-{index}"))
+            }
             OfGroup::Synced { member, generation, assignment } => {
                 let is_stated = |stored: &StoredGroup| {
                     stored.generation == *generation
