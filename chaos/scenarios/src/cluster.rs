@@ -20,6 +20,11 @@ pub(crate) fn client_at(env: &SimEnv, bootstrap: &str, security: Security) -> Cl
     Client::secured(env.clone(), config, security)
 }
 
+/// Whether the plan's `seconds` are not over. A workload that injects faults until [`Control::has_faults`] ends would keep it true.
+pub(crate) fn is_under_load(run: &Control) -> bool {
+    run.world().elapsed() < Duration::from_secs(run.plan().seconds)
+}
+
 /// Waits until the plan's cluster has had enough brokers at once for a topic with all its replicas.
 pub(crate) async fn wait_for_brokers(run: &Control, admin: &Client<SimEnv>) -> Result<(), String> {
     insist(run.env(), "waiting for the brokers", || async {

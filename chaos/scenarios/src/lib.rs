@@ -118,6 +118,15 @@ pub struct Outcome {
     pub trace: Vec<String>,
 }
 
+impl Outcome {
+    fn of(workload: Workload, plan: &Plan, lines: usize) -> Outcome {
+        let (verdict, mut counts) = workload.run(plan, lines);
+        counts.insert("faults", plan.events.len() as u64);
+        let result = verdict.violation.map_or(Ok(counts), Err);
+        Outcome { result, trace_hash: verdict.trace_hash, trace: verdict.trace }
+    }
+}
+
 impl Scenario {
     /// The features among which a seed chooses.
     pub fn features(&self) -> &'static [Feature] {
@@ -128,22 +137,21 @@ impl Scenario {
     pub fn run(&self, seed: u64, lines: usize) -> Outcome {
         match self.unconverted {
             Some(main) => unconverted::run(seed, lines, main),
-            None => self.run_with(&self.plan(seed), lines, self.main),
+            None => {
+                let plan = self.completed(&self.plan(seed));
+                Outcome::of(Workload::new(self.all_settings(&plan), self.main), &plan, lines)
+            }
         }
     }
 
-    /// Runs one of this scenario's plans with any workload.
-    fn run_with(
+    /// Runs one of this scenario's plans with another workload, and tests only that.
+    fn run_alone(
         &self,
         plan: &Plan,
         lines: usize,
         main: impl FnOnce(Control) -> Main + Send + 'static,
     ) -> Outcome {
-        let plan = self.completed(plan);
-        let (verdict, mut counts) = Workload::new(self.all_settings(&plan), main).run(&plan, lines);
-        counts.insert("faults", plan.events.len() as u64);
-        let result = verdict.violation.map_or(Ok(counts), Err);
-        Outcome { result, trace_hash: verdict.trace_hash, trace: verdict.trace }
+        Outcome::of(Workload::new(self.all_settings(plan), main).alone(), plan, lines)
     }
 
     fn all_settings(&self, plan: &Plan) -> Vec<(String, String)> {

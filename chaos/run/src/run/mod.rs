@@ -333,7 +333,10 @@ impl<'a> Run<'a> {
         world.set_link_faults(links(plan));
         (1..=plan.nodes).for_each(|node| self.boot(node));
         let stop = Arc::new(AtomicBool::new(false));
-        self.boot_clients(&stop);
+        let tests_cluster = !self.monitor.watch().scope.is_off;
+        if tests_cluster {
+            self.boot_clients(&stop);
+        }
         (0..plan.members.len()).for_each(|at| self.boot_member(at));
         self.queue.iter_mut().for_each(|queue| queue.supervisor.start());
         let end = self
@@ -357,6 +360,9 @@ impl<'a> Run<'a> {
         }
         self.stats.events_under_load = world.trace_hash().1;
         self.heal().await;
+        if !tests_cluster {
+            return self.recover_scenario().await;
+        }
         let progress = self.progress();
         let serves = self.serves_again().await;
         self.goes_on_late(serves)?;
@@ -518,7 +524,9 @@ impl<'a> Run<'a> {
         self.goes_on(found.map_or(Ok(()), Err))?;
         self.check_nodes()?;
         self.check_scenario()?;
-        self.check_deadlines();
+        if !self.monitor.watch().scope.is_off {
+            self.check_deadlines();
+        }
         self.check_service()
     }
 
@@ -541,6 +549,9 @@ impl<'a> Run<'a> {
             .iter_mut()
             .filter(|(node, _)| guards[**node].is_some())
             .for_each(|(_, refusals)| *refusals = 0);
+        if self.monitor.watch().scope.is_off {
+            return Ok(());
+        }
         let mut look = Look::at(&up);
         self.changes.note(world.elapsed(), &look, &self.recorder, &mut self.monitor.watch().probes);
         self.queue.iter_mut().for_each(|queue| queue.observe(world.elapsed(), &look));

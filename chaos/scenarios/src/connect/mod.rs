@@ -1,29 +1,30 @@
-//! Workers copy a simulated database through a topic into a simulated target. Workers and brokers crash and are cut off, both
-//! systems fail and stall, and an operator changes, pauses and deletes the connectors.
+//! Workers copy a simulated database through a topic into a simulated target. Both systems fail and stall, and an operator changes,
+//! pauses and deletes the connectors.
 
 mod operator;
 pub(crate) mod s3;
 mod systems;
+mod workers;
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join3;
-use ottla_client::{Client, Security};
-use ottla_connect::{Plugins, Worker, WorkerConfig};
+use ottla_chaos_run::run::scenario::{Control, TopicChecks};
+use ottla_client::{Bytes, Client, messages::ApiKey};
 use ottla_core::env::Env;
-use ottla_sim::{SimEnv, World};
+use ottla_sim::SimEnv;
 use serde_json::Value as Json;
-use tokio_util::sync::CancellationToken;
 
 use self::{
-    operator::{CONNECTORS, call, configure, meddle},
-    systems::{SHARDS, Shared, TOPIC},
+    operator::{CONNECTORS, meddle, restore},
+    systems::{DEAD_LETTERS, Progress, SHARDS, Shared, TOPIC, is_bad},
+    workers::Workers,
 };
 use crate::{
-    Counts, Scenario,
-    cluster::{eventually, insist},
+    Feature, Scenario,
+    cluster::{client_of, create_topic, eventually, wait_for_brokers},
+    features::Features,
     logs::read,
-    unconverted::{Processes, broker_config, client},
 };
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -35,137 +36,164 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "connect/skips-fencing",
         "connect/sink-ignores-its-offsets",
     ],
-    unconverted: Some(|world| Box::pin(main(world))),
+    features: &[
+        Feature::of(
+            "sink",
+            &["own", "own", "group"],
+            "Whether the sink stores its own offsets, exactly once, or relies on its group's, at least once",
+        ),
+        Feature::of("boundary", &["poll", "poll", "interval"], "The source's `transaction.boundary`"),
+        Feature::of(
+            "offsets_topic",
+            &["false", "false", "true"],
+            "The source has its own `offsets.storage.topic`",
+        ),
+        Feature::of("pattern", &["false", "false", "true"], "The sink has `topics.regex`"),
+        Feature::of(
+            "bad_records",
+            &["none", "source", "sink"],
+            "Which connector rejects records to a dead-letter topic",
+        ),
+        Feature::flag("unreliable", "Calls of the database and of the target fail or stall"),
+        Feature::flag(
+            "restarts",
+            "An operator pauses, stops, restarts and deletes connectors, and resets a sink's group",
+        ),
+        Feature::flag("scaling", "An operator changes the numbers of tasks, also while a worker is cut off"),
+        STOPS,
+    ],
+    processes: &[1, 2, 3, 3, 3, 3],
+    seconds: 20,
+    apis: &[
+        ApiKey::Produce,
+        ApiKey::EndTxn,
+        ApiKey::EndTxn,
+        ApiKey::InitProducerId,
+        ApiKey::OffsetCommit,
+        ApiKey::JoinGroup,
+        ApiKey::SyncGroup,
+        ApiKey::Heartbeat,
+        ApiKey::ListOffsets,
+    ],
+    settings: workers::broker_settings,
+    main: |run| Box::pin(main(run)),
     ..crate::DEFAULT
 };
 
-const WORKERS: u64 = 3;
+const STOPS: Feature = Feature::of("stops", &["false", "true"], "Workers are told to stop, and start again");
 const PARTITIONS: i32 = 2;
-const FAULTS_LAST: Duration = Duration::from_secs(40);
 
-fn start_brokers(processes: &mut Processes) {
-    const SETTINGS: [(&str, &str); 5] = [
-        ("group.initial.rebalance.delay.ms", "0"),
-        ("group.min.session.timeout.ms", "1000"),
-        ("log.roll.ms", "10000"),
-        ("log.cleaner.backoff.ms", "2000"),
-        ("log.cleaner.min.cleanable.ratio", "0.01"),
-    ];
-    (1..=3).for_each(|id| {
-        processes.start(format!("b{id}"), move |env| {
-            ottla_chaos_run::serve(env, broker_config("b", id, &SETTINGS))
-        })
-    });
+fn number(bytes: &Option<Bytes>) -> Result<i64, String> {
+    serde_json::from_slice(bytes.as_deref().unwrap_or_default())
+        .map_err(|_| format!("CONNECT-1: a record has {bytes:?}, which the source has not written"))
 }
 
-async fn worker(env: SimEnv, id: u64, plugins: Plugins) {
-    let settings = [
-        ("bootstrap.servers", "b1,b2,b3"),
-        ("listeners", &format!("http://w{id}:8083")),
-        ("ottla.connect.allow.anonymous", "true"),
-        ("offset.storage.partitions", "4"),
-        ("status.storage.partitions", "1"),
-        ("key.converter.schemas.enable", "false"),
-        ("value.converter.schemas.enable", "false"),
-        ("session.timeout.ms", "2000"),
-        ("request.timeout.ms", "3000"),
-    ];
-    let config = WorkerConfig::new(&env, settings).expect("the settings are valid");
-    let (worker, stopping) = (Worker::new(&env, config, plugins), CancellationToken::new());
-    worker.listen(&stopping).await.expect("the port is free");
-    worker.run(&stopping).await.expect("the converters exist");
-}
-
-/// Returns whether a shard is complete. A change that is repeated, missing or out of order is an error.
-fn is_complete(place: &str, shard: usize, changes: &[i64], written: i64) -> Result<bool, String> {
-    match changes.iter().zip(0..).find(|(change, expected)| *change != expected) {
-        Some((change, expected)) => {
-            Err(format!("{place} has change {change} of shard {shard} where {expected} belongs"))
-        }
-        None => Ok(changes.len() as i64 == written),
+/// Checks that each bad record is a dead letter: once for a source, and at least once for a sink. Returns what is still missing.
+async fn check_dead_letters(
+    run: &Control,
+    admin: &Client<SimEnv>,
+    written: [i64; SHARDS],
+) -> Result<Option<String>, String> {
+    let side = run.plan().word("bad_records");
+    if side == "none" {
+        return Ok(None);
     }
+    let Ok(records) = read(admin, DEAD_LETTERS, 0, true).await else {
+        return Ok(Some("the dead letters cannot be read".into()));
+    };
+    let mut letters = BTreeMap::<(i64, i64), usize>::new();
+    for record in records {
+        let letter = match side {
+            "source" => {
+                serde_json::from_slice(record.value.as_deref().unwrap_or_default()).unwrap_or((-1, -1))
+            }
+            _ => (number(&record.key)?, number(&record.value)?),
+        };
+        let count = letters.entry(letter).or_default();
+        *count += 1;
+        if !is_bad(letter.1) || side == "source" && 1 < *count {
+            return Err(format!(
+                "CONNECT-3: change {} of shard-{} is a dead letter {count} times",
+                letter.1, letter.0
+            ));
+        }
+    }
+    let mut bad = (0..).zip(written).flat_map(|(shard, end)| (0..end).map(move |change| (shard, change)));
+    let missing = bad.find(|letter| is_bad(letter.1) && !letters.contains_key(letter));
+    Ok(missing.map(|(shard, change)| format!("change {change} of shard-{shard} is not a dead letter")))
 }
 
-/// The outer error is a violation, and the inner one says what is still missing.
-async fn check(admin: &Client<SimEnv>, systems: &Shared) -> Result<Result<(), String>, String> {
-    let mut in_topic: [Vec<i64>; SHARDS] = Default::default();
+/// The error is a violation, and the text says what is still missing.
+async fn check(
+    admin: &Client<SimEnv>,
+    workers: &Workers,
+    systems: &Shared,
+) -> Result<Option<String>, String> {
+    let mut in_topic = Progress::new(workers.run.plan().word("bad_records") == "source", false);
     for index in 0..PARTITIONS {
         let Ok(records) = read(admin, TOPIC, index, true).await else {
-            return Ok(Err("the topic cannot be read".into()));
+            return Ok(Some("the topic cannot be read".into()));
         };
-        let number = |bytes: &Option<ottla_client::Bytes>| {
-            serde_json::from_slice::<i64>(bytes.as_deref().unwrap_or_default()).expect("it is a number")
-        };
-        records.iter().for_each(|record| in_topic[number(&record.key) as usize].push(number(&record.value)));
-    }
-    let (statuses, mut missing) =
-        (call(admin.env(), "GET", "/connectors?expand=status", Json::Null).await.unwrap_or_default(), None);
-    let systems = systems.lock();
-    for (place, shards) in [("the target", &systems.stored), ("the topic", &in_topic)] {
-        for (shard, changes) in shards.iter().enumerate() {
-            if !is_complete(place, shard, changes, systems.written[shard])? {
-                missing = Some(format!(
-                    "{place} has {} of {} changes of shard {shard}",
-                    changes.len(),
-                    systems.written[shard]
-                ));
-            }
+        for record in records {
+            let (shard, change) = (number(&record.key)?, number(&record.value)?);
+            in_topic.add(shard as usize, change).map_err(|why| format!("CONNECT-1: the topic {why}"))?;
         }
     }
+    let (written, stored) = {
+        let systems = systems.lock();
+        (systems.written, systems.stored)
+    };
+    let missing = check_dead_letters(&workers.run, admin, written).await?;
+    let missing =
+        in_topic.missing("the topic", written).or(stored.missing("the target", written)).or(missing);
+    let statuses = workers.call("GET", "/connectors?expand=status", Json::Null).await.unwrap_or_default();
     let runs = |name: &&str| {
         statuses[name]["status"]["tasks"]
             .as_array()
             .is_some_and(|tasks| !tasks.is_empty() && tasks.iter().all(|task| task["state"] == "RUNNING"))
     };
     let missing = missing.or((!CONNECTORS.iter().all(runs)).then(|| "a task does not run".into()));
-    Ok(missing.map_or(Ok(()), |why| Err(format!("{why}: {statuses}"))))
+    Ok(missing.map(|why| format!("{why}: {statuses}")))
 }
 
-async fn main(world: World) -> Result<Counts, String> {
-    let (mut processes, systems) = (Processes::new(&world), Shared::default());
-    start_brokers(&mut processes);
-    let env = &world.boot("clients");
-    let admin = client(env, "b", Security::default());
-    insist(env, "creating the topic", || admin.create_topic(TOPIC, PARTITIONS, 3, &[])).await?;
-    for (id, systems) in (1..=WORKERS).zip(std::iter::repeat(systems.clone())) {
-        processes
-            .start(format!("w{id}"), move |env| worker(env.clone(), id, systems::plugins(&env, &systems)));
-    }
-    let restore = async || {
-        for name in CONNECTORS {
-            if call(env, "PUT", &format!("/connectors/{name}/resume"), Json::Null).await.is_err() {
-                configure(env, name).await?;
-            }
+/// Waits until all changes have arrived.
+async fn complete(admin: &Client<SimEnv>, workers: &Workers, systems: &Shared) -> Result<(), String> {
+    let settled = async || -> Result<Result<(), String>, String> {
+        // A request that has timed out may still pause or delete a connector.
+        restore(workers).await?;
+        match check(admin, workers, systems).await {
+            Ok(missing) => missing.map_or(Ok(Ok(())), Err),
+            Err(violation) => Ok(Err(violation)),
         }
-        Ok(())
     };
-    eventually(env, restore).await?;
+    eventually(admin.env(), settled).await?
+}
 
-    let end = env.now() + FAULTS_LAST;
-    let write = async {
-        while env.now() < end {
+async fn main(run: Control) -> Result<(), String> {
+    let (env, plan) = (run.env(), run.plan());
+    let (admin, systems) = (client_of(&run, env, run.brokers()), systems::new(plan));
+    run.check_topic(TOPIC, TopicChecks::Log);
+    wait_for_brokers(&run, &admin).await?;
+    create_topic(&admin, TOPIC, (PARTITIONS, plan.replicas()), &[]).await?;
+    let (own_run, own_systems) = (run.clone(), systems.clone());
+    let workers = Workers::start(&run, move |env| systems::plugins(&own_run, env, &own_systems));
+    eventually(env, async || restore(&workers).await).await?;
+
+    let write = |count: i64| systems.lock().written[workers.below(SHARDS as u64) as usize] += count;
+    let load = async {
+        while run.has_faults() {
             env.sleep(Duration::from_millis(50)).await;
-            systems.lock().written[env.random_u64() as usize % SHARDS] += 1;
+            write(1);
         }
     };
-    systems.lock().is_unreliable = true;
-    let (faults, requests, ()) = join3(processes.disturb(FAULTS_LAST), meddle(&world, env, end), write).await;
+    systems.lock().is_unreliable = plan.is_on("unreliable");
+    join3(meddle(&workers), workers.stop_some(), load).await;
     systems.lock().is_unreliable = false;
-    // A request that has timed out may still pause or delete a connector.
-    let settled = async || match restore().await {
-        Ok(()) => check(&admin, &systems)
-            .await
-            .map_or_else(|violation| Ok(Err(violation)), |progress| progress.map(Ok)),
-        Err(why) => Err(why),
-    };
-    eventually(env, settled).await??;
-    let systems = systems.lock();
-    let changes = systems.written.iter().sum::<i64>() as u64;
-    Ok(Counts::from([
-        ("faults", faults),
-        ("requests", requests),
-        ("changes", changes),
-        ("task starts", systems.starts),
-        ("late batches", systems.refused),
-    ]))
+    run.heal().await;
+    complete(&admin, &workers, &systems).await?;
+    run.restart().await;
+    (0..10).for_each(|_| write(2));
+    complete(&admin, &workers, &systems).await?;
+    run.count("changes", systems.lock().written.iter().sum::<i64>() as u64);
+    Ok(())
 }

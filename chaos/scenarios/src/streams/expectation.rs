@@ -14,6 +14,8 @@ pub(super) struct Expectation {
     pub(super) topic: String,
     /// Whether only the last value of each key counts.
     pub(super) is_table: bool,
+    /// Whether a record may be there more often than expected.
+    pub(super) may_repeat: bool,
     records: Vec<TestRecord>,
     show: Arc<dyn Fn(&TestRecord) -> String + Send + Sync>,
 }
@@ -30,7 +32,7 @@ impl Expectation {
                 .decode(&topic)
                 .map_or_else(|_| format!("{:?}", (&record.key, &record.value)), |pair| format!("{pair:?}"))
         };
-        Expectation { topic: name, is_table, records, show: Arc::new(show) }
+        Expectation { topic: name, is_table, may_repeat: false, records, show: Arc::new(show) }
     }
 
     pub(super) fn check(&self, output: &[Record]) -> Result<(), String> {
@@ -50,7 +52,9 @@ impl Expectation {
             counts.entry((record.key.as_deref(), record.value.as_deref())).or_default()[0] += 1
         });
         found.into_iter().for_each(|record| counts.entry(record).or_default()[1] += 1);
-        counts.retain(|_, [expected, found]| expected != found);
+        counts.retain(|_, [expected, found]| {
+            *found < *expected || *expected < *found && (*expected == 0 || !self.may_repeat)
+        });
         let shown = counts.iter().take(SHOWN).map(|((key, value), [expected, found])| {
             let record = TestRecord {
                 topic: self.topic.clone(),
@@ -64,7 +68,7 @@ impl Expectation {
         match counts.len() {
             0 => Ok(()),
             all => Err(format!(
-                "{} differs from the reference in {all} records: {}",
+                "STREAMS-1: {} differs from the reference in {all} records: {}",
                 self.topic,
                 shown.collect::<Vec<_>>().join("; ")
             )),

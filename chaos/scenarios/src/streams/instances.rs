@@ -2,34 +2,89 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use ottla_client::Security;
+use ottla_chaos_plan::Fault;
+use ottla_chaos_run::run::scenario::Control;
 use ottla_core::env::until;
-use ottla_sim::{Crash, SimEnv, World, disk::DiskFaults};
+use ottla_sim::{Crash, SimEnv, disk::DiskFaults};
 use ottla_streams::{Config, Storage, Streams};
 use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
 
 use super::{APPLICATION, Simulation};
 use crate::{
-    Counts,
-    unconverted::{Processes, client},
+    cluster::{client_of, is_under_load},
+    features::Features,
 };
 
-#[derive(Default)]
-struct Observed {
-    /// The latest process of each instance.
-    running: BTreeMap<String, Streams>,
-    counts: Counts,
-    failure: Option<String>,
-}
-
+#[derive(Clone)]
 pub(super) struct Instances {
-    world: World,
-    names: Vec<String>,
-    observed: Arc<Mutex<Observed>>,
+    run: Control,
+    simulation: Arc<Simulation>,
+    /// The latest process of each instance, and what tells it to stop.
+    running: Arc<Mutex<BTreeMap<usize, (Streams, CancellationToken)>>>,
 }
 
-impl Observed {
-    fn retire(&mut self, streams: &Streams) {
+impl Instances {
+    pub(super) fn start(run: &Control, simulation: &Simulation) -> Instances {
+        let (plan, mut draws) = (run.plan(), run.world().draws("instances"));
+        let instances =
+            Instances { run: run.clone(), simulation: Arc::new(simulation.clone()), running: Arc::default() };
+        for node in run.processes() {
+            let mut config = Config::new(APPLICATION);
+            let is_in_memory =
+                plan.word("storage") == "memory" || plan.word("storage") == "mixed" && draws.below(2) == 0;
+            config.storage = if is_in_memory { Storage::Memory } else { Storage::Directory("state".into()) };
+            if plan.is_on("small_cache") {
+                config.cache_bytes = 4 << 10;
+            }
+            config.commit_interval = Duration::from_millis(draws.range(100, 600));
+            config.checkpoint_interval = Duration::from_millis(draws.range(500, 5_000));
+            (config.transaction_timeout, config.max_timestamp_ahead) =
+                (Duration::from_secs(5), Duration::MAX);
+            (simulation.configure)(&mut config);
+            let own = instances.clone();
+            run.start(node, move |env| own.clone().instance(node, env, config.clone()));
+        }
+        instances
+    }
+
+    async fn instance(self, node: usize, env: SimEnv, config: Config) -> Result<(), String> {
+        let (client, stopping) = (client_of(&self.run, &env, self.run.brokers()), CancellationToken::new());
+        let streams =
+            Streams::start_in(&self.simulation.topology, client, config).map_err(|e| e.to_string())?;
+        let earlier = self.running.lock().insert(node, (streams.clone(), stopping.clone()));
+        earlier.into_iter().for_each(|(earlier, _)| self.count(&earlier));
+        let query = async {
+            if let Some(query) = &self.simulation.query {
+                query(streams.clone(), self.run.plan().host(node)).await;
+            }
+            std::future::pending::<()>().await;
+        };
+        let ended = until(query, streams.run_until(stopping.cancelled())).await;
+        ended.expect("only the instance ends").map_err(|e| e.to_string())
+    }
+
+    /// Now and then an instance leaves the group, and comes back later, at times without its disk.
+    pub(super) async fn come_and_go(&self) {
+        let (run, mut draws) = (&self.run, self.run.world().draws("rebalances"));
+        while run.plan().is_on("rebalances") && is_under_load(run) {
+            let node = run.processes().start + draws.below(run.processes().len() as u64) as usize;
+            let host = run.plan().host(node);
+            run.world()
+                .set_disk_faults(&host, DiskFaults { write_delayed: 200_000, ..DiskFaults::default() });
+            run.world().sleep(Duration::from_millis(draws.range(1_000, 6_000))).await;
+            self.running.lock().get(&node).into_iter().for_each(|(_, stopping)| stopping.cancel());
+            run.note(&host, format_args!("is told to stop"));
+            run.world().sleep(Duration::from_millis(draws.below(300))).await;
+            let for_ms = draws.range(10, 2_000);
+            run.inject(match draws.below(3) {
+                0 => Fault::LoseDisk { node, for_ms },
+                _ => Fault::Down { node, how: Crash::Process, for_ms },
+            });
+        }
+    }
+
+    fn count(&self, streams: &Streams) {
         let metrics = streams.metrics();
         let restored = metrics.tasks.iter().map(|task| task.restored).sum();
         for (name, count) in [
@@ -38,83 +93,13 @@ impl Observed {
             ("rollbacks", metrics.rollbacks),
             ("records restored", restored),
         ] {
-            *self.counts.entry(name).or_default() += count;
+            self.run.count(name, count);
         }
     }
-}
 
-async fn instance(
-    env: SimEnv,
-    name: String,
-    simulation: Arc<Simulation>,
-    config: Config,
-    observed: Arc<Mutex<Observed>>,
-) {
-    let run = async {
-        let streams =
-            Streams::start_in(&simulation.topology, client(&env, "b", Security::default()), config)?;
-        let earlier = observed.lock().running.insert(name.clone(), streams.clone());
-        earlier.into_iter().for_each(|earlier| observed.lock().retire(&earlier));
-        streams.wait().await
-    };
-    if let Err(error) = run.await {
-        observed.lock().failure.get_or_insert(format!("{name} has failed: {error}"));
-    }
-}
-
-impl Instances {
-    pub(super) fn start(world: &World, processes: &mut Processes, simulation: &Simulation) -> Instances {
-        let (mut draws, observed, simulation) =
-            (world.draws("instances"), Arc::<Mutex<Observed>>::default(), Arc::new(simulation.clone()));
-        let names: Vec<String> = (1..=simulation.instances).map(|id| format!("i{id}")).collect();
-        for name in &names {
-            let mut config = Config::new(APPLICATION);
-            config.storage =
-                if draws.below(5) == 0 { Storage::Memory } else { Storage::Directory("state".into()) };
-            // A small cache makes the stores read from their files.
-            config.cache_bytes = [4 << 10, config.cache_bytes][draws.below(2) as usize];
-            config.commit_interval = Duration::from_millis(draws.range(100, 600));
-            config.checkpoint_interval = Duration::from_millis(draws.range(500, 5_000));
-            (config.transaction_timeout, config.max_timestamp_ahead) =
-                (Duration::from_secs(5), Duration::MAX);
-            (simulation.configure)(&mut config);
-            let (name, simulation, observed) = (name.clone(), simulation.clone(), observed.clone());
-            processes.start(name.clone(), move |env| {
-                instance(env, name.clone(), simulation.clone(), config.clone(), observed.clone())
-            });
-        }
-        Instances { world: world.clone(), names, observed }
-    }
-
-    /// Strikes all processes for about `time`. In between, an instance leaves the group and comes back, at times without its disk.
-    pub(super) async fn disturb(&self, processes: &Processes, time: Duration) -> u64 {
-        let (world, mut draws, mut faults) = (&self.world, self.world.draws("rebalances"), 0);
-        let (end, mut strikes) = (world.elapsed() + time, world.draws("scenario"));
-        while world.elapsed() < end {
-            let name = &self.names[draws.below(self.names.len() as u64) as usize];
-            world.set_disk_faults(name, DiskFaults { write_delayed: 200_000, ..DiskFaults::default() });
-            faults += 1 + processes.disturb_with(&mut strikes, Duration::from_secs(5)).await;
-            let streams = self.observed.lock().running.get(name).cloned();
-            if let Some(streams) = streams {
-                until(world.sleep(Duration::from_secs(2)), streams.stop()).await;
-            }
-            world.crash(name, Crash::Process).await;
-            if draws.below(3) == 0 {
-                world.lose_disks(name);
-            }
-            world.sleep(Duration::from_millis(draws.range(10, 2_000))).await;
-            processes.boot(name);
-        }
-        faults
-    }
-
-    pub(super) fn failure(&self) -> Option<String> {
-        self.observed.lock().failure.clone()
-    }
-
-    pub(super) fn counts(&self) -> Counts {
-        let mut observed = self.observed.lock();
-        observed.running.clone().values().for_each(|streams| observed.retire(streams));
-        observed.counts.clone()
+    /// Counts what the present processes have done.
+    pub(super) fn finish(self) {
+        let running = self.running.lock().clone();
+        running.values().for_each(|(streams, _)| self.count(streams));
     }
 }

@@ -13,23 +13,25 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::join;
+use futures_util::future::{BoxFuture, join, try_join_all};
+use ottla_chaos_plan::{Fault, Plan};
+use ottla_chaos_run::run::scenario::Control;
 use ottla_client::{
-    Client, Security,
+    Client,
     partitioner::partition_of,
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
 use ottla_core::env::Env;
-use ottla_sim::{SimEnv, World};
-use ottla_streams::{Config, TestRecord, Topic, Topology};
+use ottla_sim::SimEnv;
+use ottla_streams::{Config, Streams, TestRecord, Topic, Topology};
 
 pub(crate) use self::shop::SCENARIO;
 use self::{expectation::Expectation, instances::Instances};
 use crate::{
-    Counts, Outcome,
-    cluster::{eventually, insist},
+    Outcome,
+    cluster::{client_of, create_topic, eventually, wait_for_brokers},
+    faults::loses_replicas,
     logs::read,
-    unconverted::{Processes, broker_config, client},
 };
 
 const APPLICATION: &str = "app";
@@ -41,6 +43,42 @@ const QUIET_IF_WRONG: Duration = Duration::from_secs(20);
 
 /// The end offsets of topics, by name and partition.
 type Ends = BTreeMap<(String, i32), i64>;
+
+/// Queries an instance, which has this host, for as long as it runs.
+type Query = Arc<dyn Fn(Streams, String) -> BoxFuture<'static, ()> + Send + Sync>;
+
+/// The conditions of a [`Simulation`] that its plan depends on.
+struct Conditions {
+    instances: usize,
+    /// How long faults strike, if they do.
+    faults_last: Option<Duration>,
+}
+
+/// Runs the simulation that `build` makes for a seed. It tests the application, so the costly checks of the cluster are left out.
+fn simulate(
+    seed: u64,
+    conditions: &Conditions,
+    build: impl FnOnce(&Control) -> Result<Simulation, String> + Send + 'static,
+) -> Outcome {
+    let seconds = conditions.faults_last.map_or(1, |time| time.as_secs().clamp(1, 86_400));
+    let mut plan = Plan { seconds, ..SCENARIO.plan(seed) };
+    plan.set_processes(conditions.instances);
+    plan.set_feature("rebalances", &conditions.faults_last.is_some().to_string());
+    let mut plan = SCENARIO.with_faults(plan);
+    let (nodes, has_faults) = (plan.nodes, conditions.faults_last.is_some());
+    // An application may choose fewer replicas for its topics.
+    let is_of_instance = |fault: &Fault| matches!(fault, Fault::LoseDisk { node, .. } if nodes < *node);
+    plan.events.retain(|event| has_faults && (!loses_replicas(&event.fault) || is_of_instance(&event.fault)));
+    if let Err(why) = plan.validate() {
+        return Outcome { result: Err(why), trace_hash: 0, trace: Vec::new() };
+    }
+    SCENARIO.run_alone(&plan, 200, move |run| {
+        Box::pin(async move {
+            let simulation = build(&run)?;
+            simulation.run(run).await
+        })
+    })
+}
 
 /// A topology, its input, and the output that it must give whatever fails.
 ///
@@ -59,6 +97,7 @@ pub struct Simulation {
     /// The first record that could not be encoded.
     mistake: Option<String>,
     expectations: Vec<Expectation>,
+    query: Option<Query>,
 }
 
 impl Simulation {
@@ -76,6 +115,7 @@ impl Simulation {
             input: Vec::new(),
             mistake: None,
             expectations: Vec::new(),
+            query: None,
         }
     }
 
@@ -172,7 +212,8 @@ impl Simulation {
     /// differs from what is expected.
     pub fn simulate(&self, seed: u64) -> Outcome {
         let simulation = self.clone();
-        crate::unconverted::run(seed, 200, move |world| Box::pin(simulation.run(world)))
+        let faults_last = self.has_faults.then_some(self.faults_last);
+        simulate(seed, &Conditions { instances: self.instances, faults_last }, move |_| Ok(simulation))
     }
 
     fn encode<K: 'static, V: 'static>(
@@ -185,57 +226,32 @@ impl Simulation {
         encoded.map_err(|error| self.mistake.get_or_insert(error.to_string())).unwrap_or_default()
     }
 
-    async fn run(self, world: World) -> Result<Counts, String> {
+    async fn run(self, run: Control) -> Result<(), String> {
         self.mistake.clone().map_or(Ok(()), Err)?;
         let written_topics =
             BTreeSet::from_iter(self.input.iter().chain(&self.preloaded).map(|record| &*record.topic));
         if let Some(topic) = written_topics.iter().find(|topic| !self.topology.reads(topic)) {
             return Err(format!("the topology does not read {topic}"));
         }
-        let standbys = world.draws("streams").below(2).to_string();
-        let settings = [
-            ("group.streams.num.standby.replicas", standbys.as_str()),
-            ("group.streams.session.timeout.ms", "3000"),
-            ("group.streams.heartbeat.interval.ms", "500"),
-            ("group.streams.initial.rebalance.delay.ms", "500"),
-            ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000"),
-            ("log.message.timestamp.after.max.ms", "9223372036854775807"),
-            ("log.retention.ms", "-1"),
-            ("log.roll.ms", "10000"),
-            ("log.cleaner.backoff.ms", "2000"),
-            ("log.cleaner.min.cleanable.ratio", "0.01"),
-        ];
-        let mut processes = Processes::new(&world);
-        for id in 1..=3 {
-            let config = broker_config("b", id, &settings);
-            processes.start(format!("b{id}"), move |env| ottla_chaos_run::serve(env, config.clone()));
-        }
-        let env = &world.boot("clients");
-        let admin = client(env, "b", Security::default());
+        let (env, world) = (run.env(), run.world());
+        let admin = client_of(&run, env, run.brokers());
         let mut outputs = self.topology.output_topics();
         outputs.extend(self.expectations.iter().map(|expectation| expectation.topic.as_str()));
         let inputs = self.topology.input_topics();
-        for topic in &(&inputs | &written_topics) | &outputs {
-            insist(env, "creating a topic", || admin.create_topic(topic, self.partitions, 3, &[])).await?;
-        }
+        wait_for_brokers(&run, &admin).await?;
+        let (topics, shape) =
+            (&(&inputs | &written_topics) | &outputs, (self.partitions, run.plan().replicas()));
+        try_join_all(topics.into_iter().map(|topic| create_topic(&admin, topic, shape, &[]))).await?;
         self.write(&admin, &self.preloaded, Duration::ZERO).await?;
 
-        let instances = Instances::start(&world, &mut processes, &self);
-        let faults_last = if self.has_faults { self.faults_last } else { Duration::ZERO };
-        let (faults, written) = join(
-            instances.disturb(&processes, faults_last),
-            self.write(&admin, &self.input, self.faults_last),
-        )
-        .await;
-        written?;
+        let instances = Instances::start(&run, &self);
+        join(instances.come_and_go(), self.write(&admin, &self.input, self.faults_last)).await.1?;
+        run.heal().await;
         // The topology does not list the topics that match its patterns.
         let mut consumed = self.topology.consumed_topics(APPLICATION);
         consumed.extend(written_topics.difference(&inputs).map(|topic| topic.to_string()));
         let (mut last_ends, mut last_growth) = (Ends::new(), world.elapsed());
         let verdict = eventually(env, async || {
-            if let Some(failure) = instances.failure() {
-                return Ok(Err(failure));
-            }
             let mut ends = processed_ends(&admin, &consumed).await?;
             ends.extend(end_offsets(&admin, outputs.iter().copied()).await?);
             if ends != last_ends {
@@ -249,9 +265,9 @@ impl Simulation {
             }
         })
         .await;
-        instances.failure().map_or(Ok(()), Err)?;
-        let records = verdict??;
-        Ok(instances.counts().into_iter().chain([("faults", faults), ("records checked", records)]).collect())
+        run.count("records checked", verdict??);
+        instances.finish();
+        Ok(())
     }
 
     /// Compares the output with the expectations, and returns the number of its records.

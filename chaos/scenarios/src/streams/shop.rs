@@ -1,14 +1,18 @@
 //! The scenario `streams`: a shop's orders go through counts, windows, repartitionings, joins and asynchronous calls, and each
 //! result has a plain reference function.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use ottla_client::partitioner::partition_of;
-use ottla_sim::World;
-use ottla_streams::{BoxError, Builder, Calls, JoinWindow, Topology, Windows};
+use ottla_chaos_plan::{File, Plan, Step};
+use ottla_chaos_run::run::scenario::Control;
+use ottla_client::{messages::ApiKey, partitioner::partition_of};
+use ottla_streams::{
+    BoxError, Builder, Calls, Guarantee, JoinWindow, OnBadRecord, Streams, Topology, Windows,
+};
+use parking_lot::Mutex;
 
-use super::Simulation;
-use crate::Scenario;
+use super::{Query, Simulation};
+use crate::{Feature, Scenario, Settings, features::Features};
 
 pub(crate) const SCENARIO: Scenario = Scenario {
     name: "streams",
@@ -19,10 +23,47 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "streams/keeps-aborted-state",
         "streams/skips-the-changelog",
     ],
-    unconverted: Some(|world| Box::pin(simulation(&world).run(world))),
+    features: &[
+        Feature::of("windows", EVEN, "Orders are counted in windows, which close"),
+        Feature::of(
+            "repartitions",
+            EVEN,
+            "Orders get other keys, for windows and for a join with a global table",
+        ),
+        Feature::of("joins", EVEN, "Orders are joined with payments"),
+        Feature::of("tables", EVEN, "Two tables are joined by a foreign key"),
+        Feature::of("calls", EVEN, "Each payment needs an asynchronous call"),
+        Feature::of("bad_records", EVEN, "Some refunds fail, and go to a dead-letter topic"),
+        Feature::of("queries", EVEN, "Each instance's counts are queried all the time"),
+        Feature::of(
+            "guarantee",
+            &["exactly", "exactly", "exactly", "exactly", "exactly", "at_least"],
+            "Exactly once, or at least once. Then only the results without state are compared.",
+        ),
+        Feature::of("storage", &["disk", "disk", "mixed", "memory"], "Where the instances have their state"),
+        Feature::of("small_cache", EVEN, "The cache is so small that stores read from their files"),
+        Feature::of("standbys", &["0", "1"], "`group.streams.num.standby.replicas`"),
+        Feature::flag("rebalances", "Instances stop and return, some without their disk"),
+    ],
+    processes: &[1, 2, 3, 3, 3],
+    seconds: 18,
+    apis: &[
+        ApiKey::Produce,
+        ApiKey::EndTxn,
+        ApiKey::EndTxn,
+        ApiKey::TxnOffsetCommit,
+        ApiKey::InitProducerId,
+        ApiKey::OffsetFetch,
+        ApiKey::StreamsGroupHeartbeat,
+    ],
+    steps: &[Step::Write(File::Other), Step::Sync(File::Other), Step::Synced(File::Other)],
+    settings,
+    main: |run| Box::pin(simulation(&run).run(run)),
     ..crate::DEFAULT
 };
 
+/// The values of a feature that every other seed has.
+const EVEN: &[&str] = &["false", "true"];
 const ORDERS: i64 = 300;
 const CUSTOMERS: u64 = 24;
 const PRODUCTS: i64 = 5;
@@ -38,47 +79,111 @@ fn millis(time: i64) -> Duration {
     Duration::from_millis(time as u64)
 }
 
-fn topology(world: &World) -> Topology {
-    let builder = Builder::new();
-    let (orders, payments) =
-        (builder.stream::<String, i64>("orders"), builder.stream::<String, i64>("payments"));
-    let prices = builder.global_table::<i64, i64>("prices");
-    let counts = orders.count("counts");
-    counts.to("counts");
-    let in_windows = orders
-        .windowed(Windows::tumbling(millis(WINDOW)).grace(millis(GRACE)).final_results())
-        .count("windows");
-    in_windows.updates().map(|window, count| ((window.key.clone(), window.start), *count)).to("windows");
-    // A fault can delay the orders of one partition for many seconds, so these windows stay open.
-    let by_product = orders.key_by(|_, order| order % PRODUCTS);
-    let demand = by_product
-        .windowed(Windows::tumbling(millis(WINDOW)).grace(Duration::from_secs(3_600)))
-        .count("demand");
-    demand.updates().map(|window, count| ((window.key, window.start), *count)).to("demand");
-    let (world, calls) = (world.clone(), Calls::new(4, Duration::from_secs(60)));
-    let receipts = payments.map_values_async("receipts", calls, move |_: String, payment: i64| {
-        let world = world.clone();
-        async move {
-            // The calls end out of order, and take long enough that most crashes interrupt some.
-            world.sleep(millis(payment * 37 % 800)).await;
-            Ok::<_, BoxError>(receipt(payment))
+fn settings(plan: &Plan) -> Settings {
+    [
+        ("group.streams.num.standby.replicas", plan.word("standbys")),
+        ("group.streams.session.timeout.ms", "3000"),
+        ("group.streams.heartbeat.interval.ms", "500"),
+        ("group.streams.initial.rebalance.delay.ms", "500"),
+        ("log.roll.ms", "10000"),
+        ("log.cleaner.backoff.ms", "2000"),
+        // Records have times of their own, which may be long ago.
+        ("log.cleaner.max.compaction.lag.ms", "9223372036854775807"),
+        ("log.cleaner.delete.retention.ms", "86400000"),
+        ("log.cleaner.min.cleanable.ratio", "0.01"),
+    ]
+    .map(|(name, value)| (name, value.to_owned()))
+    .into()
+}
+
+fn topology(run: &Control) -> Topology {
+    let (builder, plan) = (Builder::new(), run.plan());
+    let orders = builder.stream::<String, i64>("orders");
+    orders.to("copies");
+    orders.count("counts").to("counts");
+    if plan.is_on("windows") {
+        let in_windows = orders
+            .windowed(Windows::tumbling(millis(WINDOW)).grace(millis(GRACE)).final_results())
+            .count("windows");
+        in_windows.updates().map(|window, count| ((window.key.clone(), window.start), *count)).to("windows");
+    }
+    if plan.is_on("repartitions") {
+        // A fault can delay the orders of one partition for many seconds, so these windows stay open.
+        let by_product = orders.key_by(|_, order| order % PRODUCTS);
+        let demand = by_product
+            .windowed(Windows::tumbling(millis(WINDOW)).grace(Duration::from_secs(3_600)))
+            .count("demand");
+        demand.updates().map(|window, count| ((window.key, window.start), *count)).to("demand");
+        let prices = builder.global_table::<i64, i64>("prices");
+        let priced = orders.join_global(
+            &prices,
+            |_, order| Some(order % PRODUCTS),
+            |order, price| (order % PRODUCTS, *price),
+        );
+        priced.map(|_, sale| *sale).reduce("revenue", |sum, price| sum + price).to("revenue");
+    }
+    if plan.is_on("calls") || plan.is_on("joins") {
+        let payments = builder.stream::<String, i64>("payments");
+        if plan.is_on("calls") {
+            let (world, calls) = (run.world().clone(), Calls::new(4, Duration::from_secs(60)));
+            let receipts = payments.map_values_async("receipts", calls, move |_: String, payment: i64| {
+                let world = world.clone();
+                async move {
+                    // The calls end out of order, and take long enough that most crashes interrupt some.
+                    world.sleep(millis(payment * 37 % 800)).await;
+                    Ok::<_, BoxError>(receipt(payment))
+                }
+            });
+            receipts.to("receipts");
         }
-    });
-    receipts.to("receipts");
-    let window = JoinWindow::within(millis(PAID_WITHIN)).grace(Duration::from_secs(3_600));
-    orders.join(&payments, "paid", window, |order, payment| (*order, *payment)).to("paid");
-    let priced = orders.join_global(
-        &prices,
-        |_, order| Some(order % PRODUCTS),
-        |order, price| (order % PRODUCTS, *price),
-    );
-    priced.map(|_, sale| *sale).reduce("revenue", |sum, price| sum + price).to("revenue");
-    let (favourites, stock) =
-        (builder.table::<String, i64>("favourites"), builder.table::<i64, i64>("stock"));
-    favourites
-        .join_by(&stock, "offers", |product| Some(*product), |product, left| (*product, *left))
-        .to("offers");
+        if plan.is_on("joins") {
+            let window = JoinWindow::within(millis(PAID_WITHIN)).grace(Duration::from_secs(3_600));
+            orders.join(&payments, "paid", window, |order, payment| (*order, *payment)).to("paid");
+        }
+    }
+    if plan.is_on("tables") {
+        let (favourites, stock) =
+            (builder.table::<String, i64>("favourites"), builder.table::<i64, i64>("stock"));
+        favourites
+            .join_by(&stock, "offers", |product| Some(*product), |product, left| (*product, *left))
+            .to("offers");
+    }
+    if plan.is_on("bad_records") {
+        let check =
+            |_: &String, refund: &i64| if is_bad(*refund) { Err("it is too high") } else { Ok(*refund) };
+        builder.stream::<String, i64>("refunds").try_map_values(check).to("refunded");
+    }
     builder.build().expect("the topology is valid")
+}
+
+fn is_bad(refund: i64) -> bool {
+    refund % 7 == 3
+}
+
+/// Asks for each customer's count in turn. At one instance it never falls, and never exceeds the customer's orders.
+fn query(run: &Control, totals: BTreeMap<String, i64>) -> Query {
+    let (run, totals) = (run.clone(), Arc::new(totals));
+    let seen = Arc::<Mutex<BTreeMap<(String, String), i64>>>::default();
+    Arc::new(move |streams: Streams, host: String| {
+        let (run, totals, seen) = (run.clone(), totals.clone(), seen.clone());
+        Box::pin(async move {
+            for (customer, total) in totals.iter().cycle() {
+                run.world().sleep(Duration::from_millis(30)).await;
+                let Ok(count) = streams.get::<String, i64>("counts", customer).await else { continue };
+                let count = count.unwrap_or(0);
+                let earlier = seen.lock().insert((host.clone(), customer.clone()), count).unwrap_or(0);
+                if count != earlier {
+                    run.note(&host, format_args!("responds that {customer} has {count} orders"));
+                }
+                if count < earlier || *total < count {
+                    run.fail(format!(
+                        "STREAMS-2: {host} counts {count} orders of {customer}, who has {total}, and it has counted {earlier}"
+                    ));
+                }
+                run.count("queries", 1);
+            }
+        })
+    })
 }
 
 fn price(product: i64) -> i64 {
@@ -106,12 +211,12 @@ fn closed_windows(orders: &[Event]) -> Vec<((String, i64), i64)> {
         .collect()
 }
 
-fn simulation(world: &World) -> Simulation {
-    let mut draws = world.draws("shop");
+fn simulation(run: &Control) -> Simulation {
+    let (plan, mut draws) = (run.plan(), run.world().draws("shop"));
     let mut events = |count: i64| -> Vec<Event> {
         let event = |number| {
             (
-                format!("c{}", draws.below(CUSTOMERS)),
+                format!("customer-{}", draws.below(CUSTOMERS)),
                 number,
                 number * 10 * ORDERS / count + draws.below(120) as i64,
             )
@@ -124,7 +229,7 @@ fn simulation(world: &World) -> Simulation {
     for (customer, order, time) in &orders {
         running_counts.push((
             customer.clone(),
-            *counts.entry(customer).and_modify(|count| *count += 1).or_insert(1i64),
+            *counts.entry(customer.clone()).and_modify(|count| *count += 1).or_insert(1i64),
         ));
         *revenue.entry(order % PRODUCTS).or_default() += price(order % PRODUCTS);
         *demand.entry((order % PRODUCTS, time / WINDOW * WINDOW)).or_default() += 1;
@@ -143,24 +248,62 @@ fn simulation(world: &World) -> Simulation {
     let left: BTreeMap<i64, i64> = stock.iter().map(|(product, left, _)| (*product, *left)).collect();
     let liked: BTreeMap<&String, i64> =
         favourites.iter().map(|(customer, product, _)| (customer, *product)).collect();
-    let offers = liked
+    let offers: Vec<_> = liked
         .into_iter()
-        .filter_map(|(customer, product)| Some((customer.clone(), (product, *left.get(&product)?))));
-    Simulation::new(&topology(world))
-        .expect_table("offers", offers)
-        .input("favourites", favourites)
-        .input("stock", stock)
+        .filter_map(|(customer, product)| Some((customer.clone(), (product, *left.get(&product)?))))
+        .collect();
+    let pairs = |events: &[Event]| {
+        Vec::from_iter(events.iter().map(|(customer, number, _)| (customer.clone(), *number)))
+    };
+    let mut all = Simulation::new(&topology(run))
         .partitions(PARTITIONS)
-        .expect_records("counts", running_counts)
-        .expect_records("windows", closed_windows(&orders))
-        .expect_records("paid", paid)
-        .expect_table::<i64, i64>("revenue", revenue)
-        .expect_table::<(i64, i64), i64>("demand", demand)
-        .expect_records(
-            "receipts",
-            payments.iter().map(|(customer, payment, _)| (customer.clone(), receipt(*payment))),
-        )
-        .preloaded("prices", (0..PRODUCTS).map(|product| (product, price(product), 0)))
-        .input("orders", orders)
-        .input("payments", payments)
+        .faults_last(Duration::from_secs(plan.seconds.saturating_sub(2)))
+        .input("orders", orders.clone())
+        .expect_records("copies", pairs(&orders))
+        .expect_records("counts", running_counts);
+    if plan.is_on("windows") {
+        all = all.expect_records("windows", closed_windows(&orders));
+    }
+    if plan.is_on("repartitions") {
+        all = all
+            .preloaded("prices", (0..PRODUCTS).map(|product| (product, price(product), 0)))
+            .expect_table::<i64, i64>("revenue", revenue)
+            .expect_table::<(i64, i64), i64>("demand", demand);
+    }
+    if plan.is_on("calls") || plan.is_on("joins") {
+        all = all.input("payments", payments.clone());
+    }
+    if plan.is_on("calls") {
+        let receipts = payments.iter().map(|(customer, payment, _)| (customer.clone(), receipt(*payment)));
+        all = all.expect_records("receipts", receipts);
+    }
+    if plan.is_on("joins") {
+        all = all.expect_records("paid", paid);
+    }
+    if plan.is_on("tables") {
+        all = all.input("favourites", favourites).input("stock", stock).expect_table("offers", offers);
+    }
+    if plan.is_on("bad_records") {
+        let refunds = &payments[..payments.len() / 2];
+        let (bad, good): (Vec<_>, Vec<_>) =
+            pairs(refunds).into_iter().partition(|(_, refund)| is_bad(*refund));
+        all = all
+            .input("refunds", refunds.to_vec())
+            .expect_records("refunded", good)
+            .expect_records("rejected", bad);
+    }
+    let (is_exact, has_dead_letters) = (plan.word("guarantee") == "exactly", plan.is_on("bad_records"));
+    if !is_exact {
+        all.expectations
+            .retain(|expected| ["copies", "receipts", "refunded", "rejected"].contains(&&*expected.topic));
+        all.expectations.iter_mut().for_each(|expected| expected.may_repeat = true);
+    } else if plan.is_on("queries") {
+        all.query = Some(query(run, counts));
+    }
+    all.configure(move |config| {
+        config.guarantee = if is_exact { Guarantee::ExactlyOnce } else { Guarantee::AtLeastOnce };
+        if has_dead_letters {
+            config.on_bad_record = OnBadRecord::DeadLetter("rejected".into());
+        }
+    })
 }

@@ -117,7 +117,7 @@ impl Watch {
     ) {
         let Watch { decisions, writes, errors, scope, findings, probes, .. } = self;
         let Decisions { is_on, wire, brokers, newest: (_, image), checks } = decisions;
-        if *is_on && !scope.has_several_disks {
+        if *is_on && !scope.has_several_disks && !scope.is_off {
             let evidence = Evidence { world, now: world.elapsed(), writes, errors, scope, brokers, image };
             check(&evidence, wire, checks, findings, probes);
         }

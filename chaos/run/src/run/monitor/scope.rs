@@ -21,6 +21,8 @@ pub enum TopicChecks {
 
 pub(in crate::run) struct Scope {
     has_scenario: bool,
+    /// Only the workload is tested.
+    pub(in crate::run) is_off: bool,
     /// Brokers have several log directories. The observed writes do not tell them apart, so nothing can be modelled.
     pub(in crate::run) has_several_disks: bool,
     topics: BTreeMap<String, TopicChecks>,
@@ -32,6 +34,7 @@ impl Scope {
         let own = own.into_iter().map(Topic::name).chain([STATE_TOPIC]);
         Scope {
             has_scenario: plan.scenario().is_some(),
+            is_off: false,
             has_several_disks: plan
                 .settings
                 .iter()

@@ -39,7 +39,8 @@ pub type Main = Pin<Box<dyn Future<Output = Result<(), String>>>>;
 /// What a scenario adds to a plan.
 pub struct Workload {
     pub(super) settings: Vec<(String, String)>,
-    pub(super) main: Box<dyn FnOnce(Control) -> Main + Send>,
+    main: Box<dyn FnOnce(Control) -> Main + Send>,
+    is_alone: bool,
 }
 
 impl Workload {
@@ -48,7 +49,14 @@ impl Workload {
         settings: Vec<(String, String)>,
         main: impl FnOnce(Control) -> Main + Send + 'static,
     ) -> Workload {
-        Workload { settings, main: Box::new(main) }
+        Workload { settings, main: Box::new(main), is_alone: false }
+    }
+
+    /// Tests only the workload, which is faster. The plan's own clients do not run, the cluster is not checked, and the run ends
+    /// without a restart.
+    #[must_use]
+    pub fn alone(self) -> Workload {
+        Workload { is_alone: true, ..self }
     }
 
     /// Runs a plan with this workload, as [`run`](super::run) does without one.
@@ -126,6 +134,7 @@ impl Run<'_> {
         let hosts =
             (self.plan.nodes + 1..=self.plan.hosts()).map(|node| Host::new(self.plan, node)).collect();
         let invariants = Invariants::of(false);
+        self.monitor.watch().scope.is_off = workload.is_alone;
         self.scenario = Some(ScenarioRun { control: control.clone(), hosts, invariants, calm_since: None });
         Box::pin(async move {
             if let Err(violation) = (workload.main)(control.clone()).await {

@@ -18,10 +18,11 @@ use super::{
     shrink::shrink,
     topology::{self, input_topic, output_topic},
 };
-use crate::streams::Simulation;
+use crate::streams::{Conditions, Simulation, simulate};
 
 /// The number of seeds in an ordinary run of the tests.
 const SEEDS: u64 = 60;
+const FAULTS_LAST: Duration = Duration::from_secs(10);
 
 fn setting(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} must be a number")))
@@ -41,7 +42,7 @@ fn simulation(plan: &Plan, world: &World) -> Result<Simulation, String> {
     let mut simulation =
         Simulation::new(&topology).partitions(conditions.partitions).instances(conditions.instances);
     simulation = match (conditions.has_faults, conditions.is_live) {
-        (true, _) => simulation.faults_last(Duration::from_secs(10)),
+        (true, _) => simulation.faults_last(FAULTS_LAST),
         (false, true) => simulation.without_faults().faults_last(Duration::from_secs(5)),
         (false, false) => simulation.without_faults(),
     };
@@ -89,10 +90,9 @@ fn expect(simulation: Simulation, topic: &str, result: &Batch) -> Simulation {
 
 fn check(plan: &Plan) -> Result<(), String> {
     let plan = plan.clone();
-    let outcome = crate::run(plan.seed, 0, move |world| {
-        Box::pin(async move { simulation(&plan, &world)?.run(world).await })
-    });
-    outcome.result.map(drop)
+    let faults_last = plan.conditions.has_faults.then_some(FAULTS_LAST);
+    let conditions = Conditions { instances: plan.conditions.instances, faults_last };
+    simulate(plan.seed, &conditions, move |run| simulation(&plan, run.world())).result.map(drop)
 }
 
 /// Runs a seed, and describes its failure.
@@ -101,7 +101,7 @@ fn failure(seed: u64) -> Option<String> {
     let mut why = check(&plan).err()?;
     if setting("TOPOLOGIES_SHRINK") == Some(1) {
         // A smaller plan can be invalid, which must not pass for the same failure.
-        let kind = |why: &str| ["differs from", "no progress", "has failed"].map(|words| why.contains(words));
+        let kind = |why: &str| ["differs from", "STUCK", "PROCESS FAILED"].map(|words| why.contains(words));
         plan = shrink(plan, |plan| check(plan).is_err_and(|other| kind(&other) == kind(&why)));
         why = check(&plan).expect_err("a plan fails the same way each time");
     }
