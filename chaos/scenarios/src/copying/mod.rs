@@ -1,83 +1,91 @@
-//! Scenarios with two clusters: a link, and a mirror. The nodes of the source begin with `s`, and those of the target with `t`.
+//! Scenarios with two clusters: a link, and a mirror. The peers are the first source, and the plan's brokers the first target.
+//!
+//! A run is a few steps of an operator. The first is taken while the plan's faults last, and the others have faults of their own.
+//! After each, the operator follows the remedies that the status names, and the copy must then agree with its source.
 
-mod instance;
+mod access;
+mod actions;
+mod comparison;
+mod election;
+mod groups;
+mod ledger;
 pub(crate) mod link;
 pub(crate) mod mirror;
 mod operator;
-mod producers;
+mod pair;
+mod side;
+mod steps;
+mod watcher;
+mod writers;
 
-use std::time::Duration;
+use ottla_chaos_plan::{Fault, Plan};
+use ottla_sim::draw::Stream;
 
-use ottla_client::{Client, Security};
-use ottla_sim::{SimEnv, World};
+use crate::{Feature, Settings, faults, features::Features};
 
-use crate::{
-    cluster::{eventually, insist},
-    unconverted::{Processes, broker_config, client_of_nodes},
-};
+/// The features that name a run's steps, in their order.
+const STEPS: [&str; 4] = ["first", "second", "third", "fourth"];
 
-const TOPIC: &str = "orders";
-const PARTITIONS: i32 = 2;
-const GROUP: &str = "readers";
-const FAULTS_LAST: Duration = Duration::from_secs(20);
+const INTERRUPTIONS: Feature = Feature::flag("interruptions", "The copying is interrupted during most steps");
+const DISTURBANCES: Feature =
+    Feature::flag("disturbances", "Nodes crash, stand still and are cut off during the later steps too");
+const PARTITIONS: Feature = Feature::of("partitions", &["1", "1", "2"], "The partitions of each topic");
+const TRANSACTIONS: Feature =
+    Feature::of("transactions", &["false", "true", "true", "true"], "The source also gets transactions");
+const BATCHES: Feature = Feature::of(
+    "batches",
+    &["small", "large", "compressed"],
+    "Some batches are large enough to pass through a mirror unchanged, and may be compressed",
+);
+const TIMESTAMPS: Feature = Feature::of(
+    "timestamps",
+    &["CreateTime", "CreateTime", "LogAppendTime"],
+    "`message.timestamp.type` of the source's topics",
+);
 
-struct Clusters {
-    env: SimEnv,
-    processes: Processes,
-    source: Client<SimEnv>,
-    target: Client<SimEnv>,
-    /// The number of nodes in each.
-    size: usize,
+fn has_step(plan: &Plan, word: &str) -> bool {
+    STEPS.iter().any(|step| plan.word(step) == word)
 }
 
-impl Clusters {
-    async fn boot(world: &World, size: usize) -> Result<Clusters, String> {
-        let mut processes = Processes::new(world);
-        for (prefix, id) in ["s", "t"].into_iter().flat_map(|prefix| (1..=size).map(move |id| (prefix, id))) {
-            let voters = Vec::from_iter((1..=size).map(|id| format!("{id}@{prefix}{id}:9093"))).join(",");
-            processes.start(format!("{prefix}{id}"), move |env| {
-                let settings = [
-                    ("controller.quorum.voters", &*voters),
-                    ("default.replication.factor", &size.to_string()),
-                    ("min.insync.replicas", &(size / 2 + 1).to_string()),
-                    ("log.cleaner.backoff.ms", "1000"),
-                    ("log.retention.check.interval.ms", "2000"),
-                    ("group.initial.rebalance.delay.ms", "0"),
-                    ("group.min.session.timeout.ms", "1000"),
-                ];
-                ottla_chaos_run::serve(env, broker_config(prefix, id, &settings))
-            });
-        }
-        let env = world.boot("clients");
-        let [source, target] =
-            ["s", "t"].map(|prefix| client_of_nodes(&env, prefix, size, Security::default()));
-        for cluster in [&source, &target] {
-            insist(&env, "waiting for all brokers", || cluster.create_topic("ready", 1, size as i16, &[]))
-                .await?;
-        }
-        Ok(Clusters { env, processes, source, target, size })
-    }
+/// The steps that elect uncleanly when the plan's brokers are the source. The cluster's checks do not allow for that.
+fn misplaced_elections(plan: &Plan) -> Vec<&'static str> {
+    let mut is_reversed = plan.feature("copies").is_some_and(|copies| copies.starts_with("way-back"));
+    let is_misplaced = |step: &&str| {
+        is_reversed ^= ["switch", "forced-switch"].contains(&plan.word(step));
+        is_reversed && plan.word(step) == "unclean"
+    };
+    STEPS.into_iter().filter(is_misplaced).collect()
+}
 
-    /// Starts two clusters of three nodes, and creates the topic in the source.
-    async fn start(world: &World, factor: i16, configs: &[(&str, &str)]) -> Result<Clusters, String> {
-        let clusters = Clusters::boot(world, 3).await?;
-        let configs: Vec<_> = configs.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
-        let create = || clusters.source.create_topic(TOPIC, PARTITIONS, factor, &configs);
-        insist(&clusters.env, "creating the topic", create).await?;
-        Ok(clusters)
+fn shape(plan: &mut Plan, _: &mut Stream) {
+    misplaced_elections(plan).into_iter().for_each(|step| plan.set_feature(step, "write"));
+    if has_step(plan, "unclean") {
+        plan.set_peers(3);
     }
+}
 
-    /// Cuts the network between the two clusters, or restores it.
-    fn separate(&self, world: &World, is_cut: bool) {
-        for (s, t) in
-            (1..=self.size).flat_map(|s| (1..=self.size).map(move |t| (format!("s{s}"), format!("t{t}"))))
-        {
-            world.block(&s, &t, is_cut);
-            world.block(&t, &s, is_cut);
-        }
+fn fits(plan: &Plan) -> Result<(), String> {
+    if let Some(step) = misplaced_elections(plan).first() {
+        Err(format!("scenario.{step} is unclean, and the peers are not the source then: choose another step"))
+    } else if has_step(plan, "unclean") && plan.peers() < 3 {
+        Err("an unclean election needs scenario.peers=3".into())
+    } else {
+        Ok(())
     }
+}
 
-    async fn eventually<T>(&self, check: impl AsyncFnMut() -> Result<T, String>) -> Result<T, String> {
-        eventually(&self.env, check).await
-    }
+fn takes(plan: &Plan, fault: &Fault) -> bool {
+    // The checks assume that a cluster keeps what it has acknowledged, and that both have the same defaults.
+    let is_excluded = matches!(fault, Fault::StaleDisk { .. } | Fault::ConfigureBrokers { .. })
+        || plan.replicas() < 3 && faults::loses_replicas(fault);
+    faults::is_ordinary(fault) && !is_excluded
+}
+
+fn settings(plan: &Plan) -> Settings {
+    let authorizing = [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS"),
+    ];
+    let chosen = authorizing.into_iter().filter(|_| has_step(plan, "access"));
+    chosen.map(|(name, value)| (name, value.to_owned())).collect()
 }
