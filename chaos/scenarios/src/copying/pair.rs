@@ -196,7 +196,7 @@ impl Pair {
 
     /// Lets any fault strike any node within so many milliseconds, and waits for its end.
     pub(super) async fn disturb(&self, within_ms: u64) {
-        self.strike(within_ms, 7).await;
+        self.strike(within_ms, 8).await;
     }
 
     /// The same with crashes only, which hold up no request.
@@ -222,7 +222,8 @@ impl Pair {
             2 => nodes.map(|node| Fault::Down { node, how: Crash::Power, for_ms }).collect(),
             3 => vec![Fault::Reset { node }],
             4 | 5 => vec![Fault::Pause { node, for_ms }],
-            _ => vec![Fault::Cut { node, for_ms }],
+            6 if 1 < self.run.plan().nodes => vec![Fault::Cut { node, for_ms }],
+            _ => vec![Fault::Isolate { node, outward: true, inward: true, for_ms }],
         };
         for fault in faults {
             self.note(format_args!("injects a fault: {}", self.run.plan().in_words(&fault)));
