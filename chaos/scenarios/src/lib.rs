@@ -14,7 +14,6 @@ mod plans;
 mod registry;
 mod security;
 pub mod streams;
-mod unconverted;
 
 use std::collections::BTreeMap;
 
@@ -64,7 +63,6 @@ pub struct Scenario {
     /// The settings of all brokers and peers. `{node}` in a value stands for the node's id.
     settings: fn(&Plan) -> Settings,
     main: fn(Control) -> Main,
-    unconverted: Option<fn(ottla_sim::World) -> unconverted::Run>,
 }
 
 /// The fields that most scenarios leave as they are.
@@ -84,7 +82,6 @@ const DEFAULT: Scenario = Scenario {
     takes: |_, fault| faults::is_ordinary(fault),
     settings: |_| Vec::new(),
     main: |_| Box::pin(async { Err("the scenario has no workload".to_owned()) }),
-    unconverted: None,
 };
 
 /// The settings that a scenario's own replace. Each further partition costs time, and wrong clocks must not expire records.
@@ -135,13 +132,8 @@ impl Scenario {
 
     /// Runs the [plan](Scenario::plan) of one seed, and keeps `lines` lines of its trace. A panic counts as a violation.
     pub fn run(&self, seed: u64, lines: usize) -> Outcome {
-        match self.unconverted {
-            Some(main) => unconverted::run(seed, lines, main),
-            None => {
-                let plan = self.completed(&self.plan(seed));
-                Outcome::of(Workload::new(self.all_settings(&plan), self.main), &plan, lines)
-            }
-        }
+        let plan = self.completed(&self.plan(seed));
+        Outcome::of(Workload::new(self.all_settings(&plan), self.main), &plan, lines)
     }
 
     /// Runs one of this scenario's plans with another workload, and tests only that.

@@ -93,9 +93,10 @@ mod tests {
         plan.set_peers(3);
         SCENARIO.features.iter().for_each(|feature| plan.set_feature(feature.name, feature.values[0]));
         plan.set_feature(STEPS[1], "unclean");
-        let counts = SCENARIO.run_with(&plan, 0, SCENARIO.main).result.expect("it passes");
-        for what in ["hanging transactions", "resyncs"] {
-            assert!(counts.contains_key(what), "{what}: {counts:?}");
+        let verdict = crate::run(&plan, 0);
+        assert_eq!(verdict.violation, None);
+        for probe in ["link: hanging transactions", "link: resyncs"] {
+            assert!(verdict.probes.contains_key(probe), "{probe}: {:?}", verdict.probes);
         }
     }
 }
