@@ -10,19 +10,30 @@ use ottla_core::record::Codec;
 use ottla_sim::Crash;
 
 use crate::{
+    Verdict,
     plan::{ClientPlan, Event, Fault, Plan, QuorumPlan, SharedPlan, Timestamps, Topic, Who},
+    report::timed,
     run,
 };
 
 /// The schedules of the first step.
 const HASTY_SCHEDULES: u64 = 2;
 
+/// Most violations need only the faults of their last seconds.
+const RECENT_MS: [u64; 2] = [3_000, 8_000];
+/// The number of [`simpler`] changes, from the first on, that remove whole workloads.
+const WORKLOADS: usize = 8;
+
 /// A plan that fails, as small as it was found so far.
 pub struct Shrinker {
     plan: Plan,
     violation: String,
     id: String,
-    /// When the run of the smallest plan ends.
+    /// The id and the time of the first wrong decision in the original run.
+    first_decision: Option<(String, u64)>,
+    /// Its id, if repeating it is enough.
+    decision: Option<String>,
+    /// When the smallest plan fails: at that decision, or else at the end of its run.
     end_ms: u64,
     schedules: u64,
     jobs: usize,
@@ -40,6 +51,8 @@ impl Shrinker {
     pub fn new(plan: &Plan, schedules: u64, jobs: usize) -> Option<Shrinker> {
         let verdict = run(plan, 0);
         let id = verdict.id()?.to_owned();
+        let first = wrong_decisions(&verdict).min_by_key(|(_, at_ms)| *at_ms);
+        let first_decision = first.map(|(id, at_ms)| (id.to_owned(), at_ms));
         let (violation, end_ms) = (verdict.violation?, verdict.simulated.as_millis() as u64);
         let (schedules, jobs) = (schedules.max(1), jobs.max(1));
         let (held, is_over) = (BTreeSet::new(), Box::new(|| false));
@@ -47,6 +60,8 @@ impl Shrinker {
             plan: plan.clone(),
             violation,
             id,
+            first_decision,
+            decision: None,
             end_ms,
             schedules,
             jobs,
@@ -55,6 +70,14 @@ impl Shrinker {
             held,
             is_over,
         })
+    }
+
+    /// Also accepts a plan that only repeats the run's first wrong decision, if a check has caught one. Many more schedules show
+    /// that than what it has led to.
+    pub fn accept_first_decision(&mut self) {
+        if let Some((id, at_ms)) = self.first_decision.take() {
+            (self.decision, self.end_ms) = (Some(id), at_ms);
+        }
     }
 
     /// Tries nothing more once `is_over` says so.
@@ -80,6 +103,13 @@ impl Shrinker {
     /// Tries everything once; `told` hears of what was left out. Says whether another step may leave out more.
     pub fn step(&mut self, mut told: impl FnMut(&str)) -> bool {
         let before = self.plan.clone();
+        // Most of the time goes into candidates that pass, and run to their end. So the end is moved first.
+        let mut short = self.plan.clone();
+        short.events.retain(|event| event.at_ms <= self.end_ms);
+        short.seconds = short.seconds.min(self.end_ms / 1_000 + 2);
+        if self.accepts(&short) {
+            told("nothing after the violation");
+        }
         for (what, end_ms) in [("no faults after the violation", self.end_ms + 1), ("no faults", 0)] {
             let mut candidate = self.plan.clone();
             candidate.events.retain(|event| event.at_ms < end_ms);
@@ -90,6 +120,9 @@ impl Shrinker {
         let last = self.plan.events.last().copied().into_iter().collect();
         if self.accepts(&Plan { events: last, ..self.plan.clone() }) {
             told("only the last fault");
+        }
+        if self.is_hasty {
+            self.try_large_steps(&mut told);
         }
         self.drop_events(&mut told);
         for (what, smaller) in simpler(&self.plan) {
@@ -111,6 +144,32 @@ impl Shrinker {
             }
         }
         std::mem::take(&mut self.is_hasty) || self.plan != before
+    }
+
+    /// Tries a few guesses that each remove much, and so make all later runs cheaper.
+    fn try_large_steps(&mut self, told: &mut impl FnMut(&str)) {
+        for recent_ms in RECENT_MS {
+            let mut candidate = self.plan.clone();
+            let ends_ms = |event: &Event| event.at_ms + { event.fault }.lasts_ms().map_or(0, |ms| *ms);
+            let last_ms = candidate.events.iter().map(|event| event.at_ms).max().unwrap_or(0);
+            candidate.events.retain(|event| last_ms <= ends_ms(event) + recent_ms);
+            if self.accepts(&candidate) {
+                told("only recent faults");
+                break;
+            }
+        }
+        let workloads = simpler(&self.plan).into_iter().take(WORKLOADS);
+        let plain = workloads.fold(self.plan.clone(), |plan, (_, smaller)| smaller(&plan).unwrap_or(plan));
+        if self.accepts(&plain) {
+            told("only producers and readers");
+        }
+    }
+
+    /// When a run fails in the way of the original one, in milliseconds. `None` if it does not.
+    fn fails_at(&self, verdict: &Verdict) -> Option<u64> {
+        let decision = wrong_decisions(verdict).find(|(id, _)| Some(*id) == self.decision.as_deref());
+        let is_same = verdict.id().map(kind) == Some(kind(&self.id));
+        decision.map(|(_, at_ms)| at_ms).or(is_same.then_some(verdict.simulated.as_millis() as u64))
     }
 
     /// Leaves out events: halves of them, quarters, and so on.
@@ -145,22 +204,30 @@ impl Shrinker {
                 break;
             }
             let plans = some.iter().cloned();
-            let verdicts: Vec<_> = thread::scope(|scope| {
+            let verdicts: Vec<(Verdict, Plan)> = thread::scope(|scope| {
                 let running: Vec<_> = plans.map(|plan| scope.spawn(move || (run(&plan, 0), plan))).collect();
                 running.into_iter().map(|thread| thread.join().expect("a panic is a verdict")).collect()
             });
             self.runs += verdicts.len() as u64;
-            let fails =
-                verdicts.into_iter().find(|(verdict, _)| verdict.id().map(kind) == Some(kind(&self.id)));
-            if let Some((verdict, plan)) = fails {
+            let fails = verdicts
+                .into_iter()
+                .find_map(|(verdict, plan)| Some((self.fails_at(&verdict)?, verdict, plan)));
+            if let Some((end_ms, verdict, plan)) = fails {
                 self.violation = verdict.violation.unwrap_or_default();
-                (self.plan, self.end_ms) = (plan, verdict.simulated.as_millis() as u64);
+                (self.plan, self.end_ms) = (plan, end_ms);
                 return true;
             }
             self.held.extend(some.iter().map(Plan::to_string));
         }
         false
     }
+}
+
+/// The id and the time of each wrong decision of a run, in milliseconds. A missed deadline is none.
+fn wrong_decisions(verdict: &Verdict) -> impl Iterator<Item = (&str, u64)> {
+    let timed = verdict.violations.iter().filter_map(|violation| timed(violation));
+    let ids = timed.filter_map(|(sentence, at)| Some((sentence.split_once(':')?.0, at.as_millis() as u64)));
+    ids.filter(|(id, _)| *id != "OVERDUE")
 }
 
 /// A record is lost whether or not a later one takes its offset.

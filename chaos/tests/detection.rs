@@ -72,6 +72,7 @@ fn the_guilty_step_is_named() {
         ("transaction/names-nothing-aborted", "writes an abort marker"),
         ("group/keeps-its-generation", "without a new generation"),
         ("compaction/removes-the-last", "compaction has removed the record"),
+        ("raft/commits-alone", "the first wrong decision breaks RAFT-14"),
     ] {
         let scenario = fail::FailScenario::setup();
         fail::cfg(bug, "return").expect("the name of a bug");
@@ -88,6 +89,31 @@ fn the_guilty_step_is_named() {
         scenario.teardown();
     }
     assert!(unnamed.is_empty(), "{unnamed:#?}");
+}
+
+#[test]
+fn the_guilty_step_of_an_interleaving_is_named() {
+    for (bug, plan, step) in [
+        (
+            "controller/trusts-an-unheard-copy",
+            include_str!("interleavings/copy-at-a-new-controller.ron"),
+            "registers broker",
+        ),
+        ("journal/replays-nothing", include_str!("interleavings/journal-replay.ron"), "recovery"),
+    ] {
+        let _planted = fail::FailScenario::setup();
+        fail::cfg(bug, "return").expect("the name of a bug");
+        let plan = Plan::parse(plan).unwrap();
+        let causes: Vec<Vec<String>> = (1..=4)
+            .map(|seed| Plan { seed, ..plan.clone() })
+            .map(|plan| explain(&plan, &report(&plan, "")))
+            .collect();
+        println!("{bug}: {causes:#?}");
+        let is_named = |lines: &Vec<String>| {
+            lines.get(2).is_some_and(|by| by.contains(step) && !by.contains("not known"))
+        };
+        assert!(causes.iter().any(is_named), "{bug}: {causes:#?}");
+    }
 }
 
 /// `SCENARIO=NAME` chooses one.

@@ -54,6 +54,8 @@ pub enum Fact {
     Held(bool),
     /// It logged a warning or an error.
     Logged { is_error: bool, text: String },
+    /// It logged a line at the level INFO.
+    Informed(String),
     /// A fault took effect on it, in words.
     Struck(String),
     /// A fault of the plan found its target, found none, or was weakened, in words.
@@ -62,6 +64,10 @@ pub enum Fact {
     FinalRestart,
     /// It leads the quorum in this epoch. Seen up to 10 ms late, as are the following facts.
     LeadsQuorum(i32),
+    /// It is the active controller in this epoch, and has committed the metadata below `end`.
+    CommittedMetadata { end: i64, epoch: i32 },
+    /// It follows this leader of the quorum, or knows none, in this epoch.
+    KnowsQuorum { leader: Option<i32>, epoch: i32 },
     /// The committed metadata of a partition has changed, together with the state of a broker if there is a `cause`.
     Decided {
         partition: String,

@@ -1,6 +1,7 @@
 //! The logs of simulated nodes.
 
 use std::{
+    cell::Cell,
     fmt::{self, Write as _},
     io::{self, IsTerminal},
     sync::LazyLock,
@@ -37,6 +38,14 @@ pub fn install() {
     let _ = tracing::dispatcher::set_global_default(LOGGER.clone());
 }
 
+/// Begins the text of a reported line of the level INFO.
+pub(crate) const INFO: &str = "INFO ";
+
+thread_local! {
+    /// Whether lines of the level INFO are reported with their text. Only the thread of a run with a journal pays for that.
+    pub(crate) static REPORTS_INFO: Cell<bool> = const { Cell::new(false) };
+}
+
 /// Reports each line to the world in which it is logged.
 struct Reporter;
 
@@ -46,6 +55,9 @@ impl<S: Subscriber> Layer<S> for Reporter {
         if *metadata.level() <= Level::WARN {
             event.record(&mut text);
             ottla_sim::remark(format_args!("log: logs {} {}", metadata.level(), text.0));
+        } else if *metadata.level() == Level::INFO && REPORTS_INFO.get() {
+            event.record(&mut text);
+            text.0.insert_str(0, INFO);
         }
         let source = (metadata.file().unwrap_or_default(), metadata.line().unwrap_or_default());
         ottla_sim::log(&LogLine { source, is_error: *metadata.level() == Level::ERROR, text: text.0 });

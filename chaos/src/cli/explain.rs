@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use ottla_chaos::{
     Plan,
     explain::explain,
@@ -64,7 +64,9 @@ pub(super) fn explain_plan(
     jobs: usize,
     time: Duration,
 ) -> Result<ExitCode, String> {
-    let bar = ProgressBar::new_spinner();
+    // The violation names the file and line of a failed assertion. `replay` prints its backtrace.
+    FIRST_PANIC.get_or_init(|| ());
+    let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stdout());
     bar.set_style(ProgressStyle::with_template("{spinner} {elapsed} {msg}").expect("a legal template"));
     bar.enable_steady_tick(Duration::from_millis(200));
     bar.set_message("runs the plan");
@@ -85,8 +87,8 @@ pub(super) fn explain_plan(
     if bar.is_hidden() && !time.is_zero() {
         eprintln!("the plan fails; looking for a smaller one for up to {time:?}");
     }
-    // A smaller plan may fail in another way, which is not what is explained.
-    FIRST_PANIC.get_or_init(|| ());
+
+    shrinker.accept_first_decision();
     let until = Instant::now() + time;
     shrinker.stop_once(move || until <= Instant::now());
     while shrinker.step(|what| bar.set_message(format!("looks for a smaller plan: {what}"))) {}

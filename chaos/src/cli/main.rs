@@ -12,6 +12,7 @@ mod live;
 mod model;
 mod mutants;
 mod progress;
+mod quiet;
 mod rehearse;
 mod scenario;
 mod search;
@@ -227,6 +228,11 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     ottla_chaos::logs::install();
     let arguments = Arguments::parse();
+    if matches!(arguments.command, Command::Explain(_))
+        && let Some(status) = quiet::run_filtered()
+    {
+        return status;
+    }
     if cfg!(panic = "abort") {
         eprintln!(
             "chaos: a failed assertion aborts this build without a verdict: build it with --profile sim"

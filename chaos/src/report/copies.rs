@@ -1,6 +1,9 @@
 //! Follows one offset of a partition through the files of all nodes.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use ottla_chaos_check::log::has_record;
@@ -12,6 +15,7 @@ use ottla_core::{
 
 use super::{
     nodes::{crash, final_restart},
+    recovery,
     step::{Kind, Step},
 };
 use crate::journal::{Entry, Fact};
@@ -32,6 +36,10 @@ pub(super) struct Copy {
     pub(super) failed_sync: Option<Step>,
     /// The step after which the node no longer has it, behind the crash that belongs to that.
     pub(super) removal: Vec<Step>,
+    /// It was synced, and a recovery has removed it or has not restored it.
+    pub(super) is_lost_by_recovery: bool,
+    /// A crash has left it only in the journal.
+    awaits_replay: bool,
 }
 
 impl Copy {
@@ -97,9 +105,21 @@ pub(super) fn copies(journal: &[Entry], partition: &str, offset: i64) -> Vec<Cop
     let (mut copies, end) = (Vec::<Copy>::new(), final_restart(journal));
     // For each node, the compacted segment that covers the offset: where its batch ends, if it still has the record.
     let mut compacted = BTreeMap::<&str, (&str, Option<u64>)>::new();
-    let mut crashes = BTreeMap::<&str, Step>::new();
+    let (mut crashes, mut recovering) = (BTreeMap::<&str, Step>::new(), BTreeSet::<&str>::new());
     for entry in journal.iter().filter(|entry| entry.node.starts_with('b')) {
         crashes.extend(crash(entry, end).map(|step| (&*entry.node, step)));
+        if matches!(entry.fact, Fact::Crashed(_)) {
+            recovering.insert(&entry.node);
+        } else if recovery::is_end(&entry.fact) && recovering.remove(entry.node.as_str()) {
+            // A replay would have written a later copy.
+            if let Some(last) =
+                copies.iter_mut().rfind(|copy| copy.node() == entry.node).filter(|copy| copy.awaits_replay)
+            {
+                (last.awaits_replay, last.is_lost_by_recovery) = (false, true);
+                let what = format!("ends its recovery without restoring offset {offset} from its journal");
+                last.removal.push(Step::of(entry, Kind::Loss, what));
+            }
+        }
         let held =
             copies.iter_mut().rfind(|copy| copy.node() == entry.node).filter(|copy| copy.removal.is_empty());
         match (&entry.fact, held) {
@@ -131,6 +151,8 @@ pub(super) fn copies(journal: &[Entry], partition: &str, offset: i64) -> Vec<Cop
                         synced: None,
                         failed_sync: None,
                         removal: Vec::new(),
+                        is_lost_by_recovery: false,
+                        awaits_replay: false,
                     });
                 }
             }
@@ -175,7 +197,18 @@ pub(super) fn copies(journal: &[Entry], partition: &str, offset: i64) -> Vec<Cop
                     held.removal.extend(
                         crashes.get(&*entry.node).filter(|_| matches!(fact, Fact::Lost { .. })).cloned(),
                     );
-                    held.removal.push(Step::of(entry, kind, what));
+                    let is_own_step =
+                        matches!(fact, Fact::Truncated { .. } | Fact::Renamed { .. } | Fact::Removed(_));
+                    let is_recovering = is_own_step && recovering.contains(entry.node.as_str());
+                    held.is_lost_by_recovery = is_recovering && held.synced.is_some();
+                    held.awaits_replay = matches!(fact, Fact::Lost { .. })
+                        && held.synced.is_some()
+                        && held.journaled.is_some();
+                    held.removal.push(match is_recovering {
+                        // No election is to blame for that.
+                        true => Step::of(entry, Kind::Loss, format!("{what}, in its recovery")),
+                        false => Step::of(entry, kind, what),
+                    });
                 }
             }
             _ => {}

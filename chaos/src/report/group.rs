@@ -15,7 +15,8 @@ use crate::{
 };
 
 /// How the violations of a group begin.
-const IDS: [&str; 6] = ["GROUP-", "TWO OWNERS", "COMMIT ", "SKIPPED", "GENERATION", "UNSTABLE"];
+const IDS: [&str; 8] =
+    ["BOTH OWN", "EVICTED", "GROUP-", "TWO OWNERS", "COMMIT ", "SKIPPED", "GENERATION", "UNSTABLE"];
 
 /// A member's assignment, or its confirmed commit.
 struct Act {

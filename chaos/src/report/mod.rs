@@ -5,26 +5,32 @@
 
 mod copies;
 mod culprit;
+mod decisions;
 mod group;
+mod membership;
+mod metadata;
 mod nodes;
+mod queue;
 mod quorum;
 mod record;
+mod recovery;
 mod scenario;
 mod step;
 mod transaction;
 
 pub use culprit::Culprit;
+pub(crate) use decisions::timed;
 pub use step::{Kind, Step};
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use self::step::Story;
+use self::step::{Cause, Story};
 use crate::{
     Verdict,
     journal::{Entry, Fact},
-    plan::Plan,
+    plan::{Plan, Topic},
     promises::promise,
     run::{Moment, observe},
 };
@@ -102,7 +108,10 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let topics: Vec<&str> = observed.moments.keys().map(String::as_str).chain([quorum::TOPIC]).collect();
     let violation = verdict.violation.as_deref().unwrap_or_default();
     let sentence = verdict.violation.as_ref().or(verdict.misplaced.first.as_ref()).map_or("", |text| text);
-    let culprit = Culprit::of(sentence, &topics);
+    let mut culprit = Culprit::of(sentence, &topics);
+    if queue::is_of_queue(violation) {
+        culprit.topic.get_or_insert_with(|| Topic::Shared.name().to_owned());
+    }
     let of_topic = observed.moments.get(culprit.topic()).into_iter().flatten();
     // Without a culprit, the partition with most elections is shown.
     let partition =
@@ -110,16 +119,31 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let moments: Vec<&Moment> = of_topic.filter(|m| m.partition == partition).collect();
     let lane_of_node = |node: usize| lane_of.get(&*format!("b{node}")).copied().unwrap_or(0);
     let name = format!("{}-{partition}", culprit.topic());
-    let Story { subject, life, cause } = scenario::story(plan, violation, journal)
+    let Story { subject, mut life, cause } = scenario::story(plan, violation, journal)
         .or_else(|| quorum::story(violation, &culprit, journal))
+        .or_else(|| membership::story(violation, &culprit, &name, journal))
         .or_else(|| group::story(violation, &culprit, journal))
         .or_else(|| transaction::story(violation, &culprit, &name, journal))
         .unwrap_or_else(|| record::story(sentence, &culprit, &name, &observed, &moments));
     let cause = cause.or_else(|| match verdict.id()? {
-        "STUCK" => transaction::incomplete(journal),
+        "STUCK" => transaction::incomplete(journal).or_else(|| quorum::without_leader(journal)),
+        "RECOVERY-1" => recovery::of_image(journal, &name, &format!("b{}", culprit.node?)),
         "ERROR LOGGED" => nodes::unsynced_rename(journal, &name, &format!("b{}", culprit.node?)),
         _ => None,
     });
+    // Nodes that disagree about the metadata can break anything.
+    let cause = cause.or_else(|| verdict.violation.as_ref().and_then(|_| quorum::disagreement(journal)));
+    let cause = match (decisions::first_wrong(&verdict.trace, journal), cause) {
+        (Some(wrong), Some(later)) => Cause::new(
+            format!("{}; besides, {}", wrong.finding, later.finding),
+            [wrong.steps, later.steps].concat(),
+        ),
+        (wrong, later) => wrong.or(later),
+    };
+    if queue::is_of_queue(violation) {
+        life.extend(queue::steps(journal));
+    }
+    let Story { subject, life, cause } = Story::new(&subject, life, cause);
     let (finding, guilty) = cause.map_or((None, Vec::new()), |cause| (Some(cause.finding), cause.steps));
     let deviation = |entry: &Entry| match &entry.fact {
         Fact::Deviated(what) => Some(Step::of(entry, Kind::Fault, what)),

@@ -59,7 +59,7 @@ pub(super) fn faults(journal: &[Entry]) -> Vec<Step> {
     steps
 }
 
-fn is_named(sentence: &str, partition: &str) -> bool {
+pub(super) fn is_named(sentence: &str, partition: &str) -> bool {
     words(sentence).flat_map(|word| word.split('/')).any(|word| word == partition)
 }
 

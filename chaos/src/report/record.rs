@@ -8,6 +8,7 @@ use super::{
     copies::{Copy, copies},
     culprit::{Culprit, numbers_after},
     nodes::{self, Decision, decisions},
+    recovery,
     step::{Cause, Kind, Step, Story},
 };
 use crate::{
@@ -37,6 +38,8 @@ pub(super) fn story(
     let mut life =
         [nodes::faults(journal), nodes::logs(journal, name), of_replicas(culprit.offset, moments)].concat();
     life.extend(decisions.iter().map(|decision| decision.step.clone()));
+    let recoveries = recovery::steps(journal, name);
+    life.extend(recoveries.iter().cloned());
     let mut cause = None;
     if let Some(offset) = culprit.offset {
         let client = of_client(culprit, observed);
@@ -53,7 +56,7 @@ pub(super) fn story(
             ("DISK-1" | "DISK-2", Some(node)) => record.unsynced(node),
             ("LOG-8" | "LOG-9", Some(node)) => record.compacted(node),
             ("REPL-5" | "REPL-6", Some(node)) => record.lacking(node),
-            _ => earlier.and_then(|earlier| record.repeated(earlier.first()?, &life)),
+            _ => earlier.and_then(|earlier| record.repeated(earlier.first()?, &life, &recoveries)),
         };
     }
     if matches!(id, "STUCK" | "UNSERVED" | "UNREADABLE") {
@@ -84,6 +87,10 @@ impl Record<'_> {
 
     /// The steps that have taken a copy away. A truncation follows an election.
     fn removal(&self, copy: &Copy) -> Vec<Step> {
+        if copy.is_lost_by_recovery {
+            // The crash before it was allowed, and has left the record on the disk.
+            return copy.synced.iter().chain(copy.removal.last()).cloned().collect();
+        }
         let cut = copy.removal.last().filter(|step| step.kind == Kind::Cut);
         let election = cut
             .and_then(|cut| self.decisions.iter().rfind(|d| d.is_election() && d.step.at <= cut.at + 10_000));
@@ -102,7 +109,8 @@ impl Record<'_> {
         }
         let nodes = last.keys().copied().collect::<Vec<_>>().join(", ");
         let steps = last.values().flat_map(|copy| self.removal(copy)).chain([promise]);
-        Cause::new(format!("every node that had the record has lost it: {nodes}"), steps)
+        let when = if last.values().all(|copy| copy.is_lost_by_recovery) { " in its recovery" } else { "" };
+        Cause::new(format!("every node that had the record has lost it{when}: {nodes}"), steps)
     }
 
     fn unsynced(&self, node: &str) -> Option<Cause> {
@@ -159,15 +167,18 @@ impl Record<'_> {
     }
 
     /// Whether this record and an `earlier` one were sent as the same batch.
-    fn repeated(&self, earlier: &Copy, life: &[Step]) -> Option<Cause> {
+    fn repeated(&self, earlier: &Copy, life: &[Step], recoveries: &[Step]) -> Option<Cause> {
         let again = self.copies.iter().find(|copy| copy.batch().crc() == earlier.batch().crc())?;
         let is_between = |step: &&Step| (earlier.written.at..again.written.at).contains(&step.at);
         let elections =
             self.decisions.iter().filter(|decision| decision.is_election()).map(|decision| &decision.step);
         let restarts = life.iter().filter(|step| step.kind == Kind::Fault && step.node == again.node());
-        let between = elections.chain(restarts).filter(is_between).cloned();
+        let recovered: Vec<&Step> =
+            recoveries.iter().filter(|step| step.node == again.node()).filter(is_between).collect();
+        let after = if recovered.is_empty() { "" } else { " after a recovery" };
+        let between = elections.chain(restarts).filter(is_between).chain(recovered).cloned();
         Cause::new(
-            "a client has sent a batch again, and a leader has appended it again",
+            format!("a client has sent a batch again, and a leader has appended it again{after}"),
             between.chain([earlier.written.clone(), again.written.clone()]),
         )
     }

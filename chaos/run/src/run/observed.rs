@@ -100,6 +100,8 @@ impl Recorder {
 pub(super) struct Changes {
     metadata: (Offset, Arc<Image>),
     quorum_leaders: Vec<(usize, i32)>,
+    /// For each node, the leader of the quorum that it knows, the epoch, and how far it has replayed.
+    quorum_views: BTreeMap<usize, (Option<i32>, i32, i64)>,
     members: usize,
     outcomes: Vec<Option<bool>>,
 }
@@ -127,6 +129,17 @@ impl Changes {
             if !self.quorum_leaders.contains(&(node, view.epoch.0)) {
                 self.quorum_leaders.push((node, view.epoch.0));
                 recorder.record(at, &name(node), || Fact::LeadsQuorum(view.epoch.0));
+            }
+        }
+        self.quorum_views.retain(|node, _| views().any(|(up, _)| up == *node));
+        for (node, view) in views() {
+            let (leader, epoch, end) = (view.leader.map(|leader| leader.0), view.epoch.0, view.replayed.0);
+            let before = self.quorum_views.insert(node, (leader, epoch, end));
+            if before.is_none_or(|before| (before.0, before.1) != (leader, epoch)) {
+                recorder.record(at, &name(node), || Fact::KnowsQuorum { leader, epoch });
+            }
+            if view.controls.is_some() && before != Some((leader, epoch, end)) {
+                recorder.record(at, &name(node), || Fact::CommittedMetadata { end, epoch });
             }
         }
         recorder.with(|observed| {

@@ -34,6 +34,7 @@ use super::{
 use crate::{
     NO_PANIC,
     journal::Fact,
+    logs,
     plan::{self, Api, Fate, File, Plan, Point},
 };
 
@@ -88,6 +89,7 @@ fn named_steps(step: Step<'_>, mut visit: impl FnMut(plan::Step)) {
 
 impl Monitor {
     pub(super) fn new(world: &World, plan: &Plan, recorder: Recorder) -> Monitor {
+        logs::REPORTS_INFO.set(recorder.is_on());
         let watch = Watch {
             writes: Writes::default(),
             share_state: StateWrites::default(),
@@ -150,6 +152,9 @@ impl Monitor {
                     .find(|message| !message.is_response)
                     .and_then(|message| Api::of(message.api));
                 Fact::Sent { to: to.to_owned(), bytes, takes, request }
+            }
+            Step::Log(line) if line.text.starts_with(logs::INFO) => {
+                Fact::Informed(line.text[logs::INFO.len()..].to_owned())
             }
             Step::Log(line) if !line.text.is_empty() => {
                 Fact::Logged { is_error: line.is_error, text: line.text.clone() }
