@@ -218,6 +218,10 @@ pub const ALL: &[Mutant] = &[
         "core/tests/injected/proposals.rs",
     ),
     scheduled(
+        mutant("raft/votes-before-disk", "A voter sends its vote before it is on disk", Plans::SplitVotes, 0),
+        "core/tests/injected/mutants.rs",
+    ),
+    scheduled(
         mutant(
             "controller/refusal-keeps-the-epoch",
             "A late duplicate of a refused AlterPartition request is accepted",

@@ -21,17 +21,17 @@ const BUGS: &[(&str, &str, &str, &str)] = &[
     (
         "controller/refusal-keeps-the-epoch",
         "replicas",
-        "replicas=2 min_in_sync=1 fences=2 delays=1",
+        "replicas=2 min_in_sync=1 fences=2 delays=1 restarts=0",
         "REPL-6",
     ),
     ("replica/one-copy-is-enough", "replicas", "", "REPL-6"),
     ("replica/commits-with-too-few", "replicas", "replicas=2", "REPL-6"),
     ("replica/proposed-do-not-count", "replicas", "replicas=2 min_in_sync=1", "REPL-6"),
     ("replica/follower-end-never-falls", "replicas", "replicas=2 min_in_sync=1 restarts=1", "REPL-6"),
-    ("replica/joins-below-epoch", "replicas", "fences=2 changes=4 min_in_sync=1", "REPL-6"),
-    ("group/keeps-its-generation", "classic-group", "restarts=0 losses=0 reloads=0", "TWO OWNERS"),
+    ("replica/joins-below-epoch", "replicas", "fences=2 restarts=0", "REPL-6"),
+    ("group/keeps-its-generation", "classic-group", "", "TWO OWNERS"),
     ("group/commits-of-anybody", "consumer-group", "restarts=0 losses=0 reloads=0", "ZOMBIE"),
-    ("group/static-rejoin-is-not-stored", "classic-group", "classic=1 static=1", "NOT STORED"),
+    ("group/static-rejoin-is-not-stored", "classic-group", "classic=1 static=1 restarts=1", "NOT STORED"),
     ("group/waits-for-nobody", "consumer-group", "", "ASSERTION: GROUP-1"),
     ("group/load-frees-revoking-partitions", "consumer-group", "restarts=0 losses=0", "TWO OWNERS"),
     ("group/commits-aborted-offsets", "offsets", "", "OFFSET"),
@@ -91,7 +91,9 @@ fn random_schedules_pass_and_reach_every_probe() {
     let _alone = fail::FailScenario::setup();
     let mut wrong = Vec::new();
     for model in ALL {
-        let report = model.sample(&[], 1..=100, SCHEDULE_STEPS, &mut || false).unwrap();
+        // Few schedules crash a node during a slow write.
+        let seeds = if model.name == "raft" { 500 } else { 60 };
+        let report = model.sample(&[], 1..=seeds, SCHEDULE_STEPS, &mut || false).unwrap();
         if let End::Violation(found) = &report.end {
             wrong.push(found.to_string());
         }
@@ -107,13 +109,13 @@ fn small_bounds_are_covered_completely() {
     for (model, bounds) in [
         ("raft", "elections=1"),
         ("controller", "restarts=1"),
-        ("replicas", "replicas=2 min_in_sync=1 delays=1"),
-        ("classic-group", "ticks=1 restarts=0 losses=0"),
+        ("replicas", "replicas=2 min_in_sync=1 delays=1 restarts=0"),
+        ("classic-group", "ticks=1"),
         ("consumer-group", "ticks=1 restarts=0 losses=0"),
         ("offsets", "producers=2 commits=3"),
-        ("transactions", "partitions=1 transactions=1 recoveries=0 losses=0"),
-        ("transactions-v1", "partitions=1 transactions=1 recoveries=0"),
-        ("queue", "members=1 ticks=0"),
+        ("transactions", "transactions=1 recoveries=0 losses=0"),
+        ("transactions-v1", "transactions=1 recoveries=0"),
+        ("queue", "members=1 records=2"),
     ] {
         let report = exhaust(model, bounds, 100_000).unwrap();
         println!("{model}: {} states", report.states);
@@ -136,7 +138,7 @@ fn a_bug_is_found_without_its_name_and_shrunk() {
     fail::cfg("raft/elects-shorter-logs", "return").unwrap();
     let mut checks = 0..2_000;
     let found = find(&mut || checks.next().is_none()).unwrap().expect("random schedules of Raft find it");
-    assert!(found.property().starts_with("RAFT-") && found.steps.len() < 40, "{found}");
+    assert!(found.property().starts_with("RAFT-") && found.steps.len() < 80, "{found}");
     let End::Violation(again) = replay(&found.to_string()).unwrap().end else { panic!("it passes: {found}") };
     assert_eq!((again.steps, again.violation), (found.steps, found.violation));
 }

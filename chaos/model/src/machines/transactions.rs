@@ -28,7 +28,7 @@ use crate::{
 const fn bounds(delays: Bound) -> [Bound; 8] {
     [
         Bound::new("producers", 2, (1, 4), "producers with the same transactional id").within(1, 8),
-        Bound::new("partitions", 2, (1, 3), "partitions").within(1, 8),
+        Bound::new("partitions", 1, (1, 3), "partitions").within(1, 8),
         Bound::new("transactions", 2, (5, 30), "transactions that the producers begin"),
         Bound::new("recoveries", 1, (0, 5), "times that a producer asks for a new epoch (KIP-360)"),
         Bound::new("losses", 1, (0, 8), "lost responses"),

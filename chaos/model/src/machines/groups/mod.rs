@@ -34,7 +34,7 @@ use crate::{
     model::Model,
 };
 
-const fn bounds(classic: Bound, consumers: Bound, epochs: u8) -> [Bound; 9] {
+const fn bounds(classic: Bound, consumers: Bound, epochs: u8, ticks: u8, faults: u8) -> [Bound; 9] {
     [
         classic.within(0, 6),
         consumers.within(0, 6),
@@ -43,13 +43,13 @@ const fn bounds(classic: Bound, consumers: Bound, epochs: u8) -> [Bound; 9] {
         Bound::new("epochs", epochs, (20, 60), "the highest generation or group epoch"),
         Bound::new(
             "ticks",
-            2,
+            ticks,
             (0, 20),
             "clock ticks; a rebalance times out after one, and a session after two",
         ),
-        Bound::new("restarts", 1, (0, 6), "consumers that are closed or crash, and start again")
+        Bound::new("restarts", faults, (0, 6), "consumers that are closed or crash, and start again")
             .within(0, 30),
-        Bound::new("losses", 1, (0, 8), "lost responses").within(0, 30),
+        Bound::new("losses", faults, (0, 8), "lost responses").within(0, 30),
         Bound::new("reloads", 1, (0, 5), "changes of the coordinator").within(0, 30),
     ]
 }
@@ -64,6 +64,8 @@ pub(super) const CLASSIC: Model = Model::of::<Group>(
         Bound::new("classic", 2, (2, 4), CLASSIC_ABOUT),
         Bound::new("consumers", 0, (0, 0), CONSUMERS_ABOUT),
         3,
+        2,
+        0,
     ),
     PROBES,
 );
@@ -74,7 +76,9 @@ pub(super) const CONSUMER: Model = Model::of::<Group>(
     &bounds(
         Bound::new("classic", 0, (0, 2), CLASSIC_ABOUT),
         Bound::new("consumers", 2, (1, 3), CONSUMERS_ABOUT),
-        5,
+        4,
+        1,
+        1,
     ),
     PROBES,
 );

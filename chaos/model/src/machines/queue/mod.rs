@@ -36,7 +36,7 @@ pub(super) const MODEL: Model = Model::of::<Queue>(
     "locks, acknowledgements, delivery counts and stored state of one share partition",
     &[
         Bound::new("members", 2, (1, 3), "members of the share group").within(1, 8),
-        Bound::new("records", 2, (4, 16), "records in the log").within(1, 50),
+        Bound::new("records", 3, (4, 16), "records in the log").within(1, 50),
         Bound::new("batch", 2, (1, 4), "records in each batch").within(1, 50),
         Bound::new("aborted", 0, (0, 1), "1 makes the second batch one of an aborted transaction")
             .within(0, 1),

@@ -99,6 +99,11 @@ impl Turn<'_> {
         node.raft.step(now, 0, input, &mut effects);
         let (role, epoch) = (node.raft.role(), node.raft.leader().0);
         stay_within(epoch <= self.quorum.last_epoch)?;
+        let voters = usize::from(self.quorum.voters);
+        if self.quorum.first_epoch < epoch && at < voters {
+            stay_within(at < self.quorum.may_advance)?;
+            self.quorum.may_advance = self.quorum.may_advance.max(at + 2).min(voters);
+        }
         if before != (role, epoch) {
             self.notes.say(format_args!("node {} becomes {role} in epoch {epoch}", id(at)));
         }

@@ -33,6 +33,13 @@ pub(super) const MODEL: Model = Model::of::<Quorum>(
         Bound::new("voters", 3, (2, 5), "nodes that vote at the start").within(1, 7),
         Bound::new("observers", 0, (0, 1), "further nodes, which can become voters").within(0, 2),
         Bound::new("formed", 1, (0, 1), "1 starts with a formed quorum, 0 with empty disks").within(0, 1),
+        Bound::new(
+            "symmetry",
+            1,
+            (0, 0),
+            "1 lets the voters enter their first election in the order of their ids",
+        )
+        .within(0, 1),
         Bound::new("elections", 2, (4, 20), "new epochs; each leader appends a record"),
         Bound::new("records", 0, (0, 4), "further records"),
         Bound::new("crashes", 0, (0, 6), "restarts, with or without the unsynced records"),
@@ -126,6 +133,9 @@ struct Quorum {
     history: Shared<History>,
     left: Budget,
     voters: u8,
+    /// How many voters may leave the first epoch. Voters start alike, so any other order only renames them.
+    may_advance: usize,
+    first_epoch: LeaderEpoch,
     last_epoch: LeaderEpoch,
 }
 
@@ -233,6 +243,8 @@ impl Machine for Quorum {
                 lost_disks: bounds.get("lost_disks"),
             },
             voters,
+            may_advance: if bounds.get("symmetry") == 1 { 1 } else { voters.into() },
+            first_epoch: epoch,
             last_epoch: LeaderEpoch(epoch.0 + i32::from(bounds.get("elections"))),
         };
         for at in 0..quorum.nodes.len() {

@@ -31,7 +31,7 @@ pub(super) const MODEL: Model = Model::of::<Cluster>(
         Bound::new("records", 1, (3, 20), "records that leaders append"),
         Bound::new("changes", 3, (20, 60), "changes of the partition by the controller"),
         Bound::new("fences", 1, (0, 10), "sessions that expire; the broker keeps running"),
-        Bound::new("restarts", 0, (0, 5), "restarts: clean, without the last record, or with an empty disk"),
+        Bound::new("restarts", 1, (0, 5), "restarts: clean, without the last record, or with an empty disk"),
         Bound::new("stalls", 0, (0, 5), "times that a broker stops receiving metadata for a while"),
         Bound::new("delays", 0, (0, 8), "fetches, proposals and refusals that arrive at any later time"),
     ],
