@@ -30,6 +30,8 @@ pub(in crate::run) struct Written {
     pub(in crate::run) at: Duration,
     /// When any node first wrote it. That is known only for the batches of transactions and of coordinators.
     pub(in crate::run) first_at: Duration,
+    /// The place of that write among those of all such batches. Several can have the same time.
+    pub(in crate::run) order: usize,
 }
 
 impl Written {
@@ -96,8 +98,8 @@ pub(in crate::run) struct Writes {
     pub(in crate::run) local_starts: Vec<LocalStartWrite>,
     /// The snapshots of the metadata that nodes have put in place and that have not been checked, each with its path.
     pub(in crate::run) snapshots: Vec<(usize, String)>,
-    /// The time of each batch's first write, by base offset, leader epoch and checksum. A later write may replace that one.
-    first_writes: BTreeMap<(i64, i32, u32), Duration>,
+    /// The time and order of each batch's first write, by the batch's directory and header. A later write may replace that one.
+    first_writes: BTreeMap<(String, i64, i32, u32), (Duration, usize)>,
 }
 
 impl Writes {
@@ -143,9 +145,14 @@ impl Writes {
             }
             (chain.verified, chain.journaled) = (chain.verified.min(base), chain.journaled.min(base));
             let is_dated = batch.is_transactional() || path.starts_with("__");
-            let key = (base, batch.leader_epoch().0, batch.crc());
-            let first_at = if is_dated { *self.first_writes.entry(key).or_insert(at) } else { at };
-            chain.batches.insert(base, Written { bytes, path: path.clone(), inode, position, at, first_at });
+            let (mut first_at, mut order) = (at, self.first_writes.len());
+            if is_dated {
+                let key = (parent(path).to_owned(), base, batch.leader_epoch().0, batch.crc());
+                (first_at, order) = *self.first_writes.entry(key).or_insert((first_at, order));
+            }
+            chain
+                .batches
+                .insert(base, Written { bytes, path: path.clone(), inode, position, at, first_at, order });
         }
     }
 

@@ -30,8 +30,8 @@ pub(super) struct Markers {
     unchecked: Vec<(String, i64, Boundary)>,
     /// How many completed transactions were taken in.
     taken: usize,
-    /// The partitions of completed transactions that wait for their models, each with the time of the completion.
-    awaited: Vec<((String, i32, i64), Duration)>,
+    /// The partitions of completed transactions that wait for their models, each with the record that completes it.
+    awaited: Vec<((String, i32, i64), Position)>,
 }
 
 impl Markers {
@@ -62,25 +62,26 @@ impl Markers {
                 );
             }
         }
-        for (at, prepared) in &log.completed[self.taken..] {
+        for (completion, prepared) in &log.completed[self.taken..] {
             for (topic, indexes) in &prepared.partitions {
-                self.awaited
-                    .extend(indexes.iter().map(|index| ((topic.clone(), index.0, prepared.producer.0), *at)));
+                self.awaited.extend(
+                    indexes.iter().map(|index| ((topic.clone(), index.0, prepared.producer.0), *completion)),
+                );
             }
         }
         self.taken = log.completed.len();
-        self.awaited.retain(|(key @ (topic, index, producer), at)| {
+        self.awaited.retain(|(key @ (topic, index, producer), completion)| {
             let Some(model) = partitions.get(topic).and_then(|topic| topic.get(index)) else { return false };
             if !model.is_complete() {
                 return model.log.is_some();
             }
-            let last = self.boundaries.get(key).and_then(|all| all.iter().rfind(|boundary| boundary.position.at <= *at));
+            let last = self.boundaries.get(key).and_then(|all| all.iter().rfind(|boundary| boundary.position.order < completion.order));
             if let Some(open) = last.filter(|last| last.commits.is_none()) {
                 let offset = open.position.offset;
                 let violation = format!(
                     "TXN-4: the coordinator completes the transaction of producer {producer}, whose record at offset {offset} of {topic}-{index} has no marker"
                 );
-                found.push((*at, violation));
+                found.push((completion.at, violation));
             }
             false
         });
@@ -95,8 +96,8 @@ fn check_boundary(
     producer: i64,
     boundary: Boundary,
 ) -> Result<(), String> {
-    let Boundary { position: Position { partition, offset, at, .. }, commits } = boundary;
-    let state = log.state_at(producer, at);
+    let Boundary { position: Position { partition, offset, .. }, commits } = boundary;
+    let state = log.state_at(producer, boundary.position);
     let is_expected = state.is_some_and(|state| match commits {
         None => {
             let has_partition =

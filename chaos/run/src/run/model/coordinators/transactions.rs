@@ -30,8 +30,8 @@ pub(in crate::run) struct TransactionLog {
     ids: BTreeMap<i64, String>,
     /// The records that are not checked yet: their id, and their index in its history.
     unchecked: Vec<(String, usize)>,
-    /// Each completed transaction as it was prepared, with the time of its completion.
-    pub(super) completed: Vec<(Duration, Transaction)>,
+    /// Each completed transaction as it was prepared, with the record that completes it.
+    pub(super) completed: Vec<(Position, Transaction)>,
 }
 
 /// Whether a transaction in this state is committed, if that is decided.
@@ -95,7 +95,7 @@ impl TransactionLog {
                 && is_prepared(before.status)
                 && !is_prepared(state.status)
             {
-                self.completed.push((position.at, before.clone()));
+                self.completed.push((position, before.clone()));
             }
         }
         self.unchecked.push((id, history.len()));
@@ -114,9 +114,9 @@ impl TransactionLog {
         self.ids.get(&producer).and_then(|id| self.histories.get(id)).map_or(&[], Vec::as_slice)
     }
 
-    /// The state of a producer's transactional id at a time.
-    pub(super) fn state_at(&self, producer: i64, time: Duration) -> Option<&Transaction> {
-        self.history(producer).iter().rfind(|(position, _)| position.at <= time)?.1.as_ref()
+    /// The state of a producer's transactional id when a batch was appended to another log.
+    pub(super) fn state_at(&self, producer: i64, batch: Position) -> Option<&Transaction> {
+        self.history(producer).iter().rfind(|(position, _)| position.order < batch.order)?.1.as_ref()
     }
 
     /// Checks the new records, and returns the violations with their times.
