@@ -150,6 +150,11 @@ impl Plan {
         replicas.filter(|id| self.node(*id).is_some_and(|node| passes(node.state))).collect()
     }
 
+    /// Whether any fault hits a node.
+    pub(crate) fn hits(&self, id: i32) -> bool {
+        self.faults.iter().any(|fault| fault.nodes.contains(&id))
+    }
+
     /// Whether a fault does this harm to a node.
     pub(crate) fn harms(&self, id: i32, harm: Harm) -> bool {
         self.faults.iter().any(|fault| fault.harm == harm && fault.nodes.contains(&id))

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 
 use self::{
     nodes::{Nodes, address, name},
-    probes::{BURST, CLIENT, History, PACE, Probe, topic, value},
+    probes::{BURST, CLIENT, History, PACE, Probe, SlowHandover, topic, value},
     stage::Stage,
 };
 use crate::{
@@ -122,9 +122,15 @@ impl<'a> Run<'a> {
         for (at, partition) in plan.partitions.iter().enumerate() {
             world.remark("plan", format_args!("{}-0 stands for {}", topic(at), printable(&partition.name)));
         }
+        let stopping: Vec<String> = self.suffering(Harm::Restart).into_iter().map(name).collect();
+        if !stopping.is_empty() {
+            world.set_observer(Arc::new(SlowHandover { stopping, history: self.history.clone() }));
+        }
         Stage { world, plan, operator: &self.operator, history: self.history }.set(&mut self.nodes).await?;
         let struck_at = self.strike().await;
-        self.nodes.idle(Duration::from_millis(plan.session_ms) + SETTLE + WINDOW).await;
+        self.nodes.idle(Duration::from_millis(plan.session_ms) + SETTLE).await;
+        self.history.lock().has_settled = true;
+        self.nodes.idle(WINDOW).await;
         self.judge_service(struck_at);
         world.crash(CLIENT, Crash::Process).await;
         let image = self.recover().await;
@@ -155,7 +161,7 @@ impl<'a> Run<'a> {
         self.history.lock().faults_at = Some(at);
         world.sleep(3 * PACE - BURST).await;
         // Followers are often a moment behind, which is when acks=1 loses records. A short pause makes sure of it.
-        let is_spared = |node: &&Node| plan.faults.iter().all(|fault| !fault.nodes.contains(&node.id));
+        let is_spared = |node: &&Node| !plan.hits(node.id);
         let spared: Vec<String> = plan.nodes.iter().filter(is_spared).map(|node| name(node.id)).collect();
         spared.iter().for_each(|node| world.hold(node));
         world.sleep(BURST).await;

@@ -21,7 +21,10 @@ use ottla_client::{
     },
 };
 use ottla_core::{env::Env, record::BatchBuilder};
-use ottla_sim::{SimEnv, World};
+use ottla_sim::{
+    SimEnv, World,
+    observer::{Delivery, Message, Observer, Step},
+};
 use parking_lot::Mutex;
 
 use super::nodes::address;
@@ -31,7 +34,7 @@ use crate::plan::Plan;
 pub(super) const CLIENT: &str = "client";
 /// The time between two requests, and the time for which a broker may hold one.
 pub(super) const PACE: Duration = Duration::from_millis(500);
-/// For this long before and after the faults strike, `acks=1` records follow each other closely.
+/// From this long before the faults until [`PACE`] after them, the brokers that they hit get many `acks=1` records.
 pub(super) const BURST: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,6 +60,8 @@ pub(super) struct History {
     pub(super) served: BTreeMap<(usize, i32, Probe), Duration>,
     /// When the faults strike.
     pub(super) faults_at: Option<Duration>,
+    /// Whether the cluster has settled under the faults. Only then are all probes needed.
+    pub(super) has_settled: bool,
     sent: u64,
 }
 
@@ -92,7 +97,29 @@ pub(super) fn start(world: &World, plan: &Plan, history: &Arc<Mutex<History>>) {
         }
         for probe in [Probe::AcksAll, Probe::AcksOne, Probe::Read] {
             let (env, topics, history) = (env.clone(), topics.clone(), history.clone());
-            world.spawn(CLIENT, Prober { env, broker: node.id, topics, probe, history }.run());
+            let is_hit = plan.hits(node.id);
+            world.spawn(CLIENT, Prober { env, broker: node.id, is_hit, topics, probe, history }.run());
+        }
+    }
+}
+
+/// Keeps the followers of stopping brokers a moment behind while those hand over, as they often are under load.
+pub(super) struct SlowHandover {
+    pub(super) stopping: Vec<String>,
+    pub(super) history: Arc<Mutex<History>>,
+}
+
+impl Observer for SlowHandover {
+    fn step(&self, _: &World, _: &str, _: Step<'_>) {}
+
+    fn delivery(&self, world: &World, from: &str, message: Message<'_>) -> Delivery {
+        let is_replication = message.is_response
+            && message.api == ApiKey::Fetch as i16
+            && self.stopping.iter().any(|name| name == from);
+        let is_due = |at: Duration| (at..at + PACE).contains(&world.elapsed());
+        match is_replication && self.history.lock().faults_at.is_some_and(is_due) {
+            true => Delivery::Delayed(BURST),
+            false => Delivery::Normal,
         }
     }
 }
@@ -100,6 +127,7 @@ pub(super) fn start(world: &World, plan: &Plan, history: &Arc<Mutex<History>>) {
 struct Prober {
     env: SimEnv,
     broker: i32,
+    is_hit: bool,
     topics: Vec<String>,
     probe: Probe,
     history: Arc<Mutex<History>>,
@@ -123,14 +151,28 @@ impl Prober {
     fn pause(&self) -> Duration {
         let (now, faults_at) = (self.env.world().elapsed(), self.history.lock().faults_at);
         match faults_at {
-            Some(at) if self.probe == Probe::AcksOne && now < at + BURST => {
-                (at - BURST).saturating_sub(now).clamp(BURST / 20, PACE)
+            Some(at) if self.probe == Probe::AcksOne && self.is_hit && now < at + PACE => {
+                (at - BURST).saturating_sub(now).clamp(BURST / 5, PACE)
             }
             _ => PACE,
         }
     }
 
+    /// Whether a request now could show anything. Most of a run's time would go into the others.
+    fn is_needed(&self) -> bool {
+        let (now, history) = (self.env.world().elapsed(), self.history.lock());
+        let is_in_burst = history.faults_at.is_some_and(|at| now < at + 2 * PACE);
+        match self.probe {
+            Probe::AcksAll => true,
+            Probe::AcksOne => history.has_settled || is_in_burst,
+            Probe::Read => history.has_settled,
+        }
+    }
+
     async fn ask(&self, connection: &Connection<SimEnv>) -> Result<(), ClientError> {
+        if !self.is_needed() {
+            return Ok(());
+        }
         match self.probe {
             Probe::AcksAll => self.produce(connection, -1).await,
             Probe::AcksOne => self.produce(connection, 1).await,
@@ -172,10 +214,6 @@ impl Prober {
     }
 
     async fn fetch(&self, connection: &Connection<SimEnv>) -> Result<(), ClientError> {
-        // Reads matter only under the faults.
-        if self.history.lock().faults_at.is_none() {
-            return Ok(());
-        }
         let first =
             FetchPartition { current_leader_epoch: -1, partition_max_bytes: 512, ..Default::default() };
         let wanted = |name: &String| FetchTopic {
