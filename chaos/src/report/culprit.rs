@@ -30,7 +30,8 @@ impl Culprit {
         Culprit {
             topic: named.map(|(topic, _)| topic.to_owned()),
             partition,
-            offset: after("offset"),
+            offset: after("offset")
+                .or_else(|| violation.split_once("base: Offset(")?.1.split(')').next()?.parse().ok()),
             node: after("node"),
         }
     }

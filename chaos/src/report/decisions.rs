@@ -42,11 +42,24 @@ fn step(sentence: &str, at: Duration, journal: &[Entry]) -> Step {
         journal.iter().rfind(|entry| entry.at <= at && matches!(entry.fact, Fact::LeadsQuorum(_)));
     match (sentence.strip_prefix("the controller "), controller) {
         (Some(what), Some(controller)) => step(&controller.node, &format!("(the controller) {what}")),
-        _ => match sentence.strip_prefix("the coordinator ") {
-            Some(what) => step("the coordinator", what),
-            None => step("a check", &format!("finds: {sentence}")),
+        _ => match (sentence.strip_prefix("the coordinator "), writer(at, journal)) {
+            (Some(what), Some(writer)) => step(writer, &format!("(the coordinator) {what}")),
+            (Some(what), None) => step("the coordinator", what),
+            (None, Some(writer)) => step(writer, &format!("writes to a log: {sentence}")),
+            (None, None) => step("a check", &format!("finds: {sentence}")),
         },
     }
+}
+
+/// The only broker that has written to a log at a time, which a violation gives to a tenth of a millisecond.
+fn writer(at: Duration, journal: &[Entry]) -> Option<&str> {
+    let is_then = |entry: &&Entry| {
+        entry.at.abs_diff(at) <= Duration::from_micros(50)
+            && matches!(&entry.fact, Fact::Wrote { path, .. } if path.ends_with(".log"))
+    };
+    let mut writers = journal.iter().filter(is_then).map(|entry| entry.node.as_str());
+    let first = writers.next()?;
+    writers.all(|other| other == first).then_some(first)
 }
 
 #[cfg(test)]

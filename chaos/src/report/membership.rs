@@ -70,7 +70,10 @@ pub(super) fn story(violation: &str, culprit: &Culprit, partition: &str, journal
             }
             Fact::Booted => (Kind::Replica, "starts".to_owned()),
             Fact::Serves => (Kind::Replica, "serves".to_owned()),
-            Fact::Logged { text, .. } | Fact::Informed(text) => (Kind::Trouble, format!("logs: {text}")),
+            // Every simulated node warns of its open listener.
+            Fact::Logged { text, .. } | Fact::Informed(text) if !text.starts_with("the listener ") => {
+                (Kind::Trouble, format!("logs: {text}"))
+            }
             _ => return None,
         };
         Some(Step::of(entry, kind, what))

@@ -24,6 +24,7 @@ pub use step::{Kind, Step};
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_chaos_run::LOOK;
 use serde::Serialize;
 
 use self::step::{Cause, Story};
@@ -127,7 +128,7 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         .unwrap_or_else(|| record::story(sentence, &culprit, &name, &observed, &moments));
     let cause = cause.or_else(|| match verdict.id()? {
         "STUCK" => transaction::incomplete(journal).or_else(|| quorum::without_leader(journal)),
-        "RECOVERY-1" => recovery::of_image(journal, &name, &format!("b{}", culprit.node?)),
+        "RECOVERY-1" => recovery::of_image(violation, journal, &name, &format!("b{}", culprit.node?)),
         "ERROR LOGGED" => nodes::unsynced_rename(journal, &name, &format!("b{}", culprit.node?)),
         _ => None,
     });
@@ -142,6 +143,10 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     };
     if queue::is_of_queue(violation) {
         life.extend(queue::steps(journal));
+    }
+    if let Some((_, at)) = timed(violation) {
+        // The run has gone on after this decision, and nothing has come of it.
+        life.retain(|step| u128::from(step.at) <= (at + LOOK).as_micros());
     }
     let Story { subject, life, cause } = Story::new(&subject, life, cause);
     let (finding, guilty) = cause.map_or((None, Vec::new()), |cause| (Some(cause.finding), cause.steps));

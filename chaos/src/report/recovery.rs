@@ -60,7 +60,7 @@ pub(super) fn steps(journal: &[Entry], partition: &str) -> Vec<Step> {
 }
 
 /// The cause of RECOVERY-1. A further image of the node's disk was recovered on the machine `image`, just before the power loss.
-pub(super) fn of_image(journal: &[Entry], partition: &str, node: &str) -> Option<Cause> {
+pub(super) fn of_image(violation: &str, journal: &[Entry], partition: &str, node: &str) -> Option<Cause> {
     let is_power_loss =
         |entry: &Entry| entry.node == node && matches!(entry.fact, Fact::Crashed(ottla_sim::Crash::Power));
     let at = journal.iter().rposition(is_power_loss)?;
@@ -70,9 +70,14 @@ pub(super) fn of_image(journal: &[Entry], partition: &str, node: &str) -> Option
         let what = format!("decides in the recovery of a possible disk image: {text}");
         is_named(text, partition).then(|| Step::new(entry.at, node, Kind::Decision, what))
     });
-    let loss = Step::of(&journal[at], Kind::Fault, "loses power");
+    let result = violation.splitn(3, ": ").nth(2)?.split(" Unit ").next()?.trim_end_matches(", and");
+    let recovery = Step::of(
+        &journal[at],
+        Kind::Decision,
+        format!("recovers a possible image of its disk wrongly: {result}"),
+    );
     Cause::new(
         "recovery does not return the durable records from all that a power loss can leave",
-        decisions.chain([loss]),
+        decisions.chain([recovery]),
     )
 }
