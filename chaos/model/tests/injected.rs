@@ -112,6 +112,9 @@ fn small_bounds_are_covered_completely() {
         ("replicas", "replicas=2 min_in_sync=1 delays=1 restarts=0"),
         ("classic-group", "ticks=1"),
         ("consumer-group", "ticks=1 restarts=0 losses=0"),
+        // The group changes its protocol just after a reload, when the last consumer leaves or times out.
+        ("consumer-group", "classic=1 consumers=1 partitions=1 ticks=0 losses=0"),
+        ("consumer-group", "classic=1 consumers=1 partitions=1 ticks=2 losses=0 restarts=0"),
         ("offsets", "producers=2 commits=3"),
         ("transactions", "transactions=1 recoveries=0 losses=0"),
         ("transactions-v1", "transactions=1 recoveries=0"),

@@ -100,7 +100,11 @@ impl GroupCoordinator {
         if name.is_empty() {
             return ErrorCode::InvalidGroupId;
         }
+        let before = if self.lacks_metadata(name) { self.before(name) } else { None };
         let beaten = self.with_consumers(name, now, out, |group| group.beat(who, image));
+        if let Some(before) = before {
+            self.downgrade(now, name, before, out);
+        }
         let result = beaten.or_else(|| self.with(name, |_, group| group.heartbeat(now, who)));
         self.code(result.unwrap_or(Err(ErrorCode::UnknownMemberId)))
     }

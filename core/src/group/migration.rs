@@ -22,6 +22,8 @@ pub(super) struct Before {
     epoch: i32,
     members: usize,
     has_consumers: bool,
+    /// The group was loaded and had no metadata yet, so a downgrade may have been put off.
+    lacks_metadata: bool,
 }
 
 /// A member of a group of the classic protocol, as one of the consumer protocol.
@@ -86,7 +88,13 @@ impl GroupCoordinator {
     pub(super) fn before(&self, name: &str) -> Option<Before> {
         let stored = self.consumers(name)?;
         let (epoch, members) = (stored.epoch, stored.members.len());
-        Some(Before { epoch, members, has_consumers: stored.members.values().any(|m| m.classic.is_none()) })
+        let has_consumers = stored.members.values().any(|m| m.classic.is_none());
+        Some(Before { epoch, members, has_consumers, lacks_metadata: self.lacks_metadata(name) })
+    }
+
+    /// Whether no request has brought the metadata to a group of the consumer protocol since it was loaded.
+    pub(super) fn lacks_metadata(&self, name: &str) -> bool {
+        matches!(self.groups.get(name), Some(Live::Consumers(live)) if live.image.is_none())
     }
 
     /// Lets a group whose last member of the consumer protocol has gone be one of the classic protocol; its generation is
@@ -98,13 +106,10 @@ impl GroupCoordinator {
         };
         let is_allowed = self.config.consumer.migration.downgrades
             && stored.is_all_classic()
-            && (before.has_consumers || stored.members.len() < before.members)
+            && (before.has_consumers || stored.members.len() < before.members || before.lacks_metadata)
             && stored.members.len() <= self.config.size_max;
-        if !is_allowed {
-            return;
-        }
-        let none = std::sync::Arc::default();
-        let image = live.image.as_ref().unwrap_or(&none);
+        // Classic assignments name their topics. Without the metadata they would be empty, while the members go on reading.
+        let Some(image) = live.image.as_ref().filter(|_| is_allowed) else { return };
         // A static member may have replaced the last consumer without changing any assignment. Then no rebalance is needed.
         let has_target = |id: &String| {
             stored.current(id).epoch == before.epoch

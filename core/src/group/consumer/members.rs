@@ -220,6 +220,8 @@ impl Group<'_> {
             None if self.stored.members.contains_key(id) => {}
             None => return self.unknown(id),
         }
+        // This may be the first request since the group was loaded, and a downgrade needs the metadata.
+        self.live.image = Some(beat.image.clone());
         if beat.epoch == AWAY {
             let current = self.stored.current(id).clone();
             let state = MemberState::Stable;
