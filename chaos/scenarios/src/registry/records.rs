@@ -27,6 +27,9 @@ use crate::{
 /// The start of a value whose id no schema gets.
 const UNREGISTERED: [u8; 5] = [0, 0x7f, 0, 0, 0];
 
+/// Other clients reuse recent numbers for schemas of their own.
+const FIRST_NUMBER: u64 = 1_000_000;
+
 pub(super) struct Records<'a> {
     at: &'a Registries,
     admin: Client<SimEnv>,
@@ -86,7 +89,7 @@ impl<'a> Records<'a> {
         let producer = Producer::create(self.admin.clone(), config).map_err(|e| e.to_string())?;
         while goes_on() {
             env.sleep(Duration::from_millis(self.at.below(1_000))).await;
-            let field = format!("{MARK}{}", self.at.new_number());
+            let field = format!("{MARK}{}", FIRST_NUMBER + self.at.new_number());
             let definition = definition(format, &field);
             let version =
                 match until(env.sleep(2 * TIMEOUT), self.registry.register(&subject, &definition)).await {

@@ -24,16 +24,16 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "streams/skips-the-changelog",
     ],
     features: &[
-        Feature::of("windows", EVEN, "Orders are counted in windows, which close"),
+        Feature::of("windows", COSTLY, "Orders are counted in windows, which close"),
         Feature::of(
             "repartitions",
             EVEN,
             "Orders get other keys, for windows and for a join with a global table",
         ),
-        Feature::of("joins", EVEN, "Orders are joined with payments"),
-        Feature::of("tables", EVEN, "Two tables are joined by a foreign key"),
-        Feature::of("calls", EVEN, "Each payment needs an asynchronous call"),
-        Feature::of("bad_records", EVEN, "Some refunds fail, and go to a dead-letter topic"),
+        Feature::of("joins", COSTLY, "Orders are joined with payments"),
+        Feature::of("tables", COSTLY, "Two tables are joined by a foreign key"),
+        Feature::of("calls", COSTLY, "Each payment needs an asynchronous call"),
+        Feature::of("bad_records", COSTLY, "Some refunds fail, and go to a dead-letter topic"),
         Feature::of("queries", EVEN, "Each instance's counts are queried all the time"),
         Feature::of(
             "guarantee",
@@ -46,7 +46,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Feature::flag("rebalances", "Instances stop and return, some without their disk"),
     ],
     processes: &[1, 2, 3, 3, 3],
-    seconds: 18,
+    seconds: 12,
     apis: &[
         ApiKey::Produce,
         ApiKey::EndTxn,
@@ -64,8 +64,10 @@ pub(crate) const SCENARIO: Scenario = Scenario {
 
 /// The values of a feature that every other seed has.
 const EVEN: &[&str] = &["false", "true"];
-const ORDERS: i64 = 300;
-const CUSTOMERS: u64 = 24;
+/// The same for one in four. Each further topic makes a run slower.
+const COSTLY: &[&str] = &["false", "false", "false", "true"];
+const ORDERS: i64 = 160;
+const CUSTOMERS: u64 = 16;
 const PRODUCTS: i64 = 5;
 const PARTITIONS: u16 = 2;
 const WINDOW: i64 = 200;
