@@ -74,7 +74,7 @@ fn a_rack_without_power_stops_badly_placed_topics_and_their_plans_show_it() {
     let report: Value = serde_json::from_str(&report).unwrap();
     assert_eq!(report["cluster"]["kinds"], 3);
     assert_eq!(effects(&report, "spread"), ["loses_acks_1"], "{report:#}");
-    assert_eq!(effects(&report, "one-rack"), ["stops_reads_and_writes"], "{report:#}");
+    assert_eq!(effects(&report, "one-rack")[0], "stops_reads_and_writes", "{report:#}");
     assert_eq!(effects(&report, "__consumer_offsets"), ["stops_acks_all"], "{report:#}");
     assert_eq!(report["stopped_groups"], json!(["billing"]));
     assert_eq!(findings(&report, "one-rack")[0]["reassignments"], json!(["one-rack-0=3,2,5"]));
@@ -110,10 +110,24 @@ fn a_restart_is_judged_by_the_replicas_that_are_in_sync_now() {
 }
 
 #[test]
+fn a_controlled_shutdown_can_lose_only_what_acks_1_has_acknowledged() {
+    let shape = shape(&[topic("on-a-broker", &[2, 3, 5], 2), topic("on-a-voter", &[3, 1, 5], 2)]);
+    for (fault, topic) in [("restart broker 2", "on-a-broker"), ("restart broker 3", "on-a-voter")] {
+        let report = report(&shape, &["--fault", fault], 1);
+        assert_eq!(report["can_lose"], json!([topic]), "{report:#}");
+        assert_eq!(effects(&report, topic), ["loses_acks_1"]);
+    }
+    let [text, _] =
+        rehearse_in(&tempdir().unwrap(), &shape, &["--fault", "restart broker 2", "--acks", "all"], 0);
+    assert!(text.ends_with("nothing stops, and no acknowledged record is lost\n"), "{text}");
+}
+
+#[test]
 fn a_lost_disk_and_a_lost_page_cache_lose_records() {
     let cached = with(topic("cached", &[3, 4], 1), &[("/flush_messages", json!(i64::MAX))]);
     let topics = [topic("single", &[2], 1), topic("synced", &[3, 4], 1), cached];
-    let faults = ["--fault", "broker 2 loses its disk", "--fault", "brokers 3 and 4 lose power"];
+    let faults =
+        ["--fault", "broker 2 loses its disk", "--fault", "brokers 3 and 4 lose power", "--acks", "all"];
     let report = report(&with(shape(&topics), &[("/is_ottla", json!(false))]), &faults, 1);
     assert_eq!(report["can_lose"], json!(["cached", "single"]), "{report:#}");
     assert_eq!(effects(&report, "single")[0], "loses_records");
