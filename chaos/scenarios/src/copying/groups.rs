@@ -102,7 +102,7 @@ pub(super) async fn check(pair: &Pair, snapshot: &Snapshot, offsets: &Offsets) -
 pub(super) async fn rewind(pair: &Pair) -> Result<(), String> {
     writers::write(pair, KEYS, 1_000).await?;
     // The copier has stored what it has committed.
-    pair.sleep_ms(3_000).await;
+    pair.sleep_ms(4_500).await;
     let mut offsets = pair.ledger.borrow().offsets.clone();
     offsets.values_mut().for_each(|offset| *offset = pair.draw(*offset as u64 + 1) as i64);
     pair.note(format_args!("sets {GROUP} back to {offsets:?}"));

@@ -10,9 +10,8 @@ pub(super) const TABLE: &str = "table";
 pub(super) const EVENTS: &str = "events";
 /// The group that follows the writers. The names of the other selected groups begin with it.
 pub(super) const GROUP: &str = "readers";
-/// What a link or a mirror selects, and names that only contain a match.
-pub(super) const SELECTED_TOPICS: &str = "table,events.*";
 pub(super) const SELECTED_GROUPS: &str = "readers.*";
+/// Names that only contain a match of what is selected.
 pub(super) const OTHER_TOPIC: &str = "other-events";
 pub(super) const OTHER_GROUP: &str = "other-readers";
 
@@ -48,6 +47,11 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
+    /// The topics that a link or a mirror is given: an expression, and a plain name if that topic exists.
+    pub(super) fn selection(&self) -> String {
+        if self.topics.contains_key(TABLE) { format!("{TABLE},{EVENTS}.*") } else { format!("{EVENTS}.*") }
+    }
+
     /// Gives a record its id, and returns both.
     pub(super) fn add(&mut self, record: ProducerRecord, is_transactional: bool) -> (usize, ProducerRecord) {
         let id = self.records.len();

@@ -29,6 +29,11 @@ const STEPS: [&str; 4] = ["first", "second", "third", "fourth"];
 const INTERRUPTIONS: Feature = Feature::flag("interruptions", "The copying is interrupted during most steps");
 const DISTURBANCES: Feature =
     Feature::flag("disturbances", "Nodes crash, stand still and are cut off during the later steps too");
+const RESTART: Feature = Feature::of(
+    "restart",
+    &["false", "false", "true"],
+    "The copying must go on after all brokers have lost power",
+);
 const PARTITIONS: Feature = Feature::of("partitions", &["1", "1", "2"], "The partitions of each topic");
 const TRANSACTIONS: Feature =
     Feature::of("transactions", &["false", "true", "true", "true"], "The source also gets transactions");
@@ -57,7 +62,14 @@ fn misplaced_elections(plan: &Plan) -> Vec<&'static str> {
     STEPS.into_iter().filter(is_misplaced).collect()
 }
 
-fn shape(plan: &mut Plan, _: &mut Stream) {
+fn shape(plan: &mut Plan, draw: &mut Stream) {
+    // Runs on more nodes take fewer steps, to cost about the same.
+    let omitted = usize::from(1 < plan.nodes) + usize::from(1 < plan.peers());
+    for step in STEPS.into_iter().rev().take(omitted.max(draw.below(2) as usize)) {
+        if plan.word(step) != "unclean" {
+            plan.set_feature(step, "none");
+        }
+    }
     misplaced_elections(plan).into_iter().for_each(|step| plan.set_feature(step, "write"));
     if has_step(plan, "unclean") {
         plan.set_peers(3);

@@ -16,7 +16,7 @@ use super::{
     operator::{Copier, settle},
     pair::Pair,
     watcher::watch,
-    writers::{FILLER, KEYS, lead_in, write, write_while},
+    writers::{FILLER, KEYS, lead_in, write, write_to, write_while},
 };
 use crate::{
     cluster::{create_topic, wait_for_brokers},
@@ -51,6 +51,7 @@ pub(super) async fn take(pair: &Pair, copier: &impl Copier, word: &str) -> Resul
         ("failover", _) => Box::pin(groups::fail_over(pair)).await?,
         ("access", _) => Box::pin(access::change(pair, copier)).await?,
         ("outage", _) => Box::pin(lose_source(pair, copier)).await?,
+        ("limit", _) => watch(pair, Box::pin(lower_limit(pair, copier))).await?,
         ("unclean", _) => Box::pin(elect_uncleanly(pair, copier)).await?,
         ("none", _) => return Ok(()),
         _ => unreachable!("there is no step {word}"),
@@ -60,6 +61,9 @@ pub(super) async fn take(pair: &Pair, copier: &impl Copier, word: &str) -> Resul
 
 /// All brokers of both clusters lose power, and the copying must go on.
 pub(super) async fn finish(pair: &mut Pair, copier: &impl Copier) -> Result<(), String> {
+    if !pair.run.plan().is_on("restart") {
+        return Ok(());
+    }
     pair.begin_step();
     pair.run.heal().await;
     pair.run.restart().await;
@@ -90,6 +94,21 @@ async fn act(pair: &Pair, copier: &impl Copier, action: Action) -> Result<(), St
     } else {
         Ok(())
     }
+}
+
+/// For a while, the copy takes no large record. A link ignores that. A mirror, which reads the limit when it starts, has to wait
+/// in the middle of a batch.
+async fn lower_limit(pair: &Pair, copier: &impl Copier) -> Result<(), String> {
+    let copy = pair.copy_name(EVENTS);
+    for (limit, ms) in [(Some("2000"), 5_000), (None, 0)] {
+        copier.interrupt(pair, true).await;
+        pair.note(format_args!("sets max.message.bytes of {copy} to {}", limit.unwrap_or("its default")));
+        pair.target.configure(&copy, "max.message.bytes", limit).await?;
+        copier.interrupt(pair, false).await;
+        write_to(pair, &pair.places_of(EVENTS), KEYS, ms).await?;
+    }
+    pair.run.count("limits of the copy", 1);
+    Ok(())
 }
 
 async fn lose_source(pair: &Pair, copier: &impl Copier) -> Result<(), String> {

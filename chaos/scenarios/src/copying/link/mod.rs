@@ -21,7 +21,7 @@ const FIRST: &[&str] =
 #[rustfmt::skip]
 const LATER: &[&str] = &[
     "none", "write", "compact", "compact", "trim", "purge", "expire", "partitions", "topic", "configure", "recreate", "delete-copy",
-    "rewind", "failover", "access", "outage", "unclean", "unclean", "switch", "switch", "forced-switch", "forced-switch",
+    "rewind", "failover", "access", "outage", "limit", "unclean", "unclean", "switch", "switch", "forced-switch", "forced-switch",
 ];
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -35,6 +35,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Feature::of(STEPS[3], LATER, "The last step"),
         super::INTERRUPTIONS,
         super::DISTURBANCES,
+        super::RESTART,
         super::PARTITIONS,
         super::TRANSACTIONS,
         super::BATCHES,
@@ -42,7 +43,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Feature::flag("refresh", "The operator has the link copy topics, offsets and ACLs at once"),
         Feature::of("verify", &["false", "true"], "The operator verifies the copy after each step"),
     ],
-    nodes: &[1, 3, 3],
+    nodes: &[1, 3],
     peers: &[1, 1, 1, 3],
     seconds: 12,
     apis: &[

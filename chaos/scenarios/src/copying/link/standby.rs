@@ -14,7 +14,7 @@ use crate::{
     copying::{
         comparison::Snapshot,
         groups, has_step,
-        ledger::{SELECTED_GROUPS, SELECTED_TOPICS, TABLE},
+        ledger::{SELECTED_GROUPS, TABLE},
         operator::Copier,
         pair::{Pair, Rule},
     },
@@ -29,7 +29,7 @@ pub(in crate::copying) async fn create_link(pair: &Pair) -> Result<Link<SimEnv>,
     let (link, copies_access) = (link_of(pair), has_step(pair.run.plan(), "access").to_string());
     let given = [
         (settings::SOURCE, pair.source.bootstrap()),
-        (settings::TOPICS, SELECTED_TOPICS.to_owned()),
+        (settings::TOPICS, pair.ledger.borrow().selection()),
         (settings::GROUPS, SELECTED_GROUPS.to_owned()),
         (settings::ACLS, copies_access.clone()),
         (settings::QUOTAS, copies_access),

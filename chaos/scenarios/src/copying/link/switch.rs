@@ -165,7 +165,12 @@ pub(super) async fn forced(pair: &mut Pair, standby: &Standby) -> Result<(), Str
 
     Box::pin(reverse(pair)).await?;
     for topic in pair.topics() {
-        pair.ledger.borrow_mut().expect_stop(&topic, "it has records that its source never had", true);
+        // A compacted topic goes on if the new source has overwritten all keys that differed.
+        pair.ledger.borrow_mut().expect_stop(
+            &topic,
+            "it has records that its source never had",
+            topic != TABLE,
+        );
     }
     create_link(pair).await?;
     let snapshot = Box::pin(settle(pair, standby)).await?;

@@ -16,7 +16,7 @@ use crate::{
     cluster::insist,
     copying::{
         groups, has_step,
-        ledger::{SELECTED_GROUPS, SELECTED_TOPICS, TABLE},
+        ledger::{SELECTED_GROUPS, TABLE},
         operator::Copier,
         pair::{Pair, Rule},
     },
@@ -32,19 +32,20 @@ fn file(pair: &Pair, is_way_back: bool) -> File {
     let plan = pair.run.plan();
     let (sources, targets) = (pair.source.bootstrap(), pair.target.bootstrap());
     let replicas = if is_way_back { pair.target.nodes.len().min(3) } else { plan.replicas() }.to_string();
+    let topics = pair.ledger.borrow().selection();
     let mut file = vec![
         ("clusters", "A,B"),
         ("A.bootstrap.servers", &sources),
         ("B.bootstrap.servers", &targets),
         ("A->B.enabled", "true"),
-        ("A->B.topics", SELECTED_TOPICS),
+        ("A->B.topics", &topics),
         ("A->B.replication.factor", &replicas),
         ("groups", SELECTED_GROUPS),
         ("sync.group.offsets.enabled", "true"),
         ("emit.heartbeats.enabled", "false"),
         ("refresh.topics.interval.seconds", "2"),
-        ("sync.group.offsets.interval.seconds", "1"),
-        ("sync.topic.configs.interval.seconds", "3"),
+        ("sync.group.offsets.interval.seconds", "2"),
+        ("sync.topic.configs.interval.seconds", "5"),
         ("sync.topic.acls.interval.seconds", "3"),
         ("offset.lag.max", plan.word("offset_lag")),
         ("offset-syncs.topic.location", plan.word("syncs")),

@@ -25,7 +25,7 @@ const FIRST: &[&str] = &["write", "write", "write", "compact", "trim", "partitio
 #[rustfmt::skip]
 const LATER: &[&str] = &[
     "none", "write", "compact", "compact", "compact", "trim", "purge", "expire", "partitions", "topic", "configure", "recreate",
-    "delete-copy", "delete-copy", "rewind", "failover", "access", "outage", "unclean",
+    "delete-copy", "delete-copy", "rewind", "failover", "access", "outage", "unclean", "limit", "limit",
 ];
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -45,6 +45,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Feature::of(STEPS[3], LATER, "The last step"),
         super::INTERRUPTIONS,
         super::DISTURBANCES,
+        super::RESTART,
         super::PARTITIONS,
         super::TRANSACTIONS,
         super::BATCHES,
