@@ -493,10 +493,10 @@ impl<E: Env> PartitionCopy<E> {
                 follow_loss: self.has_skipped,
             })?;
         }
-        if let Some(first) = self
-            .offsets()?
-            .open_since
-            .filter(|_| new.is_empty() && next == source_end && fetched.last_stable == source_end.0)
+        // The last stable offset is never below the log start, so an empty source may still have an open transaction.
+        let has_none_open = fetched.last_stable == source_end.0 && fetched.start < source_end.0;
+        if let Some(first) =
+            self.offsets()?.open_since.filter(|_| new.is_empty() && next == source_end && has_none_open)
         {
             return Err(self.lacks_marker(first));
         }
