@@ -42,7 +42,6 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>) {
         config.checkpoints.into_iter().chain(config.sync_groups).min().filter(|_| config.emits_syncs);
     while_leading(flow, "checkpoints", period, || async {
         let began = flow.env().now();
-        flow.translated_at.lock().get_or_insert(began);
         let mut untranslatable = Vec::new();
         let problems =
             translator.lock().await.round(&mut untranslatable).await.unwrap_or_else(|why| vec![why]);

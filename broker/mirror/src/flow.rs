@@ -74,7 +74,7 @@ pub(crate) struct Flow<E: Env> {
     /// The records and bytes that this instance has committed.
     pub(crate) copied: Mutex<(u64, u64)>,
     pub(crate) syncs: Mutex<BTreeMap<Place, Syncs>>,
-    /// When the offsets of all groups were last translated, if this instance has ever tried.
+    /// When the offsets of all groups were last translated, if this instance has ever done so.
     pub(crate) translated_at: Mutex<Option<Mono>>,
     /// The id of the source cluster, once it has responded.
     pub(crate) source_cluster: Mutex<Option<String>>,

@@ -46,7 +46,8 @@ pub struct FlowStatus {
     pub lag_seconds: f64,
     /// What is wrong, each with its remedy. The flow is healthy if there is nothing.
     pub problems: Vec<String>,
-    /// The time since the offsets of all groups were last translated, unless that is turned off.
+    /// The time since the offsets of all groups were last translated, unless that is turned off, or the instance that does it
+    /// now has not succeeded yet.
     #[serde(default)]
     pub offsets_age_seconds: Option<f64>,
 }
