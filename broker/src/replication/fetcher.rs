@@ -68,6 +68,12 @@ impl SentPosition {
     fn of(at: FollowerPosition) -> SentPosition {
         SentPosition { from: at.end, epoch: at.epoch, last_epoch: at.last_epoch, log_start: at.log_start }
     }
+
+    /// Whether the response to a fetch from `sent` applies here. The reported log start rises whenever a checkpoint ends, and a
+    /// leader does not repeat the high watermark or log start of a response that was skipped.
+    fn continues(self, sent: &SentPosition) -> bool {
+        SentPosition { log_start: sent.log_start, ..self } == *sent
+    }
 }
 
 /// The fetch loop for the partitions that share a leader, a log directory and a sync policy.
@@ -574,7 +580,7 @@ impl<E: Env> Fetcher<E> {
                 self.dirty.lock().expect(NO_PANIC).insert(key);
                 // Skip the partition if its position or epoch has changed since the request was sent.
                 let position = partition.follows(self.leader).map(SentPosition::of);
-                if position.is_none() || position.as_ref() != session.sent.get(&key) {
+                if !position.zip(session.sent.get(&key)).is_some_and(|(now, sent)| now.continues(sent)) {
                     continue;
                 }
                 let taken = self.process_partition(all, &partition, data).await;
@@ -844,6 +850,15 @@ mod tests {
     use super::*;
 
     const SECOND: u64 = 1_000_000_000;
+
+    #[test]
+    fn a_response_applies_although_a_log_start_was_checkpointed_meanwhile() {
+        let (epoch, last_epoch) = (LeaderEpoch(2), LeaderEpoch(1));
+        let sent = SentPosition { from: Offset(9), epoch, last_epoch, log_start: Offset(0) };
+        assert!(SentPosition { log_start: Offset(5), ..sent }.continues(&sent));
+        assert!(!SentPosition { from: Offset(8), ..sent }.continues(&sent));
+        assert!(!SentPosition { epoch: LeaderEpoch(3), ..sent }.continues(&sent));
+    }
 
     #[test]
     fn what_is_refused_is_asked_for_less_and_less_often() {
