@@ -1,15 +1,15 @@
 //! What an operator, or the passing of time, does to a source and its copy.
 
-use ottla_client::{ClientError, ErrorCode};
+use ottla_client::{ClientError, ErrorCode, group_admin::Offsets};
 
 use super::{
     comparison::LOCAL_SETTING,
     groups,
     ledger::{EVENTS, GROUP},
     pair::Pair,
-    writers::{FILLER, KEYS, write},
+    writers::{FILLER, KEYS, OpenTransaction, write},
 };
-use crate::cluster::insist;
+use crate::cluster::{eventually, insist};
 
 /// Compaction removes a tombstone within this time, if the topic is written to.
 const COMPACTION_MS: u64 = 6_000;
@@ -116,6 +116,27 @@ async fn trim(pair: &Pair, is_consumed: bool, is_missed: bool) -> Result<(), Str
         let cause = "the source has deleted records before they were copied";
         pair.ledger.borrow_mut().must_stop.insert(EVENTS.into(), cause);
     }
+    delete_records(pair, ends).await
+}
+
+/// Deletes all records of [`EVENTS`] while a transaction is open in them, once a link has copied them.
+pub(super) async fn trim_open_transaction(pair: &Pair) -> Result<(), String> {
+    let places = pair.places_of(EVENTS);
+    let open = OpenTransaction::begin(pair, &places).await?;
+    let ends = pair.source.ends(&places).await?;
+    let is_copied = async || match pair.target.ends(&places).await? {
+        own if own == ends => Ok(()),
+        own => Err(format!("the source ends at {ends:?}, and the copy at {own:?}")),
+    };
+    eventually(pair.env(), is_copied).await?;
+    delete_records(pair, ends).await?;
+    pair.sleep_ms(1_500).await;
+    open.end(pair).await?;
+    pair.run.count("trims of an open transaction", 1);
+    write(pair, KEYS, 0).await
+}
+
+async fn delete_records(pair: &Pair, ends: Offsets) -> Result<(), String> {
     for ((topic, index), end) in ends {
         pair.note(format_args!("deletes the records of {topic}-{index} below offset {end}"));
         pair.ledger.borrow_mut().deletable.insert((topic, index), end);

@@ -9,7 +9,7 @@ use ottla_sim::Crash;
 
 use super::{
     access,
-    actions::Action,
+    actions::{Action, trim_open_transaction},
     election::elect_uncleanly,
     groups,
     ledger::{EVENTS, OTHER_GROUP, OTHER_TOPIC, TABLE},
@@ -47,6 +47,7 @@ pub(super) async fn take(pair: &Pair, copier: &impl Copier, word: &str) -> Resul
             Box::pin(act(pair, copier, action)).await?
         }
         (_, Some(action)) => watch(pair, Box::pin(act(pair, copier, action))).await?,
+        ("trim-open", _) => Box::pin(trim_open_transaction(pair)).await?,
         ("rewind", _) => Box::pin(groups::rewind(pair)).await?,
         ("failover", _) => Box::pin(groups::fail_over(pair)).await?,
         ("access", _) => Box::pin(access::change(pair, copier)).await?,

@@ -21,7 +21,7 @@ const FIRST: &[&str] =
 #[rustfmt::skip]
 const LATER: &[&str] = &[
     "none", "write", "compact", "compact", "trim", "purge", "expire", "partitions", "topic", "configure", "recreate", "delete-copy",
-    "rewind", "failover", "access", "outage", "limit", "unclean", "unclean", "switch", "switch", "forced-switch", "forced-switch",
+    "trim-open", "rewind", "failover", "access", "outage", "limit", "unclean", "unclean", "switch", "switch", "forced-switch", "forced-switch",
 ];
 
 pub(crate) const SCENARIO: Scenario = Scenario {
@@ -87,17 +87,27 @@ async fn main(run: Control) -> Result<(), String> {
 mod tests {
     use super::*;
 
+    /// Runs one step without faults, and requires that these things have happened.
+    fn passes(step: &str, peers: usize, counts: &[&str]) {
+        let mut plan = SCENARIO.short_plan(1);
+        plan.set_peers(peers);
+        SCENARIO.features.iter().for_each(|feature| plan.set_feature(feature.name, feature.values[0]));
+        plan.set_feature(STEPS[1], step);
+        let verdict = crate::run(&plan, 0);
+        assert_eq!(verdict.violation, None);
+        for what in counts {
+            assert!(verdict.probes.contains_key(&format!("link: {what}")), "{what}: {:?}", verdict.probes);
+        }
+    }
+
     /// The transaction hangs in the source, as it does in Kafka. The link has to truncate the marker, and copy the abort.
     #[test]
     fn an_unclean_election_removes_a_commit_marker_that_was_copied() {
-        let mut plan = SCENARIO.short_plan(1);
-        plan.set_peers(3);
-        SCENARIO.features.iter().for_each(|feature| plan.set_feature(feature.name, feature.values[0]));
-        plan.set_feature(STEPS[1], "unclean");
-        let verdict = crate::run(&plan, 0);
-        assert_eq!(verdict.violation, None);
-        for probe in ["link: hanging transactions", "link: resyncs"] {
-            assert!(verdict.probes.contains_key(probe), "{probe}: {:?}", verdict.probes);
-        }
+        passes("unclean", 3, &["hanging transactions", "resyncs"]);
+    }
+
+    #[test]
+    fn a_link_goes_on_if_the_source_deletes_all_records_of_an_open_transaction() {
+        passes("trim-open", 1, &["trims of an open transaction"]);
     }
 }
