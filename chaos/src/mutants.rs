@@ -683,11 +683,17 @@ pub const ALL: &[Mutant] = &[
         Plans::Several,
         0,
     ),
-    mutant(
-        "compaction/skips-the-overflowing-batch",
-        "The batch that overflows the key map counts as compacted",
-        Plans::Several,
-        0,
+    scheduled(
+        breaking(
+            mutant(
+                "compaction/skips-the-overflowing-batch",
+                "The batch that overflows the key map counts as compacted",
+                Plans::Several,
+                0,
+            ),
+            &["LOG-9"],
+        ),
+        "chaos/tests/interleavings/compaction-with-a-full-table.ron",
     ),
     mutant(
         "retention/drops-aborts-of-a-kept-segment",
@@ -701,11 +707,17 @@ pub const ALL: &[Mutant] = &[
         Plans::Several,
         0,
     ),
-    mutant(
-        "replica/drops-an-overtaken-proposal",
-        "A stale-epoch answer to AlterPartition is taken for a refusal",
-        Plans::Several,
-        0,
+    scheduled(
+        breaking(
+            mutant(
+                "replica/drops-an-overtaken-proposal",
+                "A stale-epoch answer to AlterPartition is taken for a refusal",
+                Plans::Several,
+                0,
+            ),
+            &["REPL"],
+        ),
+        "chaos/tests/interleavings/overtaken-proposal.ron",
     ),
     mutant(
         "replica/cuts-at-the-leaders-epoch-end",
@@ -749,11 +761,17 @@ pub const ALL: &[Mutant] = &[
         Plans::Several,
         0,
     ),
-    mutant(
-        "transaction/skips-leaderless-partitions",
-        "A partition without a leader counts as having its marker",
-        Plans::Several,
-        0,
+    scheduled(
+        breaking(
+            mutant(
+                "transaction/skips-leaderless-partitions",
+                "A partition without a leader counts as having its marker",
+                Plans::Several,
+                0,
+            ),
+            &["TXN-4", "LOST", "ABORTED"],
+        ),
+        "chaos/tests/interleavings/marker-without-a-leader.ron",
     ),
     mutant(
         "transaction/no-timeout-after-loading",

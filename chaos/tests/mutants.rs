@@ -87,3 +87,29 @@ fn each_interleaving_fails_with_its_bug_and_passes_without() {
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
+
+#[test]
+fn wrong_decisions_are_found_when_they_are_made() {
+    let _watchdog = ottla_harness::Watchdog::start();
+    let plan = Plan::parse(include_str!("decisions.ron")).expect("a plan");
+    for (bug, id) in [
+        ("quorum/votes-before-disk", "RAFT-10"),
+        ("raft/needs-no-majority", "RAFT-13"),
+        ("raft/commits-alone", "RAFT-14"),
+        ("raft/checks-no-quorum", "OVERDUE"),
+        ("fetcher/fetches-before-sync", "REPL-8"),
+        ("replica/one-copy-is-enough", "REPL-9"),
+        ("controller/elects-anybody", "ISR-3"),
+        ("controller/keeps-eligible", "ISR-4"),
+        ("shard/replies-before-commit", "EARLY RESPONSE"),
+        ("log/fetched-epochs-are-not-checkpointed", "FILE-2"),
+    ] {
+        let scenario = fail::FailScenario::setup();
+        fail::cfg(bug, "return").expect("the name of a bug");
+        let finds = |seed| {
+            run(&Plan { seed, ..plan.clone() }, 0).violations.iter().any(|found| found.starts_with(id))
+        };
+        assert!((1..=8).any(finds), "no schedule reports {bug} as {id}");
+        scenario.teardown();
+    }
+}
