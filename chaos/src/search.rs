@@ -108,8 +108,8 @@ impl Corpus {
         self.probes.iter().map(|(name, probe)| (name.as_str(), probe.runs))
     }
 
-    /// The next plan to run, with its number. Half of them are generated from that number as their seed. The others are variants of
-    /// a plan that has reached a rare probe.
+    /// The next plan to run, with its number. Half of them are generated from that number as their seed, and half of those have
+    /// [only races](Plan::of_races). The others are variants of a plan that has reached a rare probe.
     pub fn next_plan(&mut self) -> (u64, Plan) {
         self.next_plan_of(None)
     }
@@ -121,6 +121,9 @@ impl Corpus {
         let mut draw = Draws::new(seed).stream("search", 0);
         let total: u64 = self.probes.values().map(Probe::weight).sum();
         if self.runs < WARM_UP || total == 0 || draw.below(2) == 0 {
+            if scenario.is_none() && WARM_UP <= self.runs && draw.below(2) == 0 {
+                return (seed, Plan::of_races(seed));
+            }
             return (seed, scenario.map_or_else(|| Plan::from_seed(seed), |scenario| scenario.plan(seed)));
         }
         let mut left = draw.below(total);

@@ -174,6 +174,11 @@ impl<E: Env> Running<E> {
         QuorumView { epoch, leader, controls, replayed, image, members, replica }
     }
 
+    /// Returns the latest epoch of the quorum that the node knows, and its vote in that epoch.
+    pub fn vote(&self) -> (LeaderEpoch, Option<NodeId>) {
+        self.broker.quorum.vote()
+    }
+
     /// Returns the first offset on a replica's disk. It is the log start offset unless earlier records are only in the object store.
     pub fn local_start(&self, topic_id: Uuid, index: PartitionIndex) -> Option<Offset> {
         self.broker.replicas.find_by_id(topic_id, index).map(|partition| partition.local_start())

@@ -261,6 +261,12 @@ impl<E: Env> Quorum<E> {
         (epoch, leader.filter(|leader| *leader != self.node || !self.ended.is_cancelled()))
     }
 
+    /// The latest epoch, and this node's vote in it.
+    pub(crate) fn vote(&self) -> (LeaderEpoch, Option<NodeId>) {
+        let state = self.state.lock();
+        (state.raft.leader().0, state.raft.voted_for())
+    }
+
     /// Waits for the next change of the leader or its epoch.
     pub(crate) fn leader_changed(&self) -> impl Future<Output = ()> {
         self.new_leader.notified()

@@ -1,31 +1,36 @@
 //! Chains of aimed faults that lead through narrow windows. Each fault waits for a step that the one before causes.
 
 use ottla_client::messages::ApiKey;
-use ottla_sim::draw::Stream;
+use ottla_sim::{Crash, draw::Stream};
 
-use super::{Api, BrokerSetting, Event, Fate, Fault, File, Harm, Plan, Point, Step, Who, faults::pick};
+use super::{
+    Api, BrokerSetting, Event, Fate, Fault, File, Harm, Plan, Point, Setting, Step, Who, faults::pick,
+};
 
 /// Generated plans have a race from this seed on.
 pub(super) const FIRST_SEED: u64 = 2_000;
+/// The number of races, and how many of the first ones a seed's own plan chooses from.
+pub(super) const ALL: u64 = 12;
+pub(super) const OF_SEEDS: u64 = 7;
 
 fn at_step(step: Step, harm: Harm, for_ms: u64) -> Fault {
     Fault::AtStep { node: 0, step, harm, for_ms, times: 1 }
 }
 
 impl Plan {
-    /// Adds the faults of one race from `at_ms` on. Some may not fit the plan.
-    pub(super) fn add_race(&mut self, at_ms: u64, draw: &mut Stream) {
-        let faults = self.race(draw);
+    /// Adds one of the first `kinds` races from `at_ms` on. Some of its faults may not fit the plan.
+    pub(super) fn add_race(&mut self, kinds: u64, at_ms: u64, draw: &mut Stream) {
+        let faults = self.race(kinds, draw);
         self.events.extend(faults.into_iter().map(|(after, fault)| Event { at_ms: at_ms + after, fault }));
     }
 
     /// Generates the faults of one race, each with its time after the first.
-    fn race(&self, draw: &mut Stream) -> Vec<(u64, Fault)> {
+    fn race(&self, kinds: u64, draw: &mut Stream) -> Vec<(u64, Fault)> {
         let (for_ms, harm) =
             (draw.range(300, 3_500), pick(draw, &[Harm::Cut, Harm::Power, Harm::Process, Harm::Pause]));
         let hit = |who, harm| Fault::At { who, harm, for_ms };
         let partition = draw.below(self.partitions.max(1) as u64) as i32;
-        match draw.below(if self.nodes == 1 { 2 } else { 7 }) {
+        match draw.below(if self.nodes == 1 { 2 } else { kinds }) {
             // Compaction has more keys than its table holds.
             0 => vec![(0, Fault::ConfigureBrokers { node: 0, setting: BrokerSetting::CleanerBytes(0) })],
             // A coordinator fails between the steps that end a transaction, and perhaps its successor too.
@@ -87,11 +92,79 @@ impl Plan {
                 ]
             }
             // A partition's replicas fail one by one, so that eligible ones remain, and return in the same order.
-            _ => {
+            6 => {
                 let gap = draw.range(100, 1_000);
                 let who = [Who::Follower(partition, 0), Who::Leader(partition), Who::LastInSync(partition)];
                 (0..).zip(who).map(|(number, who)| (number * gap, hit(who, Harm::Process))).collect()
             }
+            // `min.insync.replicas` rises, a follower becomes eligible, and the setting falls again.
+            7 => {
+                let is_of_topic = draw.below(2) == 0;
+                let set = |min| match is_of_topic {
+                    true => Fault::Configure { setting: Setting::MinInSync(min) },
+                    false => Fault::ConfigureBrokers { node: 0, setting: BrokerSetting::MinInSync(min) },
+                };
+                let down = Fault::At { who: Who::Follower(partition, 0), harm: Harm::Process, for_ms: 2_000 };
+                vec![(0, set(self.replicas())), (300, down), (draw.range(600, 1_500), set(self.min_in_sync))]
+            }
+            // A leader reopens its log while its proposal is on the way, and the follower is gone again.
+            8 => {
+                let (follower, nodes) = (draw.below(self.nodes as u64) as usize, self.nodes);
+                let leader = (follower + draw.range(1, nodes as u64 - 1) as usize) % nodes;
+                let down = |for_ms| Fault::Down { node: follower + 1, how: Crash::Process, for_ms };
+                vec![
+                    (0, down(500)),
+                    (
+                        500,
+                        Fault::Stall { node: leader + 1, point: Point::Proposed, by_ms: 2_000, for_ms: 500 },
+                    ),
+                    (1_000, down(2_000)),
+                    (1_020, Fault::TakenRoom { node: leader + 1, one_in: 1, for_ms: 300 }),
+                ]
+            }
+            // An operator changes a partition that lacks a replica, and then its leader fails.
+            9 => {
+                let moved = Fault::Reassign { partition, drawn: draw.below(1_000) };
+                let changes =
+                    [moved, moved, Fault::GiveUp { partition }, Fault::Trim { partition }, Fault::Elect];
+                vec![
+                    (0, hit(Who::Follower(partition, 0), Harm::Process)),
+                    (draw.range(100, 300), pick(draw, &changes)),
+                    (draw.range(300, 600), pick(draw, &changes)),
+                    (draw.range(300, 1_000), hit(Who::Leader(partition), harm)),
+                ]
+            }
+            // Replicas fail while transactions have their records, and wait for their end.
+            10 => {
+                let (api, fate) = (Api(ApiKey::EndTxn), Fate::Delay(300));
+                vec![
+                    (0, Fault::Message { api, response: false, node: 0, one_in: 1, fate, for_ms: 1_500 }),
+                    (draw.range(400, 700), hit(Who::Follower(partition, 0), Harm::Process)),
+                    (draw.range(600, 1_200), hit(Who::Leader(partition), harm)),
+                ]
+            }
+            // A node misses some metadata, and the controller fails just before it returns.
+            _ => {
+                let node = draw.range(1, self.voters() as u64) as usize;
+                vec![
+                    (0, Fault::Down { node, how: Crash::Process, for_ms: 1_000 }),
+                    (200, Fault::SideTopic { for_ms: 100 }),
+                    (draw.range(850, 1_000), hit(Who::Controller, Harm::Process)),
+                ]
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Plan;
+
+    #[test]
+    fn plans_of_races_are_valid() {
+        for seed in 0..200 {
+            let plan = Plan::of_races(seed);
+            assert_eq!(plan.validate(), Ok(()), "{plan}");
         }
     }
 }

@@ -66,22 +66,40 @@ impl Plan {
         if is_short {
             self.shorten(&mut draws.stream("short", 0));
         }
-        self.vary_cluster(&mut draws.stream("shape", 0));
-        self.vary_limits(&mut draws.stream("limits", 0), is_short);
-        self.vary_journal(&mut draws.stream("journal", 0));
-        self.vary_clients(&mut draws.stream("clients", 0), is_short);
-        self.vary_members(&mut draws.stream("members", 0));
+        self.vary_all_but_faults(&draws, is_short);
         if pace == 0 && 1 < self.nodes {
             self.have_one_long_fault(&mut draws.stream("long fault", 0));
         } else {
             self.add_aimed_faults(&mut draws.stream("aimed faults", 0));
             let draw = &mut draws.stream("race", 0);
             if races::FIRST_SEED <= self.seed && draw.below(2) == 0 {
-                self.add_race(draw.range(START_MS, 1_000 * self.seconds / 2), draw);
+                self.add_race(races::OF_SEEDS, draw.range(START_MS, 1_000 * self.seconds / 2), draw);
             }
         }
         self.postpones = true;
         self.without_misfits().with_queue_by_chance().with_tiering_by_chance()
+    }
+
+    /// Returns a short plan of several nodes whose only faults are a few races, one after the other.
+    pub fn of_races(seed: u64) -> Plan {
+        let (mut plan, draws) = (Plan::cluster(seed), Draws::new(seed));
+        plan.shorten(&mut draws.stream("short", 0));
+        plan.vary_all_but_faults(&draws, true);
+        plan.events.clear();
+        let draw = &mut draws.stream("race", 0);
+        for at_ms in (START_MS + 500..1_000 * plan.seconds - START_MS).step_by(3_500) {
+            plan.add_race(races::ALL, at_ms + draw.below(500), draw);
+        }
+        plan.postpones = true;
+        plan.without_misfits()
+    }
+
+    fn vary_all_but_faults(&mut self, draws: &Draws, is_short: bool) {
+        self.vary_cluster(&mut draws.stream("shape", 0));
+        self.vary_limits(&mut draws.stream("limits", 0), is_short);
+        self.vary_journal(&mut draws.stream("journal", 0));
+        self.vary_clients(&mut draws.stream("clients", 0), is_short);
+        self.vary_members(&mut draws.stream("members", 0));
     }
 
     /// Returns the plan with its events in order, and without those that do not fit it.

@@ -10,7 +10,8 @@ use ottla_broker::{
     inspect::{QuorumView, ReplicaState},
 };
 use ottla_core::{
-    controller::Image,
+    controller::{Image, records::QuorumState},
+    raft::ElectionState,
     types::{PartitionId, PartitionIndex, Uuid},
 };
 use ottla_sim::{SimEnv, World, durability::Durability};
@@ -19,7 +20,7 @@ use crate::run::{
     monitor::{
         errors::{Ailment, Errors},
         scope::Scope,
-        writes::{Chain, Writes, Written},
+        writes::{Chain, METADATA_LOG, Writes, Written},
     },
     name,
 };
@@ -83,6 +84,13 @@ impl Evidence<'_> {
     pub(super) fn partition(&self, topic: Uuid, name: &str, index: i32) -> Option<PartitionId> {
         let topic = if topic == Uuid::ZERO { self.image.topic(name)?.id } else { topic };
         Some(PartitionId { topic, index: PartitionIndex(index) })
+    }
+
+    /// The epoch and vote that a node's device has.
+    pub(super) fn stored_vote(&self, node: usize) -> Option<ElectionState> {
+        QuorumState::from_file(
+            &self.world.durable_file(&name(node), &format!("{METADATA_LOG}/quorum-state"))?,
+        )
     }
 
     /// Whether a fault has ever damaged a file of the node.

@@ -8,6 +8,7 @@ mod findings;
 mod in_sync;
 mod members;
 mod producers;
+mod promises;
 mod refusals;
 pub(super) mod statements;
 mod storage;
@@ -40,6 +41,7 @@ use self::{
     fetches::Fetches,
     in_sync::InSync,
     members::{Exchange, Members},
+    promises::Promises,
     statements::{OfProducer, Statement, Subject},
     voters::Voters,
     votes::Votes,
@@ -81,6 +83,7 @@ pub(super) struct Checks {
     fetches: Fetches,
     watermarks: Watermarks,
     in_sync: InSync,
+    promises: Promises,
     pub(super) producers: Producers,
     pub(super) members: Members,
     /// The statements that the model has not taken yet.
@@ -99,6 +102,7 @@ impl Decisions {
             fetches: Fetches::default(),
             watermarks: Watermarks::default(),
             in_sync: InSync::default(),
+            promises: Promises::default(),
             producers: Producers::default(),
             members: Members::new(Duration::from_millis(session_ms as u64)),
             statements: Vec::new(),
@@ -160,7 +164,7 @@ impl Watch {
         });
     }
 
-    /// Checks the leaders at a periodic look. A leader on the controller's node sends its proposals in no message.
+    /// Checks the nodes and leaders at a periodic look. A leader on the controller's node sends its proposals in no message.
     pub(super) fn check_leaders(&mut self, world: &World, look: &Look<'_>) {
         let newest = &mut self.decisions.newest;
         if let Some(view) =
@@ -169,7 +173,11 @@ impl Watch {
             *newest = (view.replayed, view.image.clone());
         }
         self.decide(world, |evidence, _, checks, findings, probes| {
+            for (up, view) in look.up.iter().zip(&look.views) {
+                findings.note(world, checks.promises.check_node(evidence, up, view));
+            }
             for ((node, ..), state) in look.replicas.iter().filter(|(_, state)| state.leads) {
+                findings.note(world, checks.promises.check_leader(*node, state));
                 let Some(committed) = evidence.image.partition(state.topic_id, state.index) else { continue };
                 if state.epoch < committed.leader_epoch && state.high_watermark < state.log_end {
                     probes.reach(Probe::Race("a replaced leader has uncommitted records"), evidence.now);
@@ -212,15 +220,16 @@ impl Checks {
                 return self.votes.announced(&self.voters, request);
             }
             (Request::AlterPartition(request), Some(from)) => {
+                self.promises.proposed(from, request);
                 for topic in &request.topics {
                     for partition in &topic.partitions {
                         let id = PartitionId {
                             topic: topic.topic_id,
                             index: PartitionIndex(partition.partition_index),
                         };
-                        evidence
-                            .leader(from, id)
-                            .map_or(Ok(()), |state| self.leader(evidence, from, &state))?;
+                        evidence.leader(from, id).map_or(Ok(()), |state| {
+                            self.promises.check_leader(from, &state).and(self.leader(evidence, from, &state))
+                        })?;
                     }
                 }
             }
@@ -345,7 +354,11 @@ impl Checks {
             (Request::Vote(request), Response::Vote(response)) => {
                 return self.votes.answered(evidence, node, asked.at, request, response);
             }
-            (_, Response::BrokerRegistration(_) | Response::AlterPartition(_)) => {
+            (Request::AlterPartition(request), _) => {
+                self.promises.answered(request.broker_id as usize);
+                return acknowledgements::check_controller(evidence, node, response);
+            }
+            (_, Response::BrokerRegistration(_)) => {
                 return acknowledgements::check_controller(evidence, node, response);
             }
             (_, Response::AllocateProducerIds(block)) => {

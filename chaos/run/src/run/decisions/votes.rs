@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{controller::records::QuorumState, record::batch::batches, types::NodeId};
+use ottla_core::{record::batch::batches, types::NodeId};
 use ottla_net::messages::generated::{
     begin_quorum_epoch::BeginQuorumEpochRequest,
     vote::{VoteRequest, VoteResponse},
@@ -104,8 +104,7 @@ impl Votes {
                 "RAFT-11: node {voter} votes for b{other} and for b{candidate} in epoch {epoch}"
             ));
         }
-        let file = evidence.world.durable_file(&name(voter), &format!("{METADATA_LOG}/quorum-state"));
-        let stored = file.and_then(|file| QuorumState::from_file(&file));
+        let stored = evidence.stored_vote(voter);
         let is_durable = stored.is_some_and(|stored| {
             epoch < stored.epoch.0 || epoch == stored.epoch.0 && stored.voted_for == Some(NodeId(candidate))
         });

@@ -64,6 +64,21 @@ impl Decision {
                 ));
             }
         }
+        // A change of a setting concerns partitions that the decision may have left out.
+        for topic in image.topics() {
+            let can_commit = |p: &PartitionImage| {
+                image.min_in_sync(topic, p.replicas.len().saturating_sub(p.adding.len())) <= p.in_sync.len()
+            };
+            if let Some((index, partition)) =
+                topic.indexed().find(|(_, p)| !p.eligible.is_empty() && can_commit(p))
+            {
+                return Err(format!(
+                    "ISR-4: the controller keeps eligible replicas for {}-{index} ({}), although records can commit without them",
+                    topic.name,
+                    in_words(partition)
+                ));
+            }
+        }
         for topic in image.topics().filter(|_| !self.unfenced.is_empty()) {
             for (index, partition) in topic.indexed().filter(|(_, partition)| partition.leader.is_none()) {
                 let mut candidates = partition.in_sync.iter().chain(&partition.eligible);
@@ -121,12 +136,6 @@ impl Change {
         }
         let min_in_sync = image.min_in_sync(topic, after.replicas.len().saturating_sub(after.adding.len()));
         let can_commit = min_in_sync <= after.in_sync.len();
-        if let Some(node) = after.eligible.first().filter(|_| can_commit) {
-            return Some((
-                "ISR-4",
-                format!("keeps b{node} eligible, although records can commit without it,"),
-            ));
-        }
         let is_dropped = |node: &&i32| {
             after.replicas.contains(node) && !after.in_sync.contains(node) && !after.eligible.contains(node)
         };
