@@ -86,6 +86,8 @@ impl Plan {
         plan.shorten(&mut draws.stream("short", 0));
         plan.vary_all_but_faults(&draws, true);
         plan.events.clear();
+        // Only further zombies renew their epochs.
+        plan.zombies = 2;
         let draw = &mut draws.stream("race", 0);
         for at_ms in (START_MS + 500..1_000 * plan.seconds - START_MS).step_by(3_500) {
             plan.add_race(races::ALL, at_ms + draw.below(500), draw);

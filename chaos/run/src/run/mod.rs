@@ -658,7 +658,11 @@ impl<'a> Run<'a> {
             if at < plan.transactional {
                 world.spawn(client, transactions::write(env, target.clone(), at, transactions, stop));
             } else if at < plan.writers() {
-                world.spawn(client, transactions::zombie::write(env, target.clone(), at, transactions, stop));
+                let renews = plan.transactional < at;
+                world.spawn(
+                    client,
+                    transactions::zombie::write(env, target.clone(), at, renews, transactions, stop),
+                );
             } else {
                 world.spawn(client, transactions::copy(env, target.clone(), Some(stop)));
             }

@@ -88,20 +88,26 @@ impl<E: Env> Wire<E> {
 
     /// Becomes the producer of the transactional id: earlier ones are fenced, and their open transaction is aborted.
     pub(super) async fn init(&mut self) -> Result<Identity, ClientError> {
+        let producer = self.renew(Identity { id: ProducerId(-1), epoch: -1 }).await?;
+        self.has_unanswered = false;
+        self.client.env().remark(format_args!(
+            "transaction: starts a new producer of {}, in epoch {}",
+            self.id, producer.epoch
+        ));
+        Ok(producer)
+    }
+
+    /// Asks for the next epoch of a producer, which must not have been replaced (KIP-360).
+    pub(super) async fn renew(&mut self, known: Identity) -> Result<Identity, ClientError> {
         let request = InitProducerIdRequest {
             transactional_id: Some(self.id.clone()),
             transaction_timeout_ms: TIMEOUT.as_millis() as i32,
-            producer_id: -1,
-            producer_epoch: -1,
+            producer_id: known.id.0,
+            producer_epoch: known.epoch,
             ..Default::default()
         };
         let code = |answer: &InitProducerIdResponse| answer.error_code;
         let answer = self.ask(To::Coordinator, ApiKey::InitProducerId, [4, 5], &request, code).await?;
-        self.has_unanswered = false;
-        self.client.env().remark(format_args!(
-            "transaction: starts a new producer of {}, in epoch {}",
-            self.id, answer.producer_epoch
-        ));
         Ok(Identity { id: ProducerId(answer.producer_id), epoch: answer.producer_epoch })
     }
 

@@ -92,6 +92,8 @@ struct Zombie<E: Env> {
     sequences: [i32; PARTITIONS as usize],
     late: Option<Late>,
     remembers_producers: bool,
+    /// It also renews its epoch, and asks for that after it was replaced.
+    renews: bool,
 }
 
 /// Writes one transaction after the other until it is told to stop.
@@ -99,6 +101,7 @@ pub(crate) async fn write<E: Env>(
     env: E,
     to: Target,
     at: usize,
+    renews: bool,
     transactions: Transactions,
     stop: Arc<AtomicBool>,
 ) {
@@ -113,6 +116,7 @@ pub(crate) async fn write<E: Env>(
         sequences: Default::default(),
         late: None,
         remembers_producers: to.remembers_producers,
+        renews,
     };
     let mut known = None;
     while !stop.load(Ordering::Relaxed) {
@@ -173,9 +177,19 @@ impl<E: Env> Zombie<E> {
         };
         match (twist, self.wire.version) {
             (Twist::AbortsReplaced, _) => {
-                let replaced = std::mem::replace(&mut next, self.wire.init().await?);
-                if self.wire.end(replaced, false).await.is_ok() {
-                    self.note_zombie(number, format!("an abort after {}", second.value));
+                let mut replaced = vec![next];
+                if self.renews && self.draw(4) != 0 {
+                    replaced.push(self.wire.renew(next).await?);
+                }
+                next = self.wire.init().await?;
+                // An outdated coordinator may repeat its earlier response, whose epoch is fenced too.
+                let is_new = |renewed: Identity| !replaced.contains(&renewed);
+                for &old in &replaced {
+                    if self.wire.end(old, false).await.is_ok() {
+                        self.note_zombie(number, format!("an abort after {}", second.value));
+                    } else if self.renews && self.wire.renew(old).await.is_ok_and(is_new) {
+                        self.note_zombie(number, format!("an InitProducerId after {}", second.value));
+                    }
                 }
             }
             (Twist::EndsTwice, _) => {
