@@ -63,6 +63,7 @@ impl Syncs {
         let Fork { common_end, own_end } = self.1.fork;
         let shared = (0 < own_end).then_some(committed.min(common_end));
         let sync = self.0.iter().rfind(|sync| sync.source <= committed);
+        ottla_base::planted!("mirror/translates-by-distance", return sync.map(|sync| sync.target + committed - sync.source).max(shared););
         sync.map(|sync| sync.target + i64::from(sync.source < committed)).max(shared)
     }
 }

@@ -263,7 +263,10 @@ impl<'a, E: Env> Round<'a, E> {
                 }
                 // After a failover, an offset beyond the end would skip the records that are written here next.
                 (Some((offset, metadata)), _) => match self.ends().await.get(&key).copied() {
-                    Some(end) => (offset.min(end), metadata.to_string()),
+                    Some(end) => {
+                        ottla_core::planted!("link/copies-offsets-beyond-the-end": end = end.max(offset));
+                        (offset.min(end), metadata.to_string())
+                    }
                     None if self.is_final => return Err(format!("{}-{} is not following", key.0, key.1)),
                     None => {
                         self.has_skipped = true;

@@ -129,7 +129,14 @@ impl Acls {
             Ok(_) | Err(_) => {}
         }
         self.count = self.count + entries.len() - before;
-        if acl.pattern_type == PatternType::Prefixed {
+        let is_counted = acl.pattern_type == PatternType::Prefixed;
+        crate::planted!("acl/removal-hides-other-prefixes": is_counted = if is_counted && entries.len() < before {
+            self.prefix_lengths.remove(&acl.name.len());
+            false
+        } else {
+            is_counted
+        });
+        if is_counted {
             let count = self.prefix_lengths.remove(&acl.name.len()).unwrap_or(0) + entries.len() - before;
             self.prefix_lengths.extend((0 < count).then_some((acl.name.len(), count)));
         }

@@ -71,6 +71,12 @@ impl Access {
                 self.has_had_users = true;
                 let users = Arc::make_mut(&mut self.users);
                 let credentials = users.entry(resource.clone()).or_default();
+                crate::planted!(
+                    "sasl/keeps-the-old-password",
+                    if value.is_some() && credentials.contains_key(name) {
+                        return;
+                    }
+                );
                 match value {
                     Some(value) => credentials.insert(name.clone(), value.as_str().into()),
                     None => credentials.remove(name),

@@ -437,6 +437,7 @@ pub fn leads_any(image: &Image, node: NodeId) -> bool {
 /// value. With too few in sync nothing commits, before or after the change, so eligible replicas keep
 /// everything committed. With enough in sync, records may commit without them.
 pub fn recount_eligible(image: &Image, topic: &TopicImage) -> Vec<Record> {
+    planted!("controller/lower-minimum-keeps-eligible", return Vec::new(););
     let is_concerned = |p: &PartitionImage| !p.eligible.is_empty() || !p.absent.is_empty();
     let has_some = topic.partitions.iter().enumerate().filter(|(_, p)| is_concerned(p));
     has_some.filter_map(|(index, _)| Change::of(image, topic, index).decide()).collect()

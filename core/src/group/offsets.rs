@@ -137,6 +137,7 @@ impl OpenOffsets {
 
     /// An offset was committed behind those that are open for the same partition: they never count.
     pub fn is_followed(&mut self, key: &OffsetKey) {
+        crate::planted!("group/open-offset-overrides-a-later-one", return;);
         self.offsets.values_mut().for_each(|offsets| drop(offsets.remove(key)));
     }
 

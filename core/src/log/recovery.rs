@@ -374,6 +374,7 @@ impl<D: Disk> Log<D> {
             Some(offset) => (*offset, producers),
             None => self.first_producers()?,
         };
+        crate::planted!("log/replays-only-the-active-segment": from = from.max(self.segments[self.segments.len() - 1].base));
         self.producers = self.replay_transactions(from, producers)?;
         Ok(summary)
     }

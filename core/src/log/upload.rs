@@ -175,6 +175,7 @@ impl<D: Disk> Log<D> {
         reader.skip_to(position, start);
         let mut aborted = self.aborted.between(start, end);
         aborted.retain(|aborted| aborted.last < end);
+        crate::planted!("remote/omits-aborts-that-span-segments", aborted.retain(|aborted| start <= aborted.first););
         let (bytes, producers) = (segment.size - position, self.producers_at(end));
         Ok(Some(UploadRange { start, end, bytes, aborted, epochs, generation, reader, producers }))
     }

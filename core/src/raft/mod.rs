@@ -258,6 +258,7 @@ impl Raft {
         state: ElectionState,
         committed: Offset,
     ) -> Raft {
+        planted!("raft/restart-forgets-the-vote": state = ElectionState { voted_for: None, ..state });
         Raft {
             me,
             members,

@@ -319,12 +319,14 @@ impl Leader {
         if wanted == self.in_sync {
             return None;
         }
+        planted!("replica/shrinks-before-the-decision", self.in_sync.retain(|node| wanted.contains(node)););
         self.proposed = Some(wanted.iter().map(|node| (*node, self.epoch_of(NodeId(*node)))).collect());
         self.proposal()
     }
 
     /// Restores a proposal that this node made before its log was reopened, because the controller may still accept it.
     pub fn resume(&mut self, earlier: Proposal) {
+        planted!("replica/reopening-forgets-the-proposal", return;);
         if (earlier.leader_epoch, earlier.partition_epoch) == (self.epoch, self.partition_epoch) {
             self.proposed = Some(earlier.in_sync);
         }

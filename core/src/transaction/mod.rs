@@ -329,8 +329,10 @@ impl TransactionCoordinator {
         } else {
             after.epoch += 1;
         }
-        match known {
-            Some((_, epoch)) => self.replaced.insert(id.clone(), epoch),
+        let resumable = known.map(|(_, epoch)| epoch);
+        planted!("transaction/successor-keeps-the-old-epoch-valid": resumable = resumable.or(self.replaced.get(&id).copied()));
+        match resumable {
+            Some(epoch) => self.replaced.insert(id.clone(), epoch),
             None => self.replaced.remove(&id),
         };
         let identity = (after.producer, after.epoch);

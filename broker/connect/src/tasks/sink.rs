@@ -370,6 +370,7 @@ impl<E: Env> Reader<'_, E> {
             if let Err(e) = until(self.consumer.stay(), put).await.expect("only the sink ends the wait") {
                 self.stored
                     .extend(rejecter.originals.iter().take(rejecter.stored).map(|record| record.done()));
+                planted!("connect/failed-put-counts-as-stored", self.stored.extend(ends.clone()););
                 return Err(e);
             }
             if !self.sink.is_buffering() {

@@ -199,6 +199,7 @@ impl<E: Env> Writer<'_, E> {
             (SourceBatch::default(), 0, interval(attempt)?, env.now());
         loop {
             (batch.has_more, batch.is_unfinished) = (false, false);
+            planted!("connect/keeps-only-the-last-polls-offsets", batch.offsets = Offsets::new(););
             let Some(polled) = attempt.stop.run_until_cancelled(source.poll(&mut batch)).await else {
                 return Ok(());
             };

@@ -156,7 +156,9 @@ fn changes(state: &State, new: &Version, is_import: bool) -> Vec<ottla_client::t
     if context != subject::DEFAULT_CONTEXT && !state.contexts.contains(context) {
         changes.push(records::context(context, true));
     }
-    if state.highest_id(context) < new.id {
+    let is_highest = state.highest_id(context) < new.id;
+    ottla_base::planted!("registry/stores-no-highest-id": is_highest = false);
+    if is_highest {
         changes.push(records::highest_id(context, new.id));
     }
     let is_replaced = |old: &&Version| {

@@ -166,7 +166,9 @@ impl State {
                 Some(Key::Schema { version, .. }) => *version,
                 _ => 0,
             };
-        self.catalog.versions(subject).last().map_or(0, |version| version.number).max(skipped)
+        let last = self.catalog.versions(subject).last();
+        ottla_base::planted!("registry/reuses-deleted-versions": last = self.catalog.live(subject).next_back());
+        last.map_or(0, |version| version.number).max(skipped)
     }
 
     /// Adds what keeps compaction from changing the state: the good values that damaged records have replaced, and tombstones

@@ -113,10 +113,12 @@ impl Entry {
 
     /// Returns the next snapshot.
     pub(super) fn snapshot(&self, now: Timestamp) -> Snapshot {
+        let state = self.state();
+        planted!("share/snapshot-omits-ranges": state = StoredState { batches: Vec::new(), ..state });
         Snapshot {
             snapshot_epoch: self.snapshot_epoch.wrapping_add(1),
             leader_epoch: self.leader_epoch,
-            state: self.state(),
+            state,
             initial_start: self.initial_start,
             created: self.created,
             written: now,

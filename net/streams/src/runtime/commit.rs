@@ -256,8 +256,9 @@ impl<E: Env> Worker<E> {
             task.roll_back();
         }
         self.pending.retain(|(task, ..)| *task == TaskId::Global);
-        self.outbox.take();
         (self.writer, self.commit_at) = (None, None);
+        planted!("streams/rollback-keeps-the-outbox", return;);
+        self.outbox.take();
     }
 
     /// The memory that the stores on disk take.

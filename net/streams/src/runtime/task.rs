@@ -238,7 +238,10 @@ impl Task {
     pub(super) fn roll_back(&mut self) {
         self.stores.iter_mut().for_each(Store::roll_back);
         self.feeds[..self.inputs].iter_mut().for_each(|feed| feed.seek(0));
-        self.feeds.iter_mut().for_each(|feed| feed.target = None);
+        for feed in &mut self.feeds {
+            ottla_base::planted!("streams/rollback-keeps-the-restore-target", continue;);
+            feed.target = None;
+        }
         self.calls.iter_mut().for_each(CallQueue::cancel);
         (self.has_uncommitted, self.is_waiting, self.unreadable) = (false, false, None);
         if self.phase != Phase::Standby {
