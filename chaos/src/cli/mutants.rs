@@ -1,5 +1,7 @@
 //! Puts bugs back, one at a time in a process of its own, and tells how soon each is found.
 
+mod held_out;
+
 use std::{
     env,
     path::Path,
@@ -11,7 +13,7 @@ use std::{
 use clap::Args;
 use ottla_chaos::{
     Plan,
-    mutants::{ALL, Mutant},
+    mutants::{ALL, Mutant, Plans},
     search::Corpus,
 };
 use ottla_chaos_scenarios::{Scenario, find};
@@ -65,6 +67,8 @@ struct Found {
 enum Bug {
     Broker(&'static Mutant),
     Subsystem(&'static str, &'static Scenario),
+    /// A bug of either kind that only measures the detection rate.
+    HeldOut(&'static held_out::Entry),
 }
 
 impl Bug {
@@ -72,24 +76,34 @@ impl Bug {
         let of_subsystems = ottla_chaos_scenarios::ALL
             .iter()
             .flat_map(|scenario| scenario.bugs.iter().map(move |name| Bug::Subsystem(name, scenario)));
-        ALL.iter().map(Bug::Broker).chain(of_subsystems).collect()
+        ALL.iter()
+            .map(Bug::Broker)
+            .chain(of_subsystems)
+            .chain(held_out::ALL.iter().map(Bug::HeldOut))
+            .collect()
     }
 
     fn name(self) -> &'static str {
         match self {
             Bug::Broker(mutant) => mutant.name,
-            Bug::Subsystem(name, _) => name,
+            Bug::Subsystem(name, _) | Bug::HeldOut(&(name, ..)) => name,
         }
     }
 
     fn scenario(self) -> Option<&'static Scenario> {
-        if let Bug::Subsystem(_, scenario) = self { Some(scenario) } else { None }
+        match self {
+            Bug::Broker(_) => None,
+            Bug::Subsystem(_, scenario) => Some(scenario),
+            Bug::HeldOut(&(bug, _, scenario)) => scenario
+                .map(|name| find(name).unwrap_or_else(|_| panic!("{bug}: there is no scenario {name}"))),
+        }
     }
 
     fn source(self) -> String {
         match self {
             Bug::Broker(mutant) => mutant.source.to_owned(),
             Bug::Subsystem(_, scenario) => format!("the scenario {}", scenario.name),
+            Bug::HeldOut(&(_, effect, _)) => effect.to_owned(),
         }
     }
 
@@ -102,6 +116,10 @@ impl Bug {
         match self {
             Bug::Broker(mutant) => Box::new(mutant.plans_from(seed)),
             Bug::Subsystem(_, scenario) => Box::new((seed..).map(move |seed| scenario.plan(seed))),
+            Bug::HeldOut(_) => match self.scenario() {
+                Some(scenario) => Bug::Subsystem(self.name(), scenario).plans_from(seed),
+                None => Box::new(Plans::Several.from(seed)),
+            },
         }
     }
 }
