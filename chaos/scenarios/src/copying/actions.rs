@@ -74,10 +74,7 @@ impl Action {
             Action::AddTopic => pair.create(&new_topic(pair), 1).await.map(|()| "added topics")?,
             Action::Configure => configure(pair).await.map(|()| "changes of settings")?,
             Action::Recreate => recreate(pair, topic).await.map(|()| "recreated sources")?,
-            Action::DeleteCopy => {
-                pair.note(format_args!("deletes the copy of {topic}"));
-                pair.target.delete(&pair.copy_name(topic)).await.map(|()| "deleted copies")?
-            }
+            Action::DeleteCopy => pair.delete_copy(topic).await.map(|()| "deleted copies")?,
         };
         pair.run.count(done, 1);
         write(pair, FILLER, 300).await

@@ -71,6 +71,8 @@ pub(super) async fn check(pair: &Pair, snapshot: &Snapshot, offsets: &Offsets) -
             continue;
         };
         let (resumes_at, text) = own.map_or((-1, ""), |(offset, text)| (*offset, &**text));
+        // On the way back, a write that was aborted in a new copy counts as a record of its own, which groups do not pass.
+        let may_stay_behind = 0 < pair.reversals && pair.ledger.borrow().deleted_copies.contains(topic);
         let why = if pair.promise.is_link && resumes_at != offset.min(source.offsets.end) {
             format!("although the partition ends at {}", source.offsets.end)
         } else if pair.promise.is_link
@@ -82,6 +84,7 @@ pub(super) async fn check(pair: &Pair, snapshot: &Snapshot, offsets: &Offsets) -
         } else if let Some(record) = copy.records.iter().find(|record| resumes_at <= record.offset)
             && pair.promise.is_exact
             && topic != TABLE
+            && !may_stay_behind
             && source.offsets.end <= offset
         {
             format!("so it has read everything, and would get {} again", in_words(record))

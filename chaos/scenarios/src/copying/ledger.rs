@@ -40,6 +40,8 @@ pub(super) struct Ledger {
     pub(super) may_stop: BTreeSet<String>,
     /// The topics that have yet to do so, each with the cause.
     pub(super) must_stop: BTreeMap<String, &'static str>,
+    /// The topics whose copies were deleted at some time.
+    pub(super) deleted_copies: BTreeSet<String>,
     /// The records that only the target ever had.
     pub(super) only_in_target: std::ops::Range<usize>,
     /// The operator has kept the keys of records below this id, although the source lacks them.

@@ -165,6 +165,12 @@ impl Pair {
         Ok(())
     }
 
+    pub(super) async fn delete_copy(&self, topic: &str) -> Result<(), String> {
+        self.note(format_args!("deletes the copy of {topic}"));
+        self.ledger.borrow_mut().deleted_copies.insert(topic.to_owned());
+        self.target.delete(&self.copy_name(topic)).await
+    }
+
     fn replicas_max(&self) -> usize {
         if self.source.nodes == self.run.brokers() { self.run.plan().replicas() } else { 3 }
     }

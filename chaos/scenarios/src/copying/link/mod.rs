@@ -21,7 +21,7 @@ const FIRST: &[&str] =
 #[rustfmt::skip]
 const LATER: &[&str] = &[
     "none", "write", "compact", "compact", "trim", "purge", "expire", "partitions", "topic", "configure", "recreate", "delete-copy",
-    "trim-open", "rewind", "failover", "access", "outage", "limit", "unclean", "unclean", "switch", "switch", "forced-switch", "forced-switch",
+    "trim-open", "rewind", "failover", "access", "outage", "limit", "unclean", "unclean", "unclean", "switch", "switch", "forced-switch", "forced-switch",
 ];
 
 pub(crate) const SCENARIO: Scenario = Scenario {

@@ -142,9 +142,9 @@ impl Instances {
                 return Ok(());
             }
             if self.is_way_back || pair.draw(2) == 0 {
-                pair.note(format_args!("deletes the copy, because {why}"));
+                pair.note(format_args!("is told: {why}"));
                 pair.run.count("copies that were deleted as a remedy", 1);
-                return pair.target.delete(&pair.copy_name(topic)).await;
+                return pair.delete_copy(topic).await;
             }
             let mut ledger = pair.ledger.borrow_mut();
             ledger.kept_below = if topic == TABLE { ledger.records.len() } else { ledger.kept_below };

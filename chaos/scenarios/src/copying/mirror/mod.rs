@@ -84,9 +84,12 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         // The mirror starts only after the plan's faults then.
         if is_way_back(plan) {
             plan.seconds = 5;
+            if plan.word("delivery") == "uncommitted" {
+                plan.set_feature("delivery", "exact");
+            }
         }
     },
-    fits: super::fits,
+    fits,
     takes: super::takes,
     settings: super::settings,
     main: |run| Box::pin(main(run)),
@@ -95,6 +98,16 @@ pub(crate) const SCENARIO: Scenario = Scenario {
 
 fn is_way_back(plan: &Plan) -> bool {
     plan.word("copies").starts_with("way-back")
+}
+
+fn fits(plan: &Plan) -> Result<(), String> {
+    if is_way_back(plan) && plan.word("delivery") == "uncommitted" {
+        return Err(
+            "the way back leaves earlier aborted records as they are: choose another scenario.delivery"
+                .into(),
+        );
+    }
+    super::fits(plan)
 }
 
 async fn main(run: Control) -> Result<(), String> {
