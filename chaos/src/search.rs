@@ -108,8 +108,8 @@ impl Corpus {
         self.probes.iter().map(|(name, probe)| (name.as_str(), probe.runs))
     }
 
-    /// The next plan to run, with its number. Half of them are generated from that number as their seed, and half of those have
-    /// [only races](Plan::of_races). The others are variants of a plan that has reached a rare probe.
+    /// The next plan to run, with its number. Half of them are generated from that number as their seed, and half of those are
+    /// [plans of races](Plan::of_races). The others are variants of a plan that has reached a rare probe.
     pub fn next_plan(&mut self) -> (u64, Plan) {
         self.next_plan_of(None)
     }

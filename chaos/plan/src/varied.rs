@@ -80,7 +80,8 @@ impl Plan {
         self.without_misfits().with_queue_by_chance().with_tiering_by_chance()
     }
 
-    /// Returns a short plan of several nodes whose only faults are a few races, one after the other.
+    /// Returns a short plan of several nodes with a few races, one after the other. Some have a queue or tiering, with the
+    /// faults that are aimed at those.
     pub fn of_races(seed: u64) -> Plan {
         let (mut plan, draws) = (Plan::cluster(seed), Draws::new(seed));
         plan.shorten(&mut draws.stream("short", 0));
@@ -93,7 +94,12 @@ impl Plan {
             plan.add_race(races::ALL, at_ms + draw.below(500), draw);
         }
         plan.postpones = true;
-        plan.without_misfits()
+        let plan = plan.without_misfits();
+        match draw.below(8) {
+            0 | 1 => plan.with_queue().without_misfits(),
+            2 => plan.with_tiering(),
+            _ => plan,
+        }
     }
 
     fn vary_all_but_faults(&mut self, draws: &Draws, is_short: bool) {

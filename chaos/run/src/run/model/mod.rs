@@ -7,6 +7,7 @@ mod files;
 mod groups;
 mod metadata;
 mod partitions;
+mod share_snapshots;
 mod share_state;
 
 use std::collections::{BTreeMap, BTreeSet};

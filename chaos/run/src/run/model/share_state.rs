@@ -9,6 +9,8 @@ use ottla_core::{
     types::LeaderEpoch,
 };
 
+use super::share_snapshots::Snapshots;
+
 struct Stored {
     /// The partition of `__share_group_state`.
     shard: i32,
@@ -19,7 +21,10 @@ struct Stored {
 }
 
 #[derive(Default)]
-pub(super) struct ShareStates(BTreeMap<ShareKey, Stored>);
+pub(super) struct ShareStates {
+    stored: BTreeMap<ShareKey, Stored>,
+    snapshots: Snapshots,
+}
 
 impl ShareStates {
     /// Takes in a committed batch. The two epochs fence former leaders, so neither may fall.
@@ -28,22 +33,24 @@ impl ShareStates {
             return Ok(());
         }
         for record in records(&plain(batch).unwrap_or_default()) {
-            let (key, new) = match Record::decode(record.key, record.value)? {
+            let record = Record::decode(record.key, record.value)?;
+            record.iter().try_for_each(|record| self.snapshots.append(record))?;
+            let (key, new) = match record {
                 Some(Record::Snapshot(key, Some(snapshot))) => {
                     let (state_epoch, leader_epoch) = (snapshot.state.state_epoch, snapshot.leader_epoch);
                     (key, Stored { shard, snapshot: batch.base_offset().0, state_epoch, leader_epoch })
                 }
                 Some(Record::Snapshot(key, None)) => {
-                    self.0.remove(&key);
+                    self.stored.remove(&key);
                     continue;
                 }
-                Some(Record::Update(key, update)) if self.0.contains_key(&key) => {
-                    let new = Stored { leader_epoch: update.leader_epoch, ..self.0[&key] };
+                Some(Record::Update(key, update)) if self.stored.contains_key(&key) => {
+                    let new = Stored { leader_epoch: update.leader_epoch, ..self.stored[&key] };
                     (key, new)
                 }
                 _ => continue,
             };
-            if let Some(old) = self.0.get(&key)
+            if let Some(old) = self.stored.get(&key)
                 && (new.state_epoch < old.state_epoch || new.leader_epoch < old.leader_epoch)
             {
                 let epochs = |of: &Stored| (of.state_epoch, of.leader_epoch.map_or(-1, |epoch| epoch.0));
@@ -53,13 +60,18 @@ impl ShareStates {
                     epochs(old)
                 ));
             }
-            self.0.insert(key, new);
+            self.stored.insert(key, new);
         }
         Ok(())
     }
 
     /// The offset of the oldest snapshot that a shard needs, below which its log may be truncated.
     pub(super) fn first_needed(&self, shard: i32) -> i64 {
-        self.0.values().filter(|stored| stored.shard == shard).map(|s| s.snapshot).min().unwrap_or(i64::MAX)
+        self.stored
+            .values()
+            .filter(|stored| stored.shard == shard)
+            .map(|s| s.snapshot)
+            .min()
+            .unwrap_or(i64::MAX)
     }
 }
