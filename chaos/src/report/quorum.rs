@@ -78,7 +78,10 @@ pub(super) fn story(violation: &str, culprit: &Culprit, journal: &[Entry]) -> Op
         ),
     };
     let mut life = [faults, nodes::logs(journal, LOG), nodes::files(journal, LOG, None)].concat();
-    life.extend(journal.iter().filter_map(own_step));
+    life.retain(|step| step.kind != Kind::Damage || step.what.contains(LOG));
+    // Snapshots matter to images, and not to elections or commits.
+    let is_shown = |step: &Step| step.kind != Kind::Compaction || violation.starts_with("META");
+    life.extend(journal.iter().filter_map(own_step).filter(is_shown));
     life.extend(votes.into_iter().map(|vote| vote.step));
     // Only the steps of the nodes that are involved are shown. Any leader is.
     let guilty = cause.iter().flat_map(|cause| &cause.steps).map(|step| step.node.clone());

@@ -157,6 +157,29 @@ fn what_cannot_be_read_is_unknown_until_it_is_supplied() {
 }
 
 #[test]
+fn a_large_cluster_is_reduced_to_its_kinds_of_partition() {
+    let racks = ["a", "b", "c"];
+    let brokers: Vec<Value> = (0..30_usize).map(|id| json!({ "id": id, "rack": racks[id % 3] })).collect();
+    let topic_of = |number: i32| {
+        // Every third broker is in the same rack.
+        let step = if number == 7 { 3 } else { 1 };
+        let partition = |index: i32| {
+            let replicas = [0, 1, 2].map(|replica| (number + index + replica * step) % 30);
+            json!({ "index": index, "replicas": replicas, "leader": replicas[0], "in_sync": replicas })
+        };
+        let partitions: Vec<Value> = (0..100).map(partition).collect();
+        with(topic(&format!("t{number}"), &[0], 2), &[("/partitions", Value::Array(partitions))])
+    };
+    let topics: Vec<Value> = (0..100).map(topic_of).collect();
+    let shape = with(shape(&topics), &[("/brokers", Value::Array(brokers))]);
+    let report = report(&shape, &["--fault", "rack b loses power", "--acks", "all"], 1);
+    assert_eq!((&report["cluster"]["partitions"], &report["cluster"]["kinds"]), (&json!(10_000), &json!(4)));
+    assert_eq!(report["stopped"], json!(["t7"]));
+    assert_eq!(report["findings"][0]["reassignments"].as_array().unwrap().len(), 34);
+    assert_confirmed(&report);
+}
+
+#[test]
 fn mistakes_are_named() {
     let (dir, good) = (tempdir().unwrap(), shape(&[topic("orders", &[1, 3, 5], 2)]));
     for (arguments, wanted) in [
