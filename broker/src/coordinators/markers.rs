@@ -183,6 +183,11 @@ impl<E: Env> Markers<E> {
     }
 
     async fn send(&self, leader: NodeId, markers: Vec<Waiting>) {
+        // These may have waited for a request that has timed out. Their coordinators try the present leaders next.
+        let is_gone = self.common.channel.quorum.image().broker(leader).is_none_or(|broker| broker.is_fenced);
+        if is_gone {
+            return;
+        }
         let marker = |Waiting { ending, partitions, .. }: &Waiting| WritableTxnMarker {
             producer_id: ending.producer.0,
             producer_epoch: ending.epoch,
