@@ -286,6 +286,17 @@ impl Unknown {
                 listed(&rackless)
             ));
         }
+        // A fault that ends or stops the process has settled the question.
+        let ending = [Harm::Crash, Harm::Power, Harm::Disk, Harm::Pause, Harm::Isolate];
+        let silent =
+            shape.brokers.iter().filter(|broker| broker.is_silent && !cluster.suffers(broker.id, &ending));
+        let silent: Vec<i32> = silent.map(|broker| broker.id).collect();
+        if let Some(first) = silent.first().filter(|_| !supplied.trusts_silent_brokers) {
+            sentences.push(format!(
+"The state of {} ({}): no response, although the controller has not fenced it. Add --fault 'broker {first} hangs', \
+                 or --trust-silent-brokers if only this machine cannot reach it.",
+counted(silent.len(), "broker"), listed(&silent)));
+        }
         let concerns_all = !sentences.is_empty();
         let names = |is_named: &dyn Fn(&shape::Topic) -> bool| -> BTreeSet<String> {
             shape.topics.iter().filter(|topic| is_named(topic)).map(|topic| topic.name.clone()).collect()

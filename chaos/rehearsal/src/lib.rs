@@ -61,6 +61,6 @@ impl Rehearsal {
         let setup = Setup::new(shape, &self.supplied, &self.faults)?;
         let simulated = Simulated::new(&setup.cluster, &setup.partitions, effort)?;
         let findings = findings::find(&setup, &simulated, self.counts_acks_one, effort)?;
-        Ok(Report::new(shape, &self.faults, &setup, &simulated, findings))
+        Ok(Report::new(shape, &self.faults, &self.supplied, &setup, &simulated, findings))
     }
 }

@@ -28,9 +28,7 @@ impl Step {
             Step::MoveVoters => {
                 "keep a majority of the voters outside the fault, as with three voters in three racks".into()
             }
-            Step::CatchUp => {
-                "first start the fenced brokers, if any, and wait until all replicas are in sync".into()
-            }
+            Step::CatchUp => "first get all replicas in sync: wait for them, or start their brokers".into(),
             Step::Reassign => "put more replicas outside the fault".into(),
             Step::MinInSync(count) => format!("lower min.insync.replicas to {count}"),
             Step::Sync => "set flush.messages=1".into(),

@@ -13,6 +13,7 @@ pub struct Supplied {
     /// No voters stand for a quorum that no fault hits.
     pub(crate) voters: Option<Vec<i32>>,
     pub(crate) accepts_hidden_topics: bool,
+    pub(crate) trusts_silent_brokers: bool,
     min_in_sync: Option<usize>,
     unclean: Option<bool>,
     flush_messages: Option<i64>,
@@ -72,6 +73,18 @@ impl Supplied {
     /// Limits the question to the topics that the user may describe.
     pub fn accept_hidden_topics(&mut self) {
         self.accepts_hidden_topics = true;
+    }
+
+    /// Takes a broker that has not responded to be healthy, as the controller does.
+    pub fn trust_silent_brokers(&mut self) {
+        self.trusts_silent_brokers = true;
+    }
+
+    /// Whether a setting is assumed that every topic has itself.
+    pub(crate) fn assumes_in_vain(&self, topics: &[Topic]) -> bool {
+        (self.min_in_sync.is_some() && topics.iter().all(|topic| topic.min_in_sync.is_some()))
+            || (self.unclean.is_some() && topics.iter().all(|topic| topic.unclean.is_some()))
+            || (self.flush_messages.is_some() && topics.iter().all(|topic| topic.flush_messages.is_some()))
     }
 
     /// The settings of a topic, if all of them are known.

@@ -67,6 +67,9 @@ pub(super) struct Rehearse {
     /// Ask only about the topics that this user may describe.
     #[arg(long)]
     visible_topics_only: bool,
+    /// Take a broker that does not respond to this machine, and is not fenced, to be healthy.
+    #[arg(long)]
+    trust_silent_brokers: bool,
     /// The weakest `acks` of your producers. With `all`, records that only acks=1 loses are not reported.
     #[arg(long, default_value = "1", value_parser = ["1", "all"])]
     acks: String,
@@ -92,6 +95,9 @@ impl Rehearse {
         self.racks.iter().try_for_each(|rack| rehearsal.supplied.add_rack(rack))?;
         self.voters.iter().try_for_each(|voters| rehearsal.supplied.set_voters(voters))?;
         self.assumed.iter().try_for_each(|setting| rehearsal.supplied.assume(setting))?;
+        if self.trust_silent_brokers {
+            rehearsal.supplied.trust_silent_brokers();
+        }
         if self.visible_topics_only {
             rehearsal.supplied.accept_hidden_topics();
         }

@@ -15,6 +15,8 @@ use crate::{
     findings::Finding,
     plan::{Harm, Plan},
     simulate::Simulated,
+    supplied::Supplied,
+    words::listed,
 };
 
 const OFFSETS_TOPIC: &str = INTERNAL_TOPICS[0];
@@ -69,6 +71,7 @@ pub struct Report {
     /// The longest pause of a partition that does not stop.
     pause_seconds: f64,
     unknown: Vec<String>,
+    notes: Vec<String>,
     /// Why parts of the shape could not be read.
     read_errors: Vec<String>,
     kafka_differences: Vec<&'static str>,
@@ -80,6 +83,7 @@ impl Report {
     pub(crate) fn new(
         shape: &Shape,
         faults: &[Fault],
+        supplied: &Supplied,
         setup: &Setup,
         simulated: &Simulated,
         findings: Vec<Finding>,
@@ -130,6 +134,7 @@ impl Report {
             stopped_groups: groups.cloned().collect(),
             pause_seconds: (simulated.pause.as_secs_f64() * 10.0).round() / 10.0,
             unknown: setup.unknown.sentences.clone(),
+            notes: notes(shape, supplied),
             read_errors: shape.errors.clone(),
             kafka_differences: kafka_differences(shape, setup, &findings),
             findings,
@@ -155,6 +160,18 @@ impl Report {
         }
         Ok(())
     }
+}
+
+fn notes(shape: &Shape, supplied: &Supplied) -> Vec<String> {
+    let mut notes = Vec::new();
+    if !shape.reassigning.is_empty() {
+        notes
+            .push(format!("Being reassigned, so rehearse again afterwards: {}.", listed(&shape.reassigning)));
+    }
+    if supplied.assumes_in_vain(&shape.topics) {
+        notes.push("An --assume was not used, since that setting could be read. To try another value, edit a saved shape.".to_owned());
+    }
+    notes
 }
 
 /// Where a cluster that may be Kafka would behave otherwise than the simulated Ottla, as far as it concerns this report.

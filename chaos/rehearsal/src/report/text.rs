@@ -66,6 +66,10 @@ impl fmt::Display for Report {
             writeln!(f, "\nUNKNOWN")?;
             self.unknown.iter().try_for_each(|sentence| writeln!(f, "  {sentence}"))?;
         }
+        if !self.notes.is_empty() {
+            writeln!(f, "\nNotes")?;
+            self.notes.iter().try_for_each(|note| writeln!(f, "  {note}"))?;
+        }
         if !self.read_errors.is_empty() {
             writeln!(f, "\nCould not be read")?;
             self.read_errors.iter().try_for_each(|error| writeln!(f, "  {}", printable(error)))?;

@@ -180,6 +180,18 @@ fn a_large_cluster_is_reduced_to_its_kinds_of_partition() {
 }
 
 #[test]
+fn a_broker_that_does_not_respond_leaves_the_answer_open() {
+    let silent = json!({ "id": 3, "rack": "b", "is_silent": true });
+    let shape = with(shape(&[topic("orders", &[2, 3, 5], 2)]), &[("/brokers/2", silent)]);
+    let asked = |more: &[&str], code| {
+        report(&shape, &[&["--fault", "restart broker 2", "--acks", "all"][..], more].concat(), code)
+    };
+    assert_eq!(asked(&[], 3)["undecided"], json!(["orders"]));
+    assert_eq!(asked(&["--trust-silent-brokers"], 0)["unaffected"], json!(["orders"]));
+    assert_eq!(asked(&["--fault", "broker 3 hangs"], 1)["stopped"], json!(["orders"]));
+}
+
+#[test]
 fn mistakes_are_named() {
     let (dir, good) = (tempdir().unwrap(), shape(&[topic("orders", &[1, 3, 5], 2)]));
     for (arguments, wanted) in [

@@ -138,7 +138,9 @@ fn is_healthy(shape: &Value) -> bool {
         list(&shape["topics"]).iter().flat_map(|topic| list(&topic["partitions"])).collect();
     shape["quorum"]["missing"] == json!([])
         && list(&shape["topics"]).iter().filter(|topic| topic["unclean"] == false).count() == TOPICS.len()
-        && list(&shape["brokers"]).iter().all(|broker| broker["is_fenced"] == false)
+        && list(&shape["brokers"])
+            .iter()
+            .all(|broker| broker["is_fenced"] == false && broker["is_silent"] == false)
         && partitions
             .iter()
             .all(|p| p["leader"] != -1 && list(&p["in_sync"]).len() == list(&p["replicas"]).len())

@@ -24,6 +24,9 @@ pub struct Shape {
     /// The names of the groups, as far as they could be listed.
     #[serde(default)]
     pub groups: Vec<String>,
+    /// The partitions that are being reassigned. They have both their old and their new replicas.
+    #[serde(default)]
+    pub reassigning: Vec<String>,
     /// Whether the user lacks the permission to describe every topic. Brokers omit the others without an error.
     #[serde(default)]
     pub may_hide_topics: bool,
@@ -44,6 +47,9 @@ pub struct Broker {
     /// Whether it is out of service.
     #[serde(default)]
     pub is_fenced: bool,
+    /// Whether it counts as active, but has not responded. It may have just failed.
+    #[serde(default)]
+    pub is_silent: bool,
 }
 
 /// The voters of the metadata quorum.

@@ -1,7 +1,11 @@
 //! Reads a [`Shape`] with Kafka's standard APIs.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
+use futures_util::future::join_all;
 use ottla_client::{
     Client, ClientError, Env, ErrorCode, check,
     messages::{
@@ -14,7 +18,10 @@ use ottla_client::{
                 DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
                 request::{Cursor, TopicRequest},
             },
-            metadata::{MetadataResponse, response::MetadataResponseTopic},
+            metadata::{
+                MetadataResponse,
+                response::{MetadataResponseBroker, MetadataResponseTopic},
+            },
         },
     },
 };
@@ -29,6 +36,11 @@ use crate::{
 
 /// How long a request is retried, and how long one that may need a failed node is waited for.
 const WITHIN: Duration = Duration::from_secs(10);
+/// A voter fetches twice a second. One that does not is watched for four seconds.
+const QUORUM_SAMPLES: usize = 16;
+const SAMPLE_EVERY: Duration = Duration::from_millis(250);
+/// The source of a value that a topic sets itself.
+const OWN_SETTING: i8 = 1;
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 const UNCLEAN: &str = "unclean.leader.election.enable";
 const FLUSH_MESSAGES: &str = "flush.messages";
@@ -41,48 +53,87 @@ impl Shape {
     /// # Errors
     /// No broker responds to a Metadata request.
     pub async fn read<E: Env>(client: &Client<E>) -> Result<Shape, ClientError> {
-        let metadata = client.retry_for(WITHIN, || client.describe_topics(None)).await?;
         let mut shape = Shape {
             is_ottla: None,
             session_ms: None,
-            brokers: brokers(client, &metadata).await,
+            brokers: Vec::new(),
             quorum: None,
-            topics: metadata.topics.iter().map(topic).collect(),
+            topics: Vec::new(),
             groups: Vec::new(),
+            reassigning: Vec::new(),
             may_hide_topics: true,
             errors: Vec::new(),
         };
-        shape.topics.sort_by(|a, b| a.name.cmp(&b.name));
-        let results = [
-            ("the quorum", shape.read_quorum(client).await),
-            ("the settings of topics", shape.read_topic_settings(client).await),
-            ("the eligible replicas", shape.read_eligible(client).await),
-            ("the settings of brokers", shape.read_broker_settings(client, &metadata).await),
-            ("the permission to describe topics", shape.read_permission(client).await),
+        // What can wait for a failed node comes first, so that leaders and in-sync sets are as recent as possible.
+        let mut results = vec![
             ("the groups", shape.read_groups(client).await),
+            ("the reassignments", shape.read_reassignments(client).await),
+            ("the permission to describe topics", shape.read_permission(client).await),
+            ("the quorum", shape.read_quorum(client).await),
         ];
+        let listed = client.retry_for(WITHIN, || client.describe_topics(Some(&[]))).await?;
+        let mut reports = BrokerReports::default();
+        results.push((
+            "the settings of brokers",
+            shape.read_broker_settings(client, &listed, &mut reports).await,
+        ));
+        let metadata = client.retry_for(WITHIN, || client.describe_topics(None)).await?;
+        shape.brokers = brokers(client, &metadata, &reports.silent).await;
+        shape.topics = metadata.topics.iter().map(topic).collect();
+        shape.topics.sort_by(|a, b| a.name.cmp(&b.name));
+        results.push(("the eligible replicas", shape.read_eligible(client).await));
+        results.push(("the settings of topics", shape.read_topic_settings(client, &reports).await));
         let errors = results.into_iter().filter_map(|(what, result)| Some((what, result.err()?)));
         shape.errors = errors.map(|(what, error)| format!("{what}: {error}")).collect();
         Ok(shape)
     }
 
+    /// A voter counts as present once it has fetched twice. The leader's last record of one that has just died looks healthy.
     async fn read_quorum<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
         // A request that waits for a controller would hold up later ones on its connection.
         let client = client.reconfigured(client.config().clone());
-        let asked = until(client.env().sleep(WITHIN), client.retry_for(WITHIN, || client.describe_quorum()));
-        let response = asked.await.ok_or(ClientError::Timeout)??;
-        let partitions = response.topics.first().map(|topic| &topic.partitions);
-        let quorum = partitions.and_then(|partitions| partitions.first()).ok_or(ClientError::Decode)?;
-        self.quorum = Some(Quorum {
-            voters: quorum.current_voters.iter().map(|voter| voter.replica_id).collect(),
-            leader: Some(quorum.leader_id).filter(|leader| 0 <= *leader),
-            missing: missing_voters(quorum).into_keys().filter(|voter| *voter != quorum.leader_id).collect(),
-        });
+        let mut fetches = BTreeMap::<i32, BTreeSet<i64>>::new();
+        for _ in 0..QUORUM_SAMPLES {
+            let asked =
+                until(client.env().sleep(WITHIN), client.retry_for(WITHIN, || client.describe_quorum()));
+            // An earlier sample is no substitute if the quorum has just lost its majority.
+            self.quorum = None;
+            let response = asked.await.ok_or(ClientError::Timeout)??;
+            let partitions = response.topics.first().map(|topic| &topic.partitions);
+            let quorum = partitions.and_then(|partitions| partitions.first()).ok_or(ClientError::Decode)?;
+            let (voters, known) = (&quorum.current_voters, missing_voters(quorum));
+            for voter in voters {
+                fetches.entry(voter.replica_id).or_default().insert(voter.last_fetch_timestamp);
+            }
+            let voters: Vec<i32> = voters.iter().map(|voter| voter.replica_id).collect();
+            let is_missing =
+                |id: &i32| *id != quorum.leader_id && (known.contains_key(id) || fetches[id].len() < 3);
+            let missing: Vec<i32> = voters.iter().copied().filter(is_missing).collect();
+            let is_certain = missing.is_empty();
+            self.quorum =
+                Some(Quorum { voters, leader: Some(quorum.leader_id).filter(|id| 0 <= *id), missing });
+            if is_certain {
+                break;
+            }
+            client.env().sleep(SAMPLE_EVERY).await;
+        }
+        Ok(())
+    }
+
+    async fn read_reassignments<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
+        let client = client.reconfigured(client.config().clone());
+        let asked = until(client.env().sleep(WITHIN), client.reassignments()).await;
+        let moving = asked.ok_or(ClientError::Timeout)??;
+        self.reassigning = moving.iter().map(|((topic, index), _)| format!("{topic}-{index}")).collect();
         Ok(())
     }
 
     /// Reads the settings of as many topics as it can, and returns the first error.
-    async fn read_topic_settings<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
+    async fn read_topic_settings<E: Env>(
+        &mut self,
+        client: &Client<E>,
+        reports: &BrokerReports,
+    ) -> Result<(), ClientError> {
         let mut outcome = Ok(());
         for topics in self.topics.chunks_mut(200) {
             let resource = |topic: &Topic| DescribeConfigsResource {
@@ -105,9 +156,20 @@ impl Shape {
                     let entry = result.configs.iter().find(|entry| &*entry.name == key)?;
                     Some(entry.value.as_ref()?.trim().to_lowercase())
                 };
-                topic.min_in_sync = value(MIN_IN_SYNC).and_then(|value| value.parse().ok());
+                // The broker that responds reports its own default, and the replicas' brokers may have others.
+                let number = |key: &str, defaults: &BTreeMap<i32, i64>| {
+                    let described: i64 = value(key)?.parse().ok()?;
+                    let is_own = result
+                        .configs
+                        .iter()
+                        .any(|entry| &*entry.name == key && entry.config_source == OWN_SETTING);
+                    Some(if is_own { described } else { highest_default(topic, defaults, described) })
+                };
+                let min_in_sync = number(MIN_IN_SYNC, &reports.min_in_sync);
+                let flush_messages = number(FLUSH_MESSAGES, &reports.flush_messages);
+                topic.min_in_sync = min_in_sync.and_then(|count| usize::try_from(count).ok());
                 topic.unclean = value(UNCLEAN).and_then(|value| value.parse().ok());
-                topic.flush_messages = value(FLUSH_MESSAGES).and_then(|value| value.parse().ok());
+                topic.flush_messages = flush_messages;
             }
         }
         outcome
@@ -147,26 +209,37 @@ impl Shape {
         Ok(())
     }
 
-    /// Asks the first of up to three brokers that responds. A broker describes only itself.
+    /// Asks every active broker, since each describes only itself. Returns the first error.
     async fn read_broker_settings<E: Env>(
         &mut self,
         client: &Client<E>,
         metadata: &MetadataResponse,
+        reports: &mut BrokerReports,
     ) -> Result<(), ClientError> {
         let (nodes, mut outcome) = (Nodes::new(client), Ok(()));
-        for broker in metadata.brokers.iter().take(3) {
-            let request = configuration::request(BROKER, &broker.node_id.to_string(), None);
-            let address = join_address(&broker.host, broker.port);
-            match nodes.call(&address, ApiKey::DescribeConfigs, &request).await {
-                Ok(response) => {
-                    let entries = configuration::entries(response)?;
-                    let session = entries.iter().find(|entry| &*entry.name == "broker.session.timeout.ms");
-                    self.session_ms = session.and_then(|entry| entry.value.as_ref()?.parse().ok());
-                    self.is_ottla = Some(entries.iter().any(|entry| entry.name.starts_with("ottla.")));
-                    return Ok(());
-                }
-                Err(error) => outcome = Err(error),
+        let asked = metadata.brokers.iter().map(|broker| describe_broker(&nodes, broker));
+        for (broker, response) in metadata.brokers.iter().zip(join_all(asked).await) {
+            if response.is_err() {
+                reports.silent.insert(broker.node_id);
             }
+            let entries = match response.and_then(configuration::entries) {
+                Ok(entries) => entries,
+                Err(error) => {
+                    outcome = outcome.and(Err(error));
+                    continue;
+                }
+            };
+            let number = |name: &str| -> Option<i64> {
+                entries.iter().find(|entry| &*entry.name == name)?.value.as_ref()?.trim().parse().ok()
+            };
+            let is_ottla = entries.iter().any(|entry| entry.name.starts_with("ottla."));
+            self.is_ottla = Some(is_ottla);
+            self.session_ms = number("broker.session.timeout.ms").and_then(|ms| u64::try_from(ms).ok());
+            reports.flush_messages.extend(number("log.flush.interval.messages").map(|n| (broker.node_id, n)));
+            // In Ottla the controller's value counts, which every broker reports for a topic.
+            reports
+                .min_in_sync
+                .extend(number(MIN_IN_SYNC).filter(|_| !is_ottla).map(|n| (broker.node_id, n)));
         }
         outcome
     }
@@ -180,6 +253,7 @@ impl Shape {
     }
 
     async fn read_groups<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
+        let client = client.reconfigured(client.config().clone());
         let groups = until(client.env().sleep(WITHIN), client.list_groups()).await;
         let groups = groups.ok_or(ClientError::Timeout)??;
         self.groups = groups.iter().map(|group| group.group_id.to_string()).collect();
@@ -189,12 +263,46 @@ impl Shape {
     }
 }
 
+/// What the brokers have said about themselves.
+#[derive(Default)]
+struct BrokerReports {
+    silent: BTreeSet<i32>,
+    /// Each broker's defaults for topics.
+    flush_messages: BTreeMap<i32, i64>,
+    min_in_sync: BTreeMap<i32, i64>,
+}
+
+/// Tries twice, so that a broker which is only busy does not count as silent.
+async fn describe_broker<E: Env>(
+    nodes: &Nodes<E>,
+    broker: &MetadataResponseBroker,
+) -> Result<DescribeConfigsResponse, ClientError> {
+    let request = configuration::request(BROKER, &broker.node_id.to_string(), None);
+    let address = join_address(&broker.host, broker.port);
+    let first: Result<DescribeConfigsResponse, _> =
+        nodes.call(&address, ApiKey::DescribeConfigs, &request).await;
+    match first {
+        Err(_) => nodes.call(&address, ApiKey::DescribeConfigs, &request).await,
+        responded => responded,
+    }
+}
+
+/// The highest default among the brokers that hold a topic. `described` stands in for those whose own is unknown.
+fn highest_default(topic: &Topic, defaults: &BTreeMap<i32, i64>, described: i64) -> i64 {
+    let brokers = topic.partitions.iter().flat_map(|partition| &partition.replicas);
+    brokers.map(|id| defaults.get(id).copied().unwrap_or(described)).max().unwrap_or(described)
+}
+
 /// Metadata omits fenced brokers, and so does DescribeCluster before Kafka 4.0. They are then known only as replicas.
-async fn brokers<E: Env>(client: &Client<E>, metadata: &MetadataResponse) -> Vec<Broker> {
+async fn brokers<E: Env>(
+    client: &Client<E>,
+    metadata: &MetadataResponse,
+    silent: &BTreeSet<i32>,
+) -> Vec<Broker> {
     let mut brokers = BTreeMap::new();
     let mut add = |id: i32, rack: Option<&str>, is_fenced: bool| {
         let rack = rack.filter(|rack| !rack.is_empty()).map(str::to_owned);
-        brokers.insert(id, Broker { id, rack, is_fenced });
+        brokers.insert(id, Broker { id, rack, is_fenced, is_silent: !is_fenced && silent.contains(&id) });
     };
     for partition in metadata.topics.iter().flat_map(|topic| &topic.partitions) {
         partition.replica_nodes.iter().for_each(|id| add(*id, None, true));
