@@ -39,6 +39,8 @@ const WITHIN: Duration = Duration::from_secs(10);
 /// A voter fetches twice a second. One that does not is watched for four seconds.
 const QUORUM_SAMPLES: usize = 16;
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
+/// The reported time of one fetch varies by less than this.
+const JITTER_MS: u64 = 50;
 /// The source of a value that a topic sets itself.
 const OWN_SETTING: i8 = 1;
 const MIN_IN_SYNC: &str = "min.insync.replicas";
@@ -92,7 +94,7 @@ impl Shape {
     async fn read_quorum<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
         // A request that waits for a controller would hold up later ones on its connection.
         let client = client.reconfigured(client.config().clone());
-        let mut fetches = BTreeMap::<i32, BTreeSet<i64>>::new();
+        let mut fetches = BTreeMap::<i32, Vec<i64>>::new();
         for _ in 0..QUORUM_SAMPLES {
             let asked =
                 until(client.env().sleep(WITHIN), client.retry_for(WITHIN, || client.describe_quorum()));
@@ -103,7 +105,10 @@ impl Shape {
             let quorum = partitions.and_then(|partitions| partitions.first()).ok_or(ClientError::Decode)?;
             let (voters, known) = (&quorum.current_voters, missing_voters(quorum));
             for voter in voters {
-                fetches.entry(voter.replica_id).or_default().insert(voter.last_fetch_timestamp);
+                let (times, at) = (fetches.entry(voter.replica_id).or_default(), voter.last_fetch_timestamp);
+                if times.last().is_none_or(|last| JITTER_MS < last.abs_diff(at)) {
+                    times.push(at);
+                }
             }
             let voters: Vec<i32> = voters.iter().map(|voter| voter.replica_id).collect();
             let is_missing =
