@@ -18,7 +18,7 @@ const NOT_PERMITTED: u32 = 42205;
 const REFERENCED: u32 = 42206;
 
 /// Deletes something that exists. Returns whether that was acknowledged.
-async fn delete(at: &Registries, path: &str, is_permanent: bool) -> Result<bool, String> {
+pub(super) async fn delete(at: &Registries, path: &str, is_permanent: bool) -> Result<bool, String> {
     let (instance, path) = (at.any(), format!("{path}?permanent={is_permanent}"));
     match at.call(instance, (Method::DELETE, &path), None, &[NOT_FOUND, REFERENCED]).await? {
         Response::Refused(code) if code != REFERENCED && at.must_be_current() => Err(format!(

@@ -3,6 +3,7 @@
 mod changes;
 mod history;
 mod records;
+mod removal;
 mod requests;
 mod workload;
 
@@ -43,6 +44,11 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Feature::flag(
             "deletions",
             "Subjects and versions are deleted, softly and permanently, and registered again",
+        ),
+        Feature::of(
+            "removal",
+            &["none", "request", "tombstone"],
+            "How the newest schema is removed before the registries load their topic again",
         ),
         Feature::flag("conflicts", "Two registries get schemas for one subject that are not compatible"),
         Feature::flag("references", "A schema gets a reference while that reference is deleted"),
@@ -159,6 +165,7 @@ async fn main(run: Control) -> Result<(), String> {
     registries.require_current(true);
     work(&|| env.now() < end).await?;
     registries.require_current(false);
+    removal::remove_newest(&registries, &admin).await?;
     run.restart().await;
     // These know only what compaction has left.
     start_registries(&run);
