@@ -2,6 +2,8 @@
 //!
 //! A registry may refuse on an outdated state. It stores a change only on the current one.
 
+use std::collections::BTreeMap;
+
 use futures_util::future::try_join;
 use ottla_serde::{Definition, Method, SchemaType, escaped};
 use serde_json::{Value, json};
@@ -29,40 +31,80 @@ pub(super) async fn delete(at: &Registries, path: &str, is_permanent: bool) -> R
     }
 }
 
-fn settle(at: &Registries, subject: &str, statuses: &[Status]) {
-    let versions = (1..).zip(statuses).map(|(version, status)| ((subject.to_owned(), version), *status));
-    at.history.borrow_mut().settled.extend(versions);
+/// Notes what has become of a subject's only version.
+fn settle(at: &Registries, subject: &str, status: Status) {
+    at.history.borrow_mut().settled.insert((subject.to_owned(), 1), status);
 }
 
-/// Deletes a subject, or the second of its two versions.
+/// The versions that a subject has had, by their numbers.
+type Versions = BTreeMap<i32, (Status, Definition)>;
+
+fn numbers_with(versions: &Versions, wanted: Status) -> Vec<i32> {
+    versions.iter().filter(|(_, (status, _))| *status == wanted).map(|(number, _)| *number).collect()
+}
+
+/// Registers a new schema, or that of a soft-deleted version, which it then replaces. Returns whether that is known to be done.
+async fn add_version(
+    at: &Registries,
+    subject: &str,
+    versions: &mut Versions,
+    replaced: Option<i32>,
+) -> Result<bool, String> {
+    let definition =
+        replaced.map_or_else(|| schema("int", at.new_number()), |number| versions[&number].1.clone());
+    let Some(found) = at.register(at.any(), subject, (&definition, Value::Null), &[]).await?.done() else {
+        return Ok(false);
+    };
+    let next = 1 + versions
+        .iter()
+        .rfind(|(_, (status, _))| *status != Status::Gone)
+        .map_or(0, |(number, _)| *number);
+    if found.version != next {
+        // An outdated instance finds the deleted schema still there, and changes nothing.
+        return match replaced.is_some() && !at.must_be_current() {
+            true => Ok(false),
+            false => {
+                Err(format!("REG-2: {subject} has got version {} where {next} is the next", found.version))
+            }
+        };
+    }
+    versions.extend(replaced.map(|number| (number, (Status::Gone, definition.clone()))));
+    versions.insert(next, (Status::Live, definition));
+    Ok(true)
+}
+
+/// Registers and deletes versions of one subject in any order, and follows that in a model.
 pub(super) async fn delete_versions(at: &Registries) -> Result<(), String> {
-    let subject = format!("brief-{}", at.new_number());
-    let Some(first) = at.register_new(&subject).await? else { return Ok(()) };
-    let (is_whole, is_permanent) = (at.below(2) == 0, at.below(3) != 0);
-    if !is_whole && at.register_new(&subject).await?.is_none() {
-        return Ok(());
-    }
-    let path =
-        if is_whole { format!("/subjects/{subject}") } else { format!("/subjects/{subject}/versions/2") };
-    if !delete(at, &path, false).await? || is_permanent && !delete(at, &path, true).await? {
-        return Ok(());
-    }
-    let status = if is_permanent { Status::Gone } else { Status::SoftDeleted };
-    if !is_whole {
-        settle(at, &subject, &[Status::Live, status]);
-    } else if at.below(3) != 0 {
-        settle(at, &subject, &[status]);
-    } else {
-        // The deleted schema must not lose its id to this one.
-        let definition =
-            if at.below(2) == 0 { first.definition.clone() } else { schema("int", at.new_number()) };
-        let again = at.register(at.any(), &subject, (&definition, Value::Null), &[]).await?.done();
-        // An outdated instance finds the schema still there, and changes nothing.
-        if let Some(again) = again.filter(|again| (again.version, again.id) != (first.version, first.id)) {
-            at.history.borrow_mut().settled.insert((subject, again.version), Status::Live);
+    let (subject, mut versions) = (format!("brief-{}", at.new_number()), Versions::new());
+    for _ in 0..2 + at.below(5) {
+        let (live, deleted) =
+            (numbers_with(&versions, Status::Live), numbers_with(&versions, Status::SoftDeleted));
+        let any_of = |numbers: &[i32]| numbers[at.below(numbers.len() as u64) as usize];
+        // The versions to delete, whether that is permanent, and whether the request names the whole subject.
+        let (numbers, is_permanent, is_whole) = match at.below(8) {
+            0 | 1 if !live.is_empty() => (vec![any_of(&live)], false, false),
+            2 | 3 if !live.is_empty() => (live, false, true),
+            0..=2 if !deleted.is_empty() => (deleted, true, true),
+            4 if !deleted.is_empty() => (vec![any_of(&deleted)], true, false),
+            kind => {
+                let replaced = (kind == 5 && !deleted.is_empty()).then(|| any_of(&deleted));
+                if add_version(at, &subject, &mut versions, replaced).await? {
+                    continue;
+                }
+                return Ok(());
+            }
+        };
+        let version = if is_whole { String::new() } else { format!("/versions/{}", numbers[0]) };
+        if !delete(at, &format!("/subjects/{subject}{version}"), is_permanent).await? {
+            return Ok(());
         }
+        for (_, (status, _)) in versions.iter_mut().filter(|(number, _)| numbers.contains(number)) {
+            *status = if is_permanent { Status::Gone } else { Status::SoftDeleted };
+        }
+        at.run.count(if is_permanent { "permanent deletions" } else { "soft deletions" }, 1);
     }
-    at.run.count(if is_permanent { "permanent deletions" } else { "soft deletions" }, 1);
+    let settled = versions.into_iter().map(|(number, (status, _))| ((subject.clone(), number), status));
+    at.history.borrow_mut().settled.extend(settled);
     Ok(())
 }
 
@@ -79,7 +121,7 @@ pub(super) async fn conflict(at: &Registries) -> Result<(), String> {
         }
         (None, None) => Ok(()),
         _ => {
-            settle(at, &subject, &[Status::Live]);
+            settle(at, &subject, Status::Live);
             at.run.count("conflicts", 1);
             Ok(())
         }
@@ -108,8 +150,8 @@ pub(super) async fn refer(at: &Registries) -> Result<(), String> {
         (true, Response::Done(_)) => {
             return Err(format!("REG-4: {referrer} refers to {target}, which was deleted permanently"));
         }
-        (true, _) => settle(at, &target, &[Status::Gone]),
-        (false, Response::Done(_)) => settle(at, &referrer, &[Status::Live]),
+        (true, _) => settle(at, &target, Status::Gone),
+        (false, Response::Done(_)) => settle(at, &referrer, Status::Live),
         (false, _) => return Ok(()),
     }
     at.run.count("references", 1);
