@@ -21,7 +21,10 @@ pub(super) fn check(segment: &Segment<'_>) -> Result<(), String> {
         }
     }
     let (mut seen, mut largest) = (0, i64::MIN);
-    for entry in segment.read(base, "timeindex").chunks_exact(TimeEntry::BYTES).map(TimeEntry::read) {
+    let times = segment.read(base, "timeindex");
+    // A power loss can leave zeros in place of the first entry. They lead a search to the start of the segment, as no entry does.
+    let times = times.strip_prefix(&[0; TimeEntry::BYTES]).unwrap_or(&times);
+    for entry in times.chunks_exact(TimeEntry::BYTES).map(TimeEntry::read) {
         let offset = base + i64::from(entry.relative);
         if end <= offset {
             break;
