@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use ottla_chaos_plan::Fault;
+use ottla_chaos_plan::{Api, Fate, Fault};
 use ottla_chaos_run::run::scenario::Control;
+use ottla_client::messages::ApiKey;
 use ottla_core::env::until;
 use ottla_sim::{Crash, SimEnv, disk::DiskFaults};
 use ottla_streams::{Config, Storage, Streams};
@@ -15,6 +16,9 @@ use crate::{
     cluster::{client_of, is_under_load},
     features::Features,
 };
+
+/// `group.streams.session.timeout.ms` of the scenario's brokers.
+const SESSION_MS: u64 = 3_000;
 
 #[derive(Clone)]
 pub(super) struct Instances {
@@ -37,7 +41,8 @@ impl Instances {
             if plan.is_on("small_cache") {
                 config.cache_bytes = 4 << 10;
             }
-            config.commit_interval = Duration::from_millis(draws.range(100, 600));
+            let factor = if plan.is_on("slow_commits") { 4 } else { 1 };
+            config.commit_interval = Duration::from_millis(factor * draws.range(100, 600));
             config.checkpoint_interval = Duration::from_millis(draws.range(500, 5_000));
             (config.transaction_timeout, config.max_timestamp_ahead) =
                 (Duration::from_secs(5), Duration::MAX);
@@ -81,6 +86,24 @@ impl Instances {
                 0 => Fault::LoseDisk { node, for_ms },
                 _ => Fault::Down { node, how: Crash::Process, for_ms },
             });
+        }
+    }
+
+    /// Now and then an instance loses its membership and survives that, with its state and its uncommitted work.
+    pub(super) async fn evict(&self) {
+        let (run, mut draws) = (&self.run, self.run.world().draws("evictions"));
+        while run.plan().is_on("evictions") && is_under_load(run) {
+            run.world().sleep(Duration::from_millis(draws.range(1_000, 3_000))).await;
+            let node = run.processes().start + draws.below(run.processes().len() as u64) as usize;
+            let (api, for_ms) = (Api(ApiKey::StreamsGroupHeartbeat), SESSION_MS + draws.range(300, 2_000));
+            run.inject(match draws.below(3) {
+                0 => Fault::Pause { node, for_ms },
+                // It goes on processing meanwhile.
+                _ => Fault::Message { api, response: false, node, one_in: 1, fate: Fate::Drop, for_ms },
+            });
+            run.note(&run.plan().host(node), format_args!("sends no heartbeat for {for_ms} ms"));
+            run.count("evictions", 1);
+            run.world().sleep(Duration::from_millis(for_ms)).await;
         }
     }
 

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{BoxFuture, join, try_join_all};
+use futures_util::future::{BoxFuture, join3, try_join_all};
 use ottla_chaos_plan::{Fault, Plan};
 use ottla_chaos_run::run::scenario::Control;
 use ottla_client::{
@@ -64,6 +64,8 @@ fn simulate(
     let mut plan = Plan { seconds, ..SCENARIO.plan(seed) };
     plan.set_processes(conditions.instances);
     plan.set_feature("rebalances", &conditions.faults_last.is_some().to_string());
+    // They make runs longer, and an application chooses its commit interval itself.
+    ["evictions", "slow_commits"].into_iter().for_each(|feature| plan.set_feature(feature, "false"));
     let mut plan = SCENARIO.with_faults(plan);
     let (nodes, has_faults) = (plan.nodes, conditions.faults_last.is_some());
     // An application may choose fewer replicas for its topics.
@@ -245,7 +247,8 @@ impl Simulation {
         self.write(&admin, &self.preloaded, Duration::ZERO).await?;
 
         let instances = Instances::start(&run, &self);
-        join(instances.come_and_go(), self.write(&admin, &self.input, self.faults_last)).await.1?;
+        let input = self.write(&admin, &self.input, self.faults_last);
+        join3(input, instances.come_and_go(), instances.evict()).await.0?;
         run.heal().await;
         // The topology does not list the topics that match its patterns.
         let mut consumed = self.topology.consumed_topics(APPLICATION);

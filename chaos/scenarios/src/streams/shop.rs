@@ -43,6 +43,12 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Feature::of("storage", &["disk", "disk", "mixed", "memory"], "Where the instances have their state"),
         Feature::of("small_cache", EVEN, "The cache is so small that stores read from their files"),
         Feature::of("standbys", &["0", "1"], "`group.streams.num.standby.replicas`"),
+        Feature::of(
+            "slow_commits",
+            EVEN,
+            "Commits are up to 2.4 s apart, so most faults meet uncommitted work",
+        ),
+        Feature::of("evictions", EVEN, "Instances lose their sessions, survive that, and join again"),
         Feature::flag("rebalances", "Instances stop and return, some without their disk"),
     ],
     processes: &[1, 2, 3, 3, 3],
