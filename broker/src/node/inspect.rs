@@ -176,7 +176,7 @@ impl<E: Env> Running<E> {
 
     /// Returns the latest epoch of the quorum that the node knows, and its vote in that epoch.
     pub fn vote(&self) -> (LeaderEpoch, Option<NodeId>) {
-        self.broker.quorum.vote()
+        self.broker.quorum.epoch_and_vote()
     }
 
     /// Returns the first offset on a replica's disk. It is the log start offset unless earlier records are only in the object store.

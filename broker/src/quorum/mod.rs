@@ -262,7 +262,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// The latest epoch, and this node's vote in it.
-    pub(crate) fn vote(&self) -> (LeaderEpoch, Option<NodeId>) {
+    pub(crate) fn epoch_and_vote(&self) -> (LeaderEpoch, Option<NodeId>) {
         let state = self.state.lock();
         (state.raft.leader().0, state.raft.voted_for())
     }
