@@ -73,8 +73,9 @@ impl<D: Disk> Log<D> {
     /// A segment cannot be opened or created.
     pub fn abort_copied(&mut self, before: Offset, epoch: LeaderEpoch, now: Timestamp) -> io::Result<usize> {
         let is_copied = |(first, _, producer_epoch): &(Offset, ProducerId, i16)| {
-            *producer_epoch < 0
-                || self.epochs.epoch_at(*first).is_some_and(|began| began < self.writable_from)
+            // The first records may have been deleted, together with their epoch. A later epoch is never lower.
+            let began = self.epochs.epoch_at((*first).max(self.log_start));
+            *producer_epoch < 0 || began.is_some_and(|began| began < self.writable_from)
         };
         let room = usize::try_from(before - self.log_end).unwrap_or(0);
         let open: Vec<_> = self.producers.open().filter(is_copied).take(room).collect();

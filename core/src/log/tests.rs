@@ -419,6 +419,24 @@ fn opening_reads_nothing_that_the_checkpoints_cover() {
 }
 
 #[test]
+fn a_transaction_from_before_a_link_is_aborted_although_its_first_record_was_deleted() {
+    for (writable_from, aborted) in [(LeaderEpoch::NEVER, 1), (LeaderEpoch(3), 1), (LeaderEpoch(2), 0)] {
+        let mut log = Log::create(MemDisk::default(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.flags = crate::record::batch::attributes::TRANSACTIONAL;
+        builder.producer = Some((ProducerId(7), 0));
+        builder.push(0, None, Some(b"value"), &[]);
+        for _ in 0..2 {
+            log.stage(builder.build().into(), LeaderEpoch(2), NOW).unwrap();
+        }
+        log.advance_start(Offset(1));
+        log.set_writable_from(writable_from);
+        assert_eq!(log.abort_copied(Offset(i64::MAX), LeaderEpoch(3), NOW).unwrap(), aborted);
+        assert_eq!(log.producers().first_open().is_none(), aborted == 1);
+    }
+}
+
+#[test]
 fn a_log_truncated_within_its_first_batch_is_reset() {
     let disk = MemDisk::default();
     let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
