@@ -193,6 +193,16 @@ impl<E: Env> Partition<E> {
         self.assume_role(&mut inner, me, image, min_in_sync, pending_proposal);
     }
 
+    /// Takes the role of an `image` without a leader, so that the log can be truncated before the next one. A partition that has
+    /// this role already may have been stopped for that next role, which would refuse the truncation.
+    pub(crate) async fn follow_nobody(self: &Arc<Self>, me: NodeId, image: &PartitionImage) {
+        self.take_role(me, image, 1, None).await;
+        let mut inner = self.lock();
+        if matches!(inner.role, Role::Follower(None)) {
+            inner.is_changing = false;
+        }
+    }
+
     /// Takes the role of `image`, whose epoch has begun here.
     pub(super) fn assume_role(
         self: &Arc<Self>,
