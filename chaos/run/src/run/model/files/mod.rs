@@ -5,7 +5,6 @@ mod transactions;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_broker::inspect::ReplicaState;
 use ottla_core::{
     env::disk::parent,
     log::{
@@ -33,7 +32,7 @@ struct Segment<'a> {
     base: Offset,
     /// Each with its position in the file. There is at least one.
     batches: Vec<(usize, BatchView<'a>)>,
-    log_start: Offset,
+    start: Offset,
 }
 
 impl Segment<'_> {
@@ -74,8 +73,9 @@ fn recovery_points(world: &World, node: usize) -> Offsets {
 }
 
 /// The files of one replica, and what they must contain.
-struct Log<'a> {
-    state: &'a ReplicaState,
+struct Log {
+    /// The first offset that is read from this disk. A power loss can bring earlier records back without their indexes.
+    start: Offset,
     dir: String,
     /// The offsets that this process has covered since the last check.
     from: Offset,
@@ -89,7 +89,7 @@ impl Files {
     /// last entries, so only the present one's work counts.
     pub(super) fn check(&mut self, context: &Context<'_>, has_wrong_clocks: bool) -> Result<(), String> {
         let (world, now) = (context.world, context.world.elapsed());
-        for (&(node, incarnation, _), view) in context.look.up.iter().zip(&context.look.views) {
+        for (&(node, incarnation, running), view) in context.look.up.iter().zip(&context.look.views) {
             let Some(checked) = self.0.get_mut(&node).filter(|checked| checked.incarnation == incarnation)
             else {
                 self.0.insert(
@@ -115,7 +115,7 @@ impl Files {
                     continue;
                 };
                 let log = Log {
-                    state,
+                    start: running.local_start(state.topic_id, state.index).unwrap_or(state.log_start),
                     dir: format!("{}-{}", state.topic, state.index),
                     from,
                     to,
@@ -131,7 +131,7 @@ impl Files {
     }
 }
 
-impl Log<'_> {
+impl Log {
     /// Returns the id and the end of the sentence of a violation.
     fn check(
         &self,
@@ -159,8 +159,7 @@ impl Log<'_> {
             if batches.is_empty() {
                 continue;
             }
-            let segment =
-                Segment { world, node, dir: &self.dir, base, batches, log_start: self.state.log_start };
+            let segment = Segment { world, node, dir: &self.dir, base, batches, start: self.start };
             indexes::check(&segment).map_err(|what| ("FILE-1", what))?;
             check_epochs(&segment, &epochs).map_err(|what| ("FILE-2", what))?;
             // Compaction removes the index of a sealed segment together with the aborted records.
@@ -178,7 +177,7 @@ impl Log<'_> {
 
 /// The file may begin later than the log, whose start is checkpointed separately. Without a file, recovery reads every batch.
 fn check_epochs(segment: &Segment<'_>, epochs: &LeaderEpochs) -> Result<(), String> {
-    for (_, batch) in segment.batches.iter().filter(|(_, batch)| segment.log_start <= batch.last_offset()) {
+    for (_, batch) in segment.batches.iter().filter(|(_, batch)| segment.start <= batch.last_offset()) {
         let (offset, epoch) = (batch.last_offset(), batch.leader_epoch());
         if let Some(stored) = epochs.epoch_at(offset).filter(|stored| *stored != epoch) {
             return Err(format!(

@@ -27,7 +27,7 @@ impl Open {
     }
 }
 
-/// What a segment shows of its producers, from the log start on.
+/// What a segment shows of its producers, from the local start on.
 #[derive(Default)]
 struct Replay<'a> {
     last: BTreeMap<ProducerId, BatchView<'a>>,
@@ -37,7 +37,7 @@ struct Replay<'a> {
 impl<'a> Replay<'a> {
     /// Takes in the next batch, and returns the transaction that it ends.
     fn note(&mut self, segment: &Segment<'_>, batch: BatchView<'a>) -> Option<Open> {
-        let producer = batch.producer_id().filter(|_| segment.log_start <= batch.base_offset())?;
+        let producer = batch.producer_id().filter(|_| segment.start <= batch.base_offset())?;
         let previous = self.last.insert(producer, batch);
         if batch.is_control() {
             return self.open.remove(&producer);
