@@ -23,7 +23,7 @@ const IDS: [&str; 11] = [
 
 /// Whether a violation is about the queue. Its sentence then numbers a partition of the shared topic.
 pub(super) fn is_of_queue(violation: &str) -> bool {
-    violation.split(':').next().is_some_and(|id| IDS.contains(&id) || id.starts_with("QUEUE-"))
+    violation.split(':').next().is_some_and(|id| IDS.contains(&id) || id.starts_with("QUEUE"))
 }
 
 /// What else decides a delivery: the elections of share coordinators, and the crashes of workers.
