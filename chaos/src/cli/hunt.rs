@@ -154,7 +154,9 @@ impl Hunt {
         let goes_on = |_: &u64| !is_told() && !has_min_in_sync.load(Ordering::Relaxed) && !is_time();
         let seeds = again.into_iter().chain(from..end).take_while(goes_on);
         let work = |seed| {
-            let plan = earlier.plan(seed).map_or_else(|| plan_of(seed), Ok);
+            // A plan that another commit saved may no longer be valid.
+            let saved = earlier.plan(seed).filter(|plan| ottla_chaos::validate(plan).is_ok());
+            let plan = saved.map_or_else(|| plan_of(seed), Ok);
             (seed, plan.map(|plan| (run(&plan, 0), plan)))
         };
         in_parallel(self.jobs, seeds, work, |(seed, done)| match done {
