@@ -159,6 +159,12 @@ impl<E: Env> Worker<E> {
             // A join that has run already may have missed that key.
             return Err(Setback::Retry(ClientError::Misuse("a key is in an unexpected partition".into())));
         }
+        let is_exact = self.shared.config.guarantee == Guarantee::ExactlyOnce;
+        // A store forgets a record whose result was emitted, such as that of a call. Without a transaction, its changelog must not
+        // say so before the result is written: the input's offset may be committed already.
+        if !is_exact {
+            self.flush().await?;
+        }
         let shared = self.shared.clone();
         let graph = &shared.topology.0;
         for task in self.tasks.values_mut().filter(|task| task.needs_commit()) {
@@ -191,7 +197,6 @@ impl<E: Env> Worker<E> {
             }
         }
         let ends: BTreeMap<Place, i64> = written.into_iter().map(|(place, _, end)| (place, end)).collect();
-        let is_exact = self.shared.config.guarantee == Guarantee::ExactlyOnce;
         let mut offsets = Vec::new();
         for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
             let mut progress = task.progress(graph, &ends, is_exact)?;
