@@ -139,6 +139,14 @@ impl<E: Env> Channel<E> {
         }
     }
 
+    /// Closes the connection for registrations and heartbeats, so that the next request opens a new one.
+    pub(crate) fn reconnect(&self) {
+        let address = self.quorum.leader_address();
+        if let Some(connection) = address.and_then(|at| self.peers.latest(&at, ConnectionPurpose::Broker)) {
+            connection.close();
+        }
+    }
+
     /// Stops sending requests.
     pub(crate) fn close(&self) {
         self.peers.close();

@@ -28,6 +28,9 @@ use crate::{
 const BACKOFF: Duration = Duration::from_millis(50);
 /// After how long a broker says what it waits for.
 const SAID_AFTER: Duration = Duration::from_secs(1);
+/// After how long a registration that keeps timing out moves to a new connection. A controller refuses requests on a connection
+/// that is older than the broker's latest, and it may have accepted an abandoned connection last.
+const RECONNECT_AFTER: Duration = Duration::from_secs(10);
 
 /// The identity with which a broker registers.
 pub(crate) struct Identity {
@@ -69,6 +72,7 @@ impl<E: Env> Broker<E> {
             newest_kind: NEWEST_KIND,
         };
         let (mut said, began) = (ErrorCode::None, self.env.now());
+        let mut reconnect_at = began + RECONNECT_AFTER;
         let epoch = loop {
             if self.quorum.leader().1.is_some() {
                 self.registers.store(true, Ordering::Relaxed);
@@ -100,6 +104,10 @@ impl<E: Env> Broker<E> {
                 }
                 Err(ErrorCode::DuplicateBrokerRegistration) => return Err(self.duplicate(identity.directory)),
                 Err(code) => {
+                    if code == ErrorCode::RequestTimedOut && reconnect_at <= self.env.now() {
+                        reconnect_at = self.env.now() + RECONNECT_AFTER;
+                        self.channel.reconnect();
+                    }
                     // A new controller takes a moment.
                     let is_long = began + SAID_AFTER <= self.env.now();
                     if is_long && std::mem::replace(&mut said, code) != code {
