@@ -14,7 +14,9 @@ mod model;
 mod monitor;
 pub(crate) mod nemesis;
 mod observed;
+mod periodic;
 mod postponed;
+mod processes;
 mod queue;
 mod remains;
 mod retained;
@@ -38,20 +40,15 @@ use std::{
     time::Duration,
 };
 
-use ottla_broker::{Broker, Running};
-use ottla_core::{
-    env::{self, Env},
-    situations,
-};
+use ottla_core::{env, situations};
 use ottla_net::messages::ApiKey;
 use ottla_sim::{Crash, SimEnv, World, draw::Stream, net::LinkFaults, trace::Lines};
-use tokio_util::sync::CancellationToken;
 
 use self::{
     deadlines::Deadlines,
     decisions::Brokers,
-    invariants::{Invariants, Look},
-    model::{Context, Models},
+    invariants::Invariants,
+    model::Models,
     monitor::Monitor,
     nemesis::{Action, timeline},
     observed::{Changes, Recorder},
@@ -68,14 +65,14 @@ pub(crate) use self::{
     settings::settings,
 };
 use crate::{
-    NO_PANIC, auditor, group,
+    NO_PANIC, group,
     history::Contents,
     journal::Fact,
     logs::LOGGER,
     notebook::Notebook,
     plan::{Flush, Oracle, Plan},
-    readers, shared, transactions,
-    workload::{TOPIC, Target, acknowledged, produce, read_back, served_at, silence},
+    readers, transactions,
+    workload::{TOPIC, Target, acknowledged, read_back, served_at, silence},
 };
 
 pub use nemesis::FAULT_NAMES;
@@ -85,8 +82,6 @@ pub use verdict::Verdict;
 
 /// How often the invariants are looked at.
 pub const LOOK: Duration = Duration::from_millis(10);
-/// How long a supervisor waits before it starts a process again whose disk has failed: faults of disks go on for a second.
-const RESTART_AFTER: Duration = Duration::from_secs(2);
 /// The operator's node.
 const OPERATOR: &str = "operator";
 
@@ -313,20 +308,6 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn clients(&self) -> Vec<String> {
-        let producers = (0..self.plan.clients.len()).map(client_name);
-        let readers = (0..self.plan.readers).map(reader_name);
-        let members = (0..self.plan.members.len()).map(member_name);
-        let shared = self.plan.shared.iter().flat_map(shared::names).flatten();
-        let others = transactional_names(self.plan)
-            .into_iter()
-            .chain((0..self.plan.auditors).map(auditor_name))
-            .chain(shared)
-            .chain(self.queue.iter().flat_map(|queue| queue.supervisor.names()))
-            .chain(self.tiering.iter().flat_map(TieringRun::names));
-        producers.chain(readers).chain(members).chain(others).collect()
-    }
-
     async fn carry_out(&mut self) -> Result<(), String> {
         let (world, plan) = (self.world, self.plan);
         self.set_trap();
@@ -453,23 +434,6 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Watches the cluster until a task has its result, or for so many seconds: then the result is the violation `late`.
-    async fn await_result<T>(
-        &mut self,
-        mut result: impl FnMut() -> Option<Result<T, String>>,
-        seconds: u64,
-        late: &str,
-    ) -> Result<Result<T, String>, String> {
-        let until = self.world.elapsed() + Duration::from_secs(seconds);
-        while self.world.elapsed() < until {
-            if let Some(result) = result() {
-                return Ok(result);
-            }
-            self.watch_until(self.world.elapsed() + LOOK).await?;
-        }
-        Ok(Err(late.to_owned()))
-    }
-
     /// Notes that the cluster did not serve in time, and goes on: the records may show something graver.
     fn goes_on_late(&mut self, result: Result<(), String>) -> Result<(), String> {
         if result.as_ref().is_err_and(|violation| !is_late(violation)) {
@@ -488,214 +452,5 @@ impl<'a> Run<'a> {
                 Ok(())
             }
         }
-    }
-
-    /// Lets time pass until then, or until something is to be done; looks at the invariants all the while.
-    async fn watch_until(&mut self, at: Duration) -> Result<(), String> {
-        while self.world.elapsed() < at {
-            if self.timeline.front().is_some_and(|(at, _)| *at <= self.world.elapsed()) {
-                break;
-            }
-            // A vote that is told before it is on disk is there some milliseconds later.
-            let step = if self.outages.split.is_some() { Duration::from_millis(1) } else { LOOK };
-            self.world.sleep((at - self.world.elapsed()).min(step)).await;
-            let before = spent::now();
-            let looked = self.look();
-            self.stats.spent.invariants += spent::now() - before;
-            looked?;
-            self.spring();
-            self.start_again().await;
-            self.ask_again().await;
-            self.serve_scenario().await;
-            self.tiering.iter_mut().for_each(|tiering| tiering.advance(self.world));
-            if let Some(queue) = &mut self.queue {
-                queue.supervisor.supervise().await;
-            }
-        }
-        Ok(())
-    }
-
-    fn look(&mut self) -> Result<(), String> {
-        self.observe_outcomes();
-        self.note_clocks();
-        self.forget_repaired();
-        self.check_copies()?;
-        let found = self.found.take();
-        self.goes_on(found.map_or(Ok(()), Err))?;
-        self.check_nodes()?;
-        self.check_scenario()?;
-        if !self.monitor.watch().scope.is_off {
-            self.check_deadlines();
-        }
-        self.check_service()
-    }
-
-    /// Checks the nodes that serve against each other and against the models.
-    fn check_nodes(&mut self) -> Result<(), String> {
-        let (world, plan) = (self.world, self.plan);
-        // Invariants need not hold under faults that the configuration does not cover.
-        let is_checked = plan.oracle == Oracle::Promise;
-        if !is_checked && !self.recorder.is_on() && self.queue.is_none() {
-            return Ok(());
-        }
-        let guards: Vec<_> = self.nodes.iter().map(|node| node.served.lock().expect(NO_PANIC)).collect();
-        let up: Vec<_> = guards
-            .iter()
-            .enumerate()
-            .filter_map(|(node, running)| Some((node, self.nodes[node].incarnation, running.as_ref()?)))
-            .collect();
-        self.losses
-            .refusals
-            .iter_mut()
-            .filter(|(node, _)| guards[**node].is_some())
-            .for_each(|(_, refusals)| *refusals = 0);
-        if self.monitor.watch().scope.is_off {
-            return Ok(());
-        }
-        let mut look = Look::at(&up);
-        self.changes.note(world.elapsed(), &look, &self.recorder, &mut self.monitor.watch().probes);
-        self.queue.iter_mut().for_each(|queue| queue.observe(world.elapsed(), &look));
-        if !is_checked {
-            return Ok(());
-        }
-        self.monitor.watch().scope.leave_out(&mut look.replicas);
-        self.monitor.watch().check_leaders(world, &look);
-        self.invariants.check(&look)?;
-        let watch = &mut *self.monitor.watch();
-        if watch.scope.has_several_disks {
-            return watch.errors.unexpected.take().map_or(Ok(()), Err);
-        }
-        let mut context = Context { world, plan, look: &look, watch, trimmed: &self.clients.trimmed };
-        self.tiering
-            .iter_mut()
-            .try_for_each(|tiering| tiering.check(&mut context, self.models.has_wrong_clocks))?;
-        self.models.check(&mut context, &mut self.notebook.notes())?;
-        self.queue.iter_mut().for_each(|queue| queue.classify(world, &self.models, &mut watch.share_state));
-        watch.errors.unexpected.take().map_or(Ok(()), Err)
-    }
-
-    /// A supervisor starts processes again that have ended.
-    async fn start_again(&mut self) {
-        for node in 1..=self.plan.nodes {
-            let has_lost = self.nodes[node]
-                .served
-                .lock()
-                .expect(NO_PANIC)
-                .as_ref()
-                .is_some_and(Running::has_lost_metadata);
-            let since = self.nodes[node].ended.unwrap_or(self.world.elapsed());
-            self.nodes[node].ended = has_lost.then_some(since);
-            // A disk that fails for a moment is not mended by the start.
-            let is_due = has_lost && RESTART_AFTER <= self.world.elapsed() - since;
-            if is_due {
-                self.nodes[node].refused.store(true, Ordering::Relaxed);
-            }
-            if self.nodes[node].refused.swap(false, Ordering::Relaxed) && self.world.is_up(&name(node)) {
-                self.world.remark(&name(node), format_args!("supervisor: starts the ended process again"));
-                self.down(node, Crash::Process).await;
-                self.replace_if_refused(node);
-                self.boot(node);
-            }
-        }
-    }
-
-    fn boot(&mut self, node: usize) {
-        let env = self.world.boot(&name(node));
-        self.nodes[node].incarnation += 1;
-        let (config, served) = (config(self.plan, node), self.nodes[node].served.clone());
-        self.nodes[node].refused = Arc::default();
-        let refused = self.nodes[node].refused.clone();
-        self.nodes[node].starting = CancellationToken::new();
-        let (told, recorder) = (self.nodes[node].starting.clone(), self.recorder.clone());
-        self.world.spawn(&name(node), async move {
-            match Broker::start_unless(env.clone(), config, &told).await {
-                Ok(Some(running)) => {
-                    env.trace(format_args!("serves on {:?}", running.addresses));
-                    recorder.record(env.world().elapsed(), &name(node), || Fact::Serves);
-                    *served.lock().expect(NO_PANIC) = Some(running);
-                }
-                Ok(None) => env.trace(format_args!("stops before it serves")),
-                Err(e) => {
-                    env.trace(format_args!("did not start: {e}"));
-                    recorder.record(env.world().elapsed(), &name(node), || Fact::Refused(e.to_string()));
-                    env.sleep(Duration::from_millis(200)).await;
-                    refused.store(true, Ordering::Relaxed);
-                }
-            }
-            // The node serves until it goes down.
-            std::future::pending::<()>().await;
-        });
-    }
-
-    fn boot_clients(&self, stop: &Arc<AtomicBool>) {
-        let (world, plan, target) = (self.world, self.plan, Target::of(self.plan));
-        for (at, client) in plan.clients.iter().enumerate() {
-            let (env, time) = (world.boot(&client_name(at)), world.clone());
-            let (histories, stop) = (self.clients.histories.clone(), stop.clone());
-            let elapsed = move || time.elapsed();
-            let client = produce(env, elapsed, *client, at, target.clone(), histories, stop);
-            world.spawn(&client_name(at), client);
-        }
-        for at in 0..plan.readers {
-            let env = world.boot(&reader_name(at));
-            world.spawn(
-                &reader_name(at),
-                readers::read(env, target.clone(), at, self.clients.readings.clone()),
-            );
-        }
-        for name in (0..plan.auditors).map(auditor_name) {
-            let auditor = auditor::audit(world.boot(&name), target.clone(), self.notebook.of(&name));
-            world.spawn(&name, auditor);
-        }
-        self.tiering.iter().for_each(|tiering| tiering.start(world, &target, &self.notebook));
-        let queue = self.queue.as_ref().map(|run| &run.queue);
-        plan.shared
-            .into_iter()
-            .for_each(|shared| shared::boot(world, shared, queue, &target, &self.notebook));
-        for (at, client) in transactional_names(plan).iter().enumerate() {
-            let (env, stop) = (world.boot(client), stop.clone());
-            let transactions = self.clients.transactions.clone();
-            if at < plan.transactional {
-                world.spawn(client, transactions::write(env, target.clone(), at, transactions, stop));
-            } else if at < plan.writers() {
-                let renews = plan.transactional < at;
-                world.spawn(
-                    client,
-                    transactions::zombie::write(env, target.clone(), at, renews, transactions, stop),
-                );
-            } else {
-                world.spawn(client, transactions::copy(env, target.clone(), Some(stop)));
-            }
-        }
-    }
-
-    fn boot_member(&self, at: usize) {
-        let env = self.world.boot(&member_name(at));
-        let member = group::member_of(
-            env,
-            &Target::of(self.plan),
-            at,
-            self.plan.members[at],
-            self.clients.group.clone(),
-            Some(self.notebook.clone()),
-        );
-        self.world.spawn(&member_name(at), member);
-    }
-
-    async fn down(&mut self, node: usize, how: Crash) {
-        if how == Crash::Power {
-            let before = spent::now();
-            self.recover_images(node).await;
-            self.stats.spent.images += spent::now() - before;
-        }
-        let running = self.nodes[node].served.lock().expect(NO_PANIC).take();
-        if let Some(running) = &running {
-            self.stats.groups += running.group_stats();
-        }
-        if self.world.is_up(&name(node)) {
-            self.world.crash(&name(node), how).await;
-        }
-        self.monitor.watch().errors.restarted(node);
-        self.set_disk_faults(node, self.losses.failing.get(&node).copied().unwrap_or_default());
     }
 }
