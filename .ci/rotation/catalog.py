@@ -149,7 +149,7 @@ SUITES = [
         "detection",
         "cargo test --workspace --test detection",
         15,
-        "chaos/tests/detection.rs chaos/src/mutants.rs chaos/src/report chaos/check chaos/plan chaos/run chaos/scenarios sim",
+        "chaos/tests/detection.rs chaos/src/mutants chaos/src/report chaos/check chaos/plan chaos/run chaos/scenarios sim",
         is_background=True,
     ),
 ]
