@@ -12,7 +12,7 @@ pub struct Bound {
     pub about: &'static str,
     /// The value in an exhaustive search.
     pub default: u8,
-    /// The lowest and the highest value that a random schedule draws.
+    /// The lowest and the highest value that a random schedule generates.
     pub random: (u8, u8),
     /// The lowest and the highest value that the model supports.
     pub allowed: (u8, u8),

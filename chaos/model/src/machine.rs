@@ -12,7 +12,7 @@ use crate::bounds::Bounds;
 pub(crate) trait Machine: Clone + Hash {
     type Step: Copy + PartialEq;
 
-    /// Returns the initial state, or why these bounds do not fit together.
+    /// Returns the initial state, or why these bounds are inconsistent.
     fn new(bounds: &Bounds) -> Result<Self, String>;
 
     /// Returns the steps that are possible now.
@@ -86,7 +86,7 @@ impl Notes {
         self.reached.extend(is_reached.then_some(probe));
     }
 
-    pub(crate) fn say(&mut self, effect: fmt::Arguments<'_>) {
+    pub(crate) fn log_effect(&mut self, effect: fmt::Arguments<'_>) {
         if let Some(effects) = &mut self.effects {
             effects.push(effect.to_string());
         }

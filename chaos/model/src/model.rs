@@ -15,7 +15,7 @@ type Exhaust = fn(&mut Report, &Bounds, u32, &mut dyn FnMut() -> bool) -> Result
 type RunSample = fn(&mut Report, &Sample<'_>) -> Result<Option<Counterexample>, String>;
 type Replay = fn(&mut Report, &Bounds, &[&str]) -> Result<End, String>;
 
-/// A production state machine, with its surroundings and its properties.
+/// A production state machine, with its environment and its properties.
 ///
 /// The searches take `settings` of the form `NAME=VALUE`, which override [`Model::bounds`].
 pub struct Model {
@@ -63,7 +63,7 @@ impl Model {
         self.within(settings, |report, bounds| (self.exhaust)(report, bounds, states_max, is_over))
     }
 
-    /// Runs a random schedule of `steps` steps for each seed, until `is_over` returns true. The seed also draws the bounds that
+    /// Runs a random schedule of `steps` steps for each seed, until `is_over` returns true. The seed also generates the bounds that
     /// `settings` leave open.
     ///
     /// # Errors

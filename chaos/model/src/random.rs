@@ -15,7 +15,7 @@ use crate::{
 /// One random schedule to run.
 pub(crate) struct Sample<'a> {
     pub(crate) all: &'a [Bound],
-    /// The bounds that are not drawn.
+    /// The bounds that are not generated.
     pub(crate) settings: &'a [&'a str],
     pub(crate) seed: u64,
     pub(crate) steps: usize,
@@ -25,7 +25,7 @@ fn below(random: &mut ChaCha8Rng, count: usize) -> usize {
     (random.next_u64() % count as u64) as usize
 }
 
-/// Draws bounds until they fit together, and returns them with the initial state.
+/// Generates bounds until they are consistent, and returns them with the initial state.
 fn begin<M: Machine>(sample: &Sample<'_>, random: &mut ChaCha8Rng) -> Result<(Bounds, M), String> {
     let mut why = String::new();
     for _ in 0..1_000 {

@@ -10,7 +10,7 @@ use crate::bounds::Bounds;
 pub struct Report {
     /// The model's name.
     pub model: &'static str,
-    /// The bounds; `None` if each schedule drew its own.
+    /// The bounds; `None` if each schedule generated its own.
     pub bounds: Option<Bounds>,
     /// The distinct states of an exhaustive search.
     pub states: u64,

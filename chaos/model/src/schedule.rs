@@ -1,4 +1,4 @@
-//! Given schedules: running one again, shrinking it, and putting it into words.
+//! Given schedules: running one again, shrinking it, and describing it.
 
 use crate::{
     bounds::Bounds,

@@ -127,7 +127,7 @@ fn small_bounds_are_covered_completely() {
 }
 
 #[test]
-fn a_search_that_is_cut_off_is_not_complete() {
+fn a_search_that_ends_early_is_not_complete() {
     let _alone = fail::FailScenario::setup();
     let states = |states_max| exhaust("offsets", "producers=1 commits=2", states_max).unwrap();
     let all = states(u32::MAX).states as u32;

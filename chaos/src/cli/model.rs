@@ -89,8 +89,8 @@ impl Model {
         }
         let model = named(self.name.as_deref().unwrap_or_default())?;
         let settings: Vec<&str> = self.set.iter().map(String::as_str).collect();
-        let (is_late, is_told) = (is_over_after(self.time), stop_when_told());
-        let mut is_over = || is_late() || is_told();
+        let (is_late, is_interrupted) = (is_over_after(self.time), stop_when_told());
+        let mut is_over = || is_late() || is_interrupted();
         if !self.random {
             return model.exhaust(&settings, self.states, &mut is_over);
         }

@@ -11,9 +11,9 @@ fn model(words: &str, code: i32) -> String {
         .args(words.split_whitespace())
         .output()
         .unwrap();
-    let said = String::from_utf8(if code == 2 { ended.stderr } else { ended.stdout }).unwrap();
-    assert_eq!(ended.status.code(), Some(code), "{words}: {said}");
-    said
+    let output = String::from_utf8(if code == 2 { ended.stderr } else { ended.stdout }).unwrap();
+    assert_eq!(ended.status.code(), Some(code), "{words}: {output}");
+    output
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn bad_input_is_refused_with_the_remedy() {
         ("controller --random --set replicas=4 --set brokers=3", "raise `brokers`"),
         ("--replay Cargo.toml", "exactly one line"),
     ] {
-        let said = model(words, 2);
-        assert!(said.contains(remedy), "{words}: {said}");
+        let output = model(words, 2);
+        assert!(output.contains(remedy), "{words}: {output}");
     }
 }

@@ -31,7 +31,7 @@ pub(super) const MODEL: Model = Model::of::<Cluster>(
             "restarts: clean, with lost records, with a corrupt replica or on another disk",
         ),
         Bound::new("shutdowns", 0, (0, 3), "controlled shutdowns"),
-        Bound::new("full_disks", 0, (0, 3), "disks that become full, and may get room again"),
+        Bound::new("full_disks", 0, (0, 3), "disks that become full, and may get free space again"),
         Bound::new(
             "reassignments",
             0,
@@ -120,7 +120,7 @@ struct Cluster {
     controller: Shared<Controller>,
     brokers: Vec<Broker>,
     /// No restart has lost records or changed a disk.
-    is_unharmed: bool,
+    has_lost_nothing: bool,
     left: Budget,
 }
 
@@ -168,7 +168,7 @@ impl Cluster {
 
     fn restart(&mut self, node: i32, how: Restart) {
         self.left.restarts -= 1;
-        self.is_unharmed &= how == Restart::Clean;
+        self.has_lost_nothing &= how == Restart::Clean;
         let broker = self.broker(node);
         (broker.is_stopping, broker.is_full) = (false, false);
         match how {
@@ -208,7 +208,7 @@ impl Cluster {
                 self.broker(node).disks[0].is_complete = true;
                 if let Err(code) = self.controller.alter(leader, &proposal) {
                     notes.reach(JOIN_REFUSED);
-                    notes.say(format_args!("the controller refuses: {code}"));
+                    notes.log_effect(format_args!("the controller refuses: {code}"));
                 }
             }
             Step::Heartbeat(node) => self.heartbeat(node),
@@ -285,7 +285,7 @@ impl Cluster {
     fn verify(&self, before: &PartitionImage, notes: &mut Notes) -> Checked {
         let (image, now) = (&self.controller.image, self.controller.partition());
         if now != before {
-            notes.say(format_args!("{}", summary(now)));
+            notes.log_effect(format_args!("{}", summary(now)));
         }
         if now.leader != before.leader {
             check!(
@@ -312,13 +312,13 @@ impl Cluster {
             check!(
                 now.leader.is_some() || !can_lead,
                 "NO LEADER",
-                "nobody leads, although broker {node} could"
+                "there is no leader, although broker {node} could lead"
             );
             notes.reach_if(before.absent.iter().any(|absent| absent.node == *node), DISK_RETURNED);
         }
         let knows_one = !now.in_sync.is_empty() || !now.eligible.is_empty();
         check!(
-            knows_one || !self.is_unharmed,
+            knows_one || !self.has_lost_nothing,
             "NO LEADER",
             "no replica can ever be elected, although no disk has lost anything"
         );
@@ -355,7 +355,7 @@ impl Machine for Cluster {
         let mut cluster = Cluster {
             controller: Shared::new(Controller::new(count, replicas, bounds.get("min_in_sync"), false)),
             brokers: vec![Broker { disks, ..Broker::default() }; count.into()],
-            is_unharmed: true,
+            has_lost_nothing: true,
             left: Budget {
                 restarts: bounds.get("restarts"),
                 shutdowns: bounds.get("shutdowns"),

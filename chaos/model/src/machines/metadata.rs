@@ -43,7 +43,7 @@ pub(super) fn summary(partition: &PartitionImage) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         match partition.leader {
             Some(leader) => write!(f, "broker {leader} leads")?,
-            None => f.write_str("nobody leads")?,
+            None => f.write_str("no leader")?,
         }
         write!(f, ", replicas {:?}, in sync {:?}", partition.replicas, partition.in_sync)?;
         let others = [
@@ -56,7 +56,7 @@ pub(super) fn summary(partition: &PartitionImage) -> impl fmt::Display {
     })
 }
 
-/// What a starting broker says about its log directory.
+/// What a starting broker reports about its log directory.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Directory {
     /// Distinguishes the directories of one broker.
@@ -157,7 +157,7 @@ impl Controller {
     }
 
     pub(super) fn heartbeat(&mut self, node: i32, wants_shutdown: bool, is_disk_full: bool) {
-        let beat = Heartbeat {
+        let request = Heartbeat {
             node: NodeId(node),
             epoch: self.broker(node).epoch,
             metadata_offset: CAUGHT_UP,
@@ -170,8 +170,8 @@ impl Controller {
             newest_kind: 0,
             connection: 0,
         };
-        let heard = brokers::heartbeat(&self.image, &mut self.sessions, NOW, &beat, CAUGHT_UP, false);
-        self.append(heard.expect("the broker epoch is the current one").0);
+        let handled = brokers::heartbeat(&self.image, &mut self.sessions, NOW, &request, CAUGHT_UP, false);
+        self.append(handled.expect("the broker epoch is the current one").0);
     }
 
     /// Ends a broker's session, and fences those that are overdue.

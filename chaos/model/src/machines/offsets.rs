@@ -67,7 +67,7 @@ struct Offsets {
 }
 
 impl Offsets {
-    fn ask(&mut self, request: Request) -> Result<Answer, Halt> {
+    fn handle(&mut self, request: Request) -> Result<Answer, Halt> {
         let mut decision = Decision::default();
         self.coordinator.handle(time(0), Ticket(0), request, &mut decision);
         for record in &decision.records {
@@ -79,7 +79,7 @@ impl Offsets {
                 }
             }
         }
-        Ok(decision.replies.pop().expect("the request is answered at once").1)
+        Ok(decision.replies.pop().expect("the response is immediate").1)
     }
 
     fn commit(&mut self, producer: Option<u8>) -> Checked {
@@ -92,7 +92,7 @@ impl Offsets {
             expires: None,
             topic_id: TOPIC_ID,
         };
-        let answer = self.ask(Request::Commit(Commit {
+        let response = self.handle(Request::Commit(Commit {
             group: GROUP.into(),
             who: Identity { generation: -1, ..Identity::default() },
             offsets: vec![(TOPIC.into(), PARTITION, offset)],
@@ -100,9 +100,9 @@ impl Offsets {
             within: producer.map(|id| Within { producer: ProducerId(id.into()), epoch: 0, guard: None }),
         }))?;
         check!(
-            answer == Answer::Commit(vec![ErrorCode::None]),
+            response == Answer::Commit(vec![ErrorCode::None]),
             "OFFSET",
-            "the commit is refused: {answer:?}"
+            "the commit is refused: {response:?}"
         );
         match producer {
             Some(producer) => self.open[usize::from(producer)] = Some(self.last),
@@ -114,8 +114,8 @@ impl Offsets {
     fn fetch(&mut self, is_stable: bool) -> Result<Result<Option<i64>, ErrorCode>, Halt> {
         let places = Some(vec![(TOPIC.to_owned(), PARTITION)]);
         let fetch = Fetch { group: GROUP.into(), member: None, epoch: -1, places, is_stable };
-        let Answer::Offsets(found) = self.ask(Request::Fetch(fetch))? else {
-            panic!("a fetch is answered with offsets")
+        let Answer::Offsets(found) = self.handle(Request::Fetch(fetch))? else {
+            panic!("the response to a fetch has offsets")
         };
         Ok(found.and_then(|mut found| found.remove(0).2).map(|found| found.map(|found| found.offset)))
     }
@@ -187,7 +187,7 @@ impl Machine for Offsets {
                 }
             }
             Step::Delete | Step::DeleteTopic => {
-                self.ask(match step {
+                self.handle(match step {
                     Step::Delete => Request::DeleteOffsets(GROUP.into(), vec![(TOPIC.into(), PARTITION)]),
                     _ => Request::TopicDeleted(TOPIC.into(), Some(TOPIC_ID)),
                 })?;

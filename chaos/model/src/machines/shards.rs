@@ -1,4 +1,4 @@
-//! What the models of coordinators share: their clock, and the way of a record through the log.
+//! What the models of coordinators share: their clock, and the round trip of a record through the log.
 
 use ottla_core::{
     group::{
@@ -19,7 +19,7 @@ pub(super) const TICK_MS: i32 = 1_000;
 pub(super) const SESSION_MS: i32 = 2 * TICK_MS;
 pub(super) const GROUP: &str = "readers";
 
-/// The time after so many ticks. The wall clock stands still, so stored times do not tell states apart.
+/// The time after so many ticks. The wall clock stands still, so stored times do not distinguish states.
 pub(super) fn time(ticks: u8) -> Now {
     let wall = Timestamp(1_000_000);
     Now { mono: Mono(u64::from(ticks) * TICK_MS as u64 * 1_000_000), wall, expiry: Expiry::by(wall) }

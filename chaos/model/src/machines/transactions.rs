@@ -94,16 +94,16 @@ struct Sent {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Fate {
-    Answered,
+enum Delivery {
+    Prompt,
     LostResponse,
-    /// The producer gives up waiting, so the response reaches nobody.
+    /// The producer gives up waiting, so the response is dropped.
     LateRequest,
 }
 
 #[derive(Clone, Copy, PartialEq)]
 enum Step {
-    Send(usize, Call, Fate),
+    Send(usize, Call, Delivery),
     /// The late request at this position arrives.
     Deliver(usize),
     /// Tests which partitions the coordinator confirms for a write of this producer.
@@ -159,14 +159,14 @@ fn partitions(bits: u8) -> Partitions {
     (bits != 0).then(|| (TOPIC.to_owned(), indexes.collect())).into_iter().collect()
 }
 
-fn speaker(identity: Option<Identity>) -> Speaker {
+fn sender(identity: Option<Identity>) -> Speaker {
     let (producer, epoch) = identity.expect("the producer is initialized");
     Speaker { id: ID.into(), producer, epoch }
 }
 
 impl<const VERSION: i16> Transactions<VERSION> {
     /// Sends a request, with a new producer id if the coordinator asks for one.
-    fn ask(
+    fn handle(
         &mut self,
         now: Now,
         request: impl Fn(Option<ProducerId>) -> Request,
@@ -182,24 +182,24 @@ impl<const VERSION: i16> Transactions<VERSION> {
         for record in &decision.records {
             self.coordinator.replay(record);
             if let Some(Transaction { status, producer, epoch, .. }) = &record.value {
-                notes.say(format_args!(
+                notes.log_effect(format_args!(
                     "the state is {} for producer id {} in epoch {epoch}",
                     status.name(),
                     producer.0
                 ));
             }
         }
-        decision.replies.pop().expect("the request is answered at once").1
+        decision.replies.pop().expect("the response is immediate").1
     }
 
-    /// Checks a decision of the coordinator. `asked` is the transaction that an EndTxn request has ended, and how.
-    fn prepared(&mut self, prepared: &Prepared, asked: Option<(Name, bool)>) -> Checked {
+    /// Checks a decision of the coordinator. `requested` is the transaction that an EndTxn request has ended, and how.
+    fn prepared(&mut self, prepared: &Prepared, requested: Option<(Name, bool)>) -> Checked {
         let Some((name, bits)) = self.open.take() else {
             return Err(Halt::Violation("TORN: the coordinator ends a transaction that is not open".into()));
         };
-        let is_as_asked = asked.unwrap_or((name, false)) == (name, prepared.is_committed);
+        let is_as_requested = requested.unwrap_or((name, false)) == (name, prepared.is_committed);
         check!(
-            is_as_asked,
+            is_as_requested,
             "TORN",
             "the open transaction of producer {} ends in a way that it has not asked for",
             name.0 + 1
@@ -242,10 +242,10 @@ impl<const VERSION: i16> Transactions<VERSION> {
         let Sent { transaction: name, identity, call } = sent;
         let request = |fresh| match call {
             Call::Init => Request::Begin { id: ID.into(), timeout_ms: TICK_MS, known: identity, fresh },
-            Call::Add(partition) => Request::Add(speaker(identity), partitions(1 << partition), VERSION),
-            Call::End { commits } => Request::End(speaker(identity), commits, VERSION, fresh),
+            Call::Add(partition) => Request::Add(sender(identity), partitions(1 << partition), VERSION),
+            Call::End { commits } => Request::End(sender(identity), commits, VERSION, fresh),
         };
-        let (result, prepared) = match self.ask(time(0), request, notes) {
+        let (result, prepared) = match self.handle(time(0), request, notes) {
             Answer::Identity(result, prepared) => (result.map(Some), prepared),
             Answer::Added(result) => (result.map(|()| None), None),
             other => panic!("{other:?} is no response to a producer"),
@@ -258,7 +258,7 @@ impl<const VERSION: i16> Transactions<VERSION> {
             )?;
         }
         if let Err(code) = result {
-            notes.say(format_args!("the response is {code}"));
+            notes.log_effect(format_args!("the response is {code}"));
             notes.reach_if(identity.is_some() && self.holder != Some(name.0), FENCED);
             return Ok(result);
         }
@@ -279,7 +279,7 @@ impl<const VERSION: i16> Transactions<VERSION> {
                 check!(
                     outcome == commits,
                     "TORN",
-                    "producer {who} is told the opposite of its transaction's outcome"
+                    "the response to producer {who} contradicts its transaction's outcome"
                 );
                 notes.reach_if(earlier.is_some(), END_REPEATED);
                 notes.reach_if(commits, COMMITTED);
@@ -288,7 +288,7 @@ impl<const VERSION: i16> Transactions<VERSION> {
         Ok(result)
     }
 
-    fn send(&mut self, at: usize, call: Call, fate: Fate, notes: &mut Notes) -> Checked {
+    fn send(&mut self, at: usize, call: Call, delivery: Delivery, notes: &mut Notes) -> Checked {
         let producer = &mut self.producers[at];
         match call {
             Call::Init if producer.identity.is_some() && producer.pending != Some(call) => {
@@ -301,13 +301,13 @@ impl<const VERSION: i16> Transactions<VERSION> {
         }
         producer.pending = Some(call);
         let sent = Sent { transaction: (at, producer.number), identity: producer.identity, call };
-        if fate == Fate::LateRequest {
+        if delivery == Delivery::LateRequest {
             self.left.delays -= 1;
             self.late.push(sent);
             return Ok(());
         }
         let result = self.deliver(sent, notes)?;
-        if fate == Fate::LostResponse {
+        if delivery == Delivery::LostResponse {
             self.left.losses -= 1;
             return Ok(());
         }
@@ -365,9 +365,9 @@ impl<const VERSION: i16> Transactions<VERSION> {
 
     fn test_verify(&mut self, at: usize, notes: &mut Notes) -> Checked {
         let (producer, all) = (self.producers[at], u8::MAX >> (8 - self.partitions));
-        let answer =
-            self.ask(time(0), |_| Request::Verify(speaker(producer.identity), partitions(all)), notes);
-        if let Answer::Missing(Ok(missing)) = answer {
+        let response =
+            self.handle(time(0), |_| Request::Verify(sender(producer.identity), partitions(all)), notes);
+        if let Answer::Missing(Ok(missing)) = response {
             let own =
                 self.open.filter(|(name, _)| *name == (at, producer.number)).map_or(0, |(_, bits)| bits);
             check!(
@@ -381,7 +381,7 @@ impl<const VERSION: i16> Transactions<VERSION> {
 
     fn write_markers(&mut self, notes: &mut Notes) -> Checked {
         let (commits, bits) = self.decided.take().expect("the step is possible");
-        let Answer::Prepared(due) = self.ask(time(0), |_| Request::Prepared, notes) else {
+        let Answer::Prepared(due) = self.handle(time(0), |_| Request::Prepared, notes) else {
             panic!("the due markers are listed")
         };
         let is_due =
@@ -391,7 +391,7 @@ impl<const VERSION: i16> Transactions<VERSION> {
             "STUCK",
             "the coordinator does not list the markers of the decided transaction, but {due:?}"
         );
-        self.ask(time(0), |_| Request::Complete(due[0].speaker.clone()), notes);
+        self.handle(time(0), |_| Request::Complete(due[0].speaker.clone()), notes);
         check!(
             self.coordinator.durable()[ID].prepared(ID).is_none(),
             "STUCK",
@@ -461,9 +461,9 @@ impl<const VERSION: i16> Machine for Transactions<VERSION> {
         let mut steps: Vec<Step> = (0..self.late.len()).map(Step::Deliver).collect();
         for (at, producer) in self.producers.iter().enumerate() {
             for call in self.calls(producer) {
-                steps.push(Step::Send(at, call, Fate::Answered));
-                steps.extend((0 < self.left.losses).then_some(Step::Send(at, call, Fate::LostResponse)));
-                steps.extend((0 < self.left.delays).then_some(Step::Send(at, call, Fate::LateRequest)));
+                steps.push(Step::Send(at, call, Delivery::Prompt));
+                steps.extend((0 < self.left.losses).then_some(Step::Send(at, call, Delivery::LostResponse)));
+                steps.extend((0 < self.left.delays).then_some(Step::Send(at, call, Delivery::LateRequest)));
             }
             steps.extend(producer.identity.map(|_| Step::Verify(at)));
             // Producers are alike, so it is enough that they start in order.
@@ -479,10 +479,10 @@ impl<const VERSION: i16> Machine for Transactions<VERSION> {
 
     fn is_fault(&self, step: Step) -> bool {
         match step {
-            Step::Send(at, Call::Init, Fate::Answered) => {
+            Step::Send(at, Call::Init, Delivery::Prompt) => {
                 self.holder.is_some() && self.producers[at].pending != Some(Call::Init)
             }
-            Step::Send(_, _, fate) => fate != Fate::Answered,
+            Step::Send(_, _, delivery) => delivery != Delivery::Prompt,
             Step::Timeout | Step::Reload => true,
             Step::Deliver(_) | Step::Verify(_) | Step::WriteMarkers => false,
         }
@@ -499,13 +499,13 @@ impl<const VERSION: i16> Machine for Transactions<VERSION> {
             Call::End { commits } => format!("EndTxn to {}", if commits { "commit" } else { "abort" }),
         };
         match step {
-            Step::Send(at, call, fate) => {
-                let fate = match fate {
-                    Fate::Answered => "",
-                    Fate::LostResponse => "; the response is lost",
-                    Fate::LateRequest => "; the request is delayed",
+            Step::Send(at, call, delivery) => {
+                let delivery = match delivery {
+                    Delivery::Prompt => "",
+                    Delivery::LostResponse => "; the response is lost",
+                    Delivery::LateRequest => "; the request is delayed",
                 };
-                format!("producer {} sends {}{fate}", at + 1, request(call))
+                format!("producer {} sends {}{delivery}", at + 1, request(call))
             }
             Step::Deliver(at) => {
                 let Sent { transaction, call, .. } = self.late[at];
@@ -525,18 +525,18 @@ impl<const VERSION: i16> Machine for Transactions<VERSION> {
 
     fn apply(&mut self, step: Step, notes: &mut Notes) -> Checked {
         match step {
-            Step::Send(at, call, fate) => self.send(at, call, fate, notes),
+            Step::Send(at, call, delivery) => self.send(at, call, delivery, notes),
             Step::Deliver(at) => {
                 let sent = self.late.remove(at);
                 let is_accepted = self.deliver(sent, notes)?.is_ok();
-                // Nobody learns the epoch that a late first InitProducerId gets.
+                // No producer learns the epoch that a late first InitProducerId gets.
                 self.holder = self.holder.filter(|_| !is_accepted || sent.identity.is_some());
                 Ok(())
             }
             Step::Verify(at) => self.test_verify(at, notes),
             // There is one timer, and only this step looks at a later time than 0, so the clock is not part of the state.
             Step::Timeout => {
-                let Answer::Prepared(aborted) = self.ask(time(1), |_| Request::Sweep, notes) else {
+                let Answer::Prepared(aborted) = self.handle(time(1), |_| Request::Sweep, notes) else {
                     panic!("a sweep lists its aborts")
                 };
                 check!(aborted.len() == 1, "STUCK", "the open transaction is not aborted after its timeout");

@@ -20,10 +20,10 @@ use crate::{
 
 /// How often the duties are sampled.
 const SAMPLE: Duration = Duration::from_millis(250);
-/// A coordinator waits so long for the response to a marker before it sends another.
+/// A coordinator waits this long for the response to a marker before it sends another.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Something that a component has to do, in words that change whenever it makes progress, and the time that it has for that.
+/// A component's pending task and its time limit. The description changes whenever the component makes progress.
 type Duty = (String, Duration);
 
 pub(super) struct Deadlines {
@@ -63,7 +63,7 @@ impl Deadlines {
 
     /// Restarts all deadlines, unless the action concerns only clients.
     pub(super) fn note(&mut self, action: &Action) {
-        let is_of_clients = matches!(
+        let affects_only_clients = matches!(
             action,
             Action::Operate(_)
                 | Action::MemberDown(_)
@@ -72,7 +72,7 @@ impl Deadlines {
                 | Action::MemberRelease(_)
                 | Action::MemberReset(_)
         );
-        if !is_of_clients {
+        if !affects_only_clients {
             self.restart();
         }
     }
@@ -81,7 +81,7 @@ impl Deadlines {
         self.pending.clear();
     }
 
-    /// Takes in the duties that are pending now.
+    /// Records the duties that are pending now, and fails if one is overdue.
     fn check(&mut self, now: Duration, duties: Vec<Duty>) -> Result<(), String> {
         let before = std::mem::take(&mut self.pending);
         let mut result = Ok(());
@@ -139,7 +139,7 @@ impl Run<'_> {
         }
         if let Some((node, view)) = controller {
             duties.extend(self.fencings(*node, view));
-            duties.extend(self.of_coordinators(&view.image, &healthy));
+            duties.extend(self.coordinator_duties(&view.image, &healthy));
         }
         self.note_leaderless(&views);
         let result = self.deadlines.check(now, duties);
@@ -153,12 +153,12 @@ impl Run<'_> {
             || self.outages.blocks.get(&(name(from), name(to))).is_some_and(|count| 0 < *count)
     }
 
-    /// A leader of the quorum resigns when no majority fetches from it. A copy of a voter may fetch in its name.
+    /// A leader of the quorum resigns when no majority fetches from it. A second process with a clone of a voter's disk may fetch under its id.
     fn resignation(&self, node: usize, view: &QuorumView) -> Option<Duty> {
         let voters = &view.members.voters;
-        let heard = voters.nodes().filter(|voter| !self.is_silent(voter.0 as usize, node)).count();
+        let reachable = voters.nodes().filter(|voter| !self.is_silent(voter.0 as usize, node)).count();
         let is_due = view.leader == Some(view.replica.node)
-            && heard <= voters.len() / 2
+            && reachable <= voters.len() / 2
             && self.outages.copied.is_empty();
         is_due.then(|| {
             (
@@ -168,7 +168,7 @@ impl Run<'_> {
         })
     }
 
-    /// The controller fences the brokers that it cannot hear.
+    /// The controller fences the brokers whose heartbeats cannot reach it.
     fn fencings(&self, node: usize, view: &QuorumView) -> Vec<Duty> {
         let silent = view
             .image
@@ -200,7 +200,7 @@ impl Run<'_> {
     }
 
     /// Coordinators end transactions and remove silent members, if every partition can commit.
-    fn of_coordinators(&self, image: &Image, healthy: &BTreeSet<usize>) -> Vec<Duty> {
+    fn coordinator_duties(&self, image: &Image, healthy: &BTreeSet<usize>) -> Vec<Duty> {
         let can_commit = image.topics().all(|topic| {
             topic.partitions.iter().all(|p| {
                 image.min_in_sync(topic, p.replicas.len() - p.adding.len()) <= p.in_sync.len()
@@ -240,9 +240,9 @@ impl Run<'_> {
             for (group, member) in
                 logs.groups.members().filter(|(group, _)| [GROUP, Topic::Shared.name()].contains(group))
             {
-                let heard_at = watch.decisions.checks.members.heard_at(group, member);
+                let last_request_at = watch.decisions.checks.members.last_request_at(group, member);
                 let duty = format!(
-                    "{member} stays in group {group} without a request after {heard_at:.3?}, with coordinators in the epochs {epochs:?}"
+                    "{member} stays in group {group} without a request after {last_request_at:.3?}, with coordinators in the epochs {epochs:?}"
                 );
                 duties.push((duty, self.deadlines.expiring));
             }

@@ -1,4 +1,4 @@
-//! A consumer of either protocol, with what it believes about its membership and its partitions.
+//! A consumer of either protocol, with its own view of its membership and its partitions.
 
 use std::sync::Arc;
 
@@ -57,13 +57,13 @@ pub(super) struct Client {
     pub(super) phase: Phase,
     /// The members that a classic leader must assign to.
     followers: Vec<String>,
-    /// Its last heartbeat was answered, so the next one has only what has changed.
+    /// Its last heartbeat got a response, so the next one has only what has changed.
     is_known: bool,
     /// The partitions that it last reported.
     reported: Partitions,
     /// A JoinGroup or SyncGroup request waits for its response.
     pub(super) is_waiting: bool,
-    /// How many requests it has given up waiting for. Their responses reach nobody.
+    /// How many requests it has given up waiting for. Their responses are dropped.
     pub(super) abandoned: u8,
 }
 
@@ -143,7 +143,7 @@ impl Client {
     }
 
     /// Returns what the consumer sends when it is closed. A static classic consumer sends nothing.
-    pub(super) fn farewell(&mut self, image: &Arc<Image>) -> Option<Request> {
+    pub(super) fn leave_request(&mut self, image: &Arc<Image>) -> Option<Request> {
         match (self.is_classic, self.is_static) {
             (true, true) => None,
             (true, false) => Some(Request::Leave(GROUP.into(), vec![(self.id.clone(), None)])),
@@ -153,9 +153,9 @@ impl Client {
 
     fn heartbeat(&mut self, epoch: i32, image: &Arc<Image>) -> Request {
         let is_full = !self.is_known;
-        let places =
+        let partitions =
             indexes(self.owned).map(|index| PartitionId { topic: TOPIC_ID, index: PartitionIndex(index) });
-        let beat = Heartbeat {
+        let request = Heartbeat {
             member: self.id.clone(),
             epoch,
             instance: self.instance(),
@@ -166,22 +166,22 @@ impl Client {
             topics: is_full.then(|| [TOPIC.to_owned()].into()),
             regex: None,
             assignor: None,
-            owned: (is_full || self.reported != self.owned).then(|| places.collect()),
+            owned: (is_full || self.reported != self.owned).then(|| partitions.collect()),
             classic: None,
             image: image.clone(),
         };
         self.reported = self.owned;
-        Request::Consumer(GROUP.into(), Box::new(beat))
+        Request::Consumer(GROUP.into(), Box::new(request))
     }
 
     /// Takes the response that the consumer waits for, and returns its error code.
-    pub(super) fn hear(&mut self, answer: Answer) -> ErrorCode {
+    pub(super) fn on_response(&mut self, response: Answer) -> ErrorCode {
         self.is_waiting = false;
-        let code = match answer {
-            Answer::Consumer(Ok(beaten)) => {
-                (self.epoch, self.is_known) = (beaten.epoch, true);
-                if let Some(assignment) = beaten.assignment {
-                    self.assigned = set_of(assignment.iter().map(|place| place.index.0));
+        let code = match response {
+            Answer::Consumer(Ok(accepted)) => {
+                (self.epoch, self.is_known) = (accepted.epoch, true);
+                if let Some(assignment) = accepted.assignment {
+                    self.assigned = set_of(assignment.iter().map(|partition| partition.index.0));
                     self.owned |= self.assigned;
                 }
                 ErrorCode::None

@@ -91,7 +91,7 @@ probes! {
     RELOADED = "the coordinator changes while a consumer reads",
 }
 
-/// The ticket of requests whose response nobody reads.
+/// The ticket of requests whose response is ignored.
 const UNREAD: Ticket = Ticket(u64::MAX);
 
 #[derive(Clone, Copy, PartialEq)]
@@ -100,7 +100,7 @@ enum Step {
         client: usize,
         is_lost: bool,
     },
-    /// The consumer stops reading the partitions that it was told to give up.
+    /// The consumer stops reading the partitions that the coordinator has revoked.
     Revoke(usize),
     /// Tests a commit for a partition that the consumer reads.
     Commit {
@@ -187,7 +187,7 @@ impl Group {
 
     fn carry_out(&mut self, decision: Decided<GroupCoordinator>, notes: &mut Notes) -> Checked {
         if let Some(news) = self.coordinator.take_news() {
-            notes.say(format_args!("{news}"));
+            notes.log_effect(format_args!("{news}"));
         }
         for record in &decision.records {
             self.coordinator.replay(record);
@@ -198,27 +198,27 @@ impl Group {
             "RELOAD",
             "the log does not give the coordinator's state"
         );
-        for (ticket, answer) in decision.replies {
+        for (ticket, response) in decision.replies {
             if let Some(at) =
                 (0..self.clients.len()).find(|at| self.clients[*at].is_waiting && self.ticket(*at) == ticket)
             {
-                self.respond(at, answer, notes)?;
+                self.respond(at, response, notes)?;
             }
         }
         Ok(())
     }
 
-    fn respond(&mut self, at: usize, answer: Answer, notes: &mut Notes) -> Checked {
-        let (is_sync, before) = (matches!(answer, Answer::Sync(_)), self.clients[at].owned);
-        let code = self.clients[at].hear(answer);
+    fn respond(&mut self, at: usize, response: Answer, notes: &mut Notes) -> Checked {
+        let (is_sync, before) = (matches!(response, Answer::Sync(_)), self.clients[at].owned);
+        let code = self.clients[at].on_response(response);
         let client = self.clients[at].clone();
         let Client { name, epoch, owned, assigned, .. } = *client;
         if code != ErrorCode::None {
-            notes.say(format_args!("consumer {name} gets {code}"));
+            notes.log_effect(format_args!("consumer {name} gets {code}"));
             return Ok(());
         }
         let partitions = std::fmt::from_fn(|f| f.debug_list().entries(indexes(assigned)).finish());
-        notes.say(format_args!(
+        notes.log_effect(format_args!(
             "consumer {name} is member {} in epoch {epoch}, with the partitions {partitions}",
             client.id
         ));
@@ -408,9 +408,9 @@ impl Machine for Group {
             Step::Commit { client, partition } => return self.test_commit(client, partition, notes),
             Step::Restart { client, is_closed } => {
                 self.left.restarts -= 1;
-                let farewell = self.clients[client].farewell(&self.topic.0).filter(|_| is_closed);
+                let leave_request = self.clients[client].leave_request(&self.topic.0).filter(|_| is_closed);
                 self.clients[client].restart();
-                if let Some(request) = farewell {
+                if let Some(request) = leave_request {
                     self.handle(UNREAD, request, notes)?;
                 }
             }

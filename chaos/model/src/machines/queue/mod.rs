@@ -113,13 +113,13 @@ fn name(member: u8) -> String {
 }
 
 /// The share coordinator only ever sees its records as they are read from the log, as if it were reloaded after each.
-fn ask(store: &mut ShareStates, request: Request) -> Result<Reply, Halt> {
+fn handle(store: &mut ShareStates, request: Request) -> Result<Reply, Halt> {
     let mut decision = Decision::default();
     store.handle(time(0), Ticket(0), request, &mut decision);
     for record in &decision.records {
         store.replay(&read_back(record)?);
     }
-    Ok(decision.replies.pop().expect("the request is answered at once").1)
+    Ok(decision.replies.pop().expect("the response is immediate").1)
 }
 
 impl Queue {
@@ -131,7 +131,7 @@ impl Queue {
     /// Makes the share partition of a new leader.
     fn load(&mut self) -> Checked {
         self.leader_epoch.0 += 1;
-        let Reply::State(stored) = ask(&mut self.store, Request::Read(key(), self.leader_epoch))? else {
+        let Reply::State(stored) = handle(&mut self.store, Request::Read(key(), self.leader_epoch))? else {
             return Err(Halt::Violation("STUCK: the new leader cannot read the state".into()));
         };
         let config = self.partition.config().clone();
@@ -147,7 +147,7 @@ impl Queue {
     fn store(&mut self) -> Result<WriteId, Halt> {
         let writing = self.writing.take().expect("the step is possible");
         let (id, write, expected) = &*writing;
-        let reply = ask(&mut self.store, Request::Write(key(), write.clone()))?;
+        let reply = handle(&mut self.store, Request::Write(key(), write.clone()))?;
         check!(reply == Reply::Done, "STUCK", "the leader's write is refused: {reply:?}");
         let stored = self.store.state(&key()).unwrap_or_default();
         for (at, expected) in expected.iter().enumerate().filter(|(at, _)| !self.records[*at].is_aborted) {
@@ -184,7 +184,7 @@ impl Queue {
             check!(is_served, "STUCK", "offset {at} is available, and the fetch passes it over");
         }
         for range in acquired {
-            notes.say(format_args!(
+            notes.log_effect(format_args!(
                 "it gets offsets {} to {} as delivery {}",
                 range.first, range.last, range.delivery_count
             ));
@@ -267,7 +267,7 @@ impl Queue {
     /// Compares the share partition with the reference model, and starts its next write.
     fn settle(&mut self, notes: &mut Notes) -> Checked {
         let (records, partition) = (&self.records, &mut *self.partition);
-        // Metrics must not tell states apart.
+        // Metrics must not distinguish states.
         partition.take_counters();
         let (held, locked) =
             (records.iter().filter(|record| record.holder.is_some()).count(), partition.status().in_flight);
@@ -316,7 +316,7 @@ impl Machine for Queue {
         config.dead_letter_topic = (bounds.get("dead_letters") == 1).then(|| "dlq.orders".into());
         let mut store = ShareStates::new(2);
         let initialize = Request::Initialize { key: key(), state_epoch: 1, start: Some(Offset(0)) };
-        ask(&mut store, initialize).map_err(|_| "the share coordinator cannot read its first record")?;
+        handle(&mut store, initialize).map_err(|_| "the share coordinator cannot read its first record")?;
         let entry = |at: usize| Entry {
             is_aborted: bounds.get("aborted") == 1 && at / batch == 1,
             state: Durable::Available(0),
@@ -453,7 +453,7 @@ impl Machine for Queue {
                 self.load()?;
                 if let Some(late) = self.writing.take() {
                     let (_, write, _) = &*late;
-                    let reply = ask(&mut self.store, Request::Write(key(), write.clone()))?;
+                    let reply = handle(&mut self.store, Request::Write(key(), write.clone()))?;
                     check!(
                         reply != Reply::Done,
                         "ZOMBIE",

@@ -8,7 +8,7 @@ use ottla_core::{
 };
 
 use super::{
-    ELECTED, FORMED, Mishap, QUORUM_LOST, Quorum, TRUNCATED, VOTE_REFUSED, VOTERS_CHANGED, id,
+    ELECTED, FORMED, QUORUM_LOST, Quorum, StepFault, TRUNCATED, VOTE_REFUSED, VOTERS_CHANGED, id,
     node::{Content, Entry, Node, epochs, log_end, membership},
     position, properties,
 };
@@ -20,8 +20,8 @@ const HANDLED_WHILE_WRITING_MAX: u8 = 2;
 #[derive(Clone, Hash)]
 pub(super) enum Message {
     /// A vote request to the voter with this directory; zero means any.
-    Ask(Uuid, Ballot),
-    Answer(Vote),
+    VoteRequest(Uuid, Ballot),
+    VoteResponse(Vote),
     /// BeginQuorumEpoch or EndQuorumEpoch.
     Notice(Input),
     Fetch(ReplicaKey, LeaderEpoch, LogEnd),
@@ -40,8 +40,8 @@ pub(super) enum Fetched {
 impl Message {
     pub(super) fn name(&self) -> &'static str {
         match self {
-            Message::Ask(..) => "a vote request",
-            Message::Answer(_) => "a vote response",
+            Message::VoteRequest(..) => "a vote request",
+            Message::VoteResponse(_) => "a vote response",
             Message::Notice(_) => "an announcement",
             Message::Fetch(..) => "a fetch request",
             Message::Fetched(..) => "a fetch response",
@@ -52,8 +52,8 @@ impl Message {
 /// One step of the quorum.
 pub(super) struct Turn<'a> {
     pub(super) quorum: &'a mut Quorum,
-    /// The step's mishap, until it has happened.
-    pub(super) mishap: Option<Mishap>,
+    /// The step's fault, until it has happened.
+    pub(super) fault: Option<StepFault>,
     pub(super) notes: &'a mut Notes,
 }
 
@@ -62,8 +62,8 @@ impl Turn<'_> {
         &self.quorum.nodes[at]
     }
 
-    fn suffers(&mut self, mishap: Mishap) -> bool {
-        self.mishap.take_if(|planned| *planned == mishap).is_some()
+    fn take_fault(&mut self, fault: StepFault) -> bool {
+        self.fault.take_if(|planned| *planned == fault).is_some()
     }
 
     pub(super) fn start(&mut self, at: usize) -> Checked {
@@ -105,12 +105,12 @@ impl Turn<'_> {
             self.quorum.may_advance = self.quorum.may_advance.max(at + 2).min(voters);
         }
         if before != (role, epoch) {
-            self.notes.say(format_args!("node {} becomes {role} in epoch {epoch}", id(at)));
+            self.notes.log_effect(format_args!("node {} becomes {role} in epoch {epoch}", id(at)));
         }
         effects.into_iter().try_for_each(|effect| self.carry_out(at, effect))?;
         let node = &mut *self.quorum.nodes[at];
         if !matches!(node.raft.role(), "Prospective" | "Candidate") {
-            node.asks.clear();
+            node.vote_requests.clear();
         }
         if node.raft.role() != "Follower" {
             node.follows = None;
@@ -122,25 +122,25 @@ impl Turn<'_> {
         match effect {
             Effect::Persist(state) => {
                 if self.node(at).writing.is_empty() {
-                    if !self.suffers(Mishap::SlowWrite) {
+                    if !self.take_fault(StepFault::SlowWrite) {
                         return self.persisted(at, state);
                     }
                     self.quorum.left.slow_writes -= 1;
                 }
-                self.notes.say(format_args!("node {} begins to write its election state", id(at)));
+                self.notes.log_effect(format_args!("node {} begins to write its election state", id(at)));
                 self.quorum.nodes[at].writing.push(state);
             }
             Effect::Ask(to, ballot) => {
-                let asks = &mut self.quorum.nodes[at].asks;
-                asks.retain(|(voter, _)| voter.node != to.node);
-                asks.push((to, ballot));
-                asks.sort_by_key(|(voter, _)| voter.node);
+                let vote_requests = &mut self.quorum.nodes[at].vote_requests;
+                vote_requests.retain(|(voter, _)| voter.node != to.node);
+                vote_requests.push((to, ballot));
+                vote_requests.sort_by_key(|(voter, _)| voter.node);
             }
             Effect::Answer(to, vote) => {
                 self.notes.reach_if(!vote.is_granted, VOTE_REFUSED);
                 let verb = if vote.is_granted { "grants" } else { "refuses" };
-                self.notes.say(format_args!("node {} {verb} the request of node {to}", id(at)));
-                return self.respond(at, position(to), Message::Answer(vote));
+                self.notes.log_effect(format_args!("node {} {verb} the request of node {to}", id(at)));
+                return self.respond(at, position(to), Message::VoteResponse(vote));
             }
             Effect::Lead(epoch) => {
                 self.notes.reach(ELECTED);
@@ -195,11 +195,11 @@ impl Turn<'_> {
     /// Reports the voters first, so that the state machine counts the new records with them.
     fn log_changed(&mut self, at: usize, may_change_voters: bool) -> Checked {
         let log = &self.quorum.nodes[at].log;
-        self.notes.say(format_args!("node {} has records of the epochs {}", id(at), epochs(log)));
+        self.notes.log_effect(format_args!("node {} has records of the epochs {}", id(at), epochs(log)));
         let members = may_change_voters.then(|| membership(self.quorum.voters, log));
         if let Some(members) = members.filter(|members| *members != *self.node(at).members) {
             let voters: Vec<i32> = members.voters.nodes().map(|node| node.0).collect();
-            self.notes.say(format_args!("node {} counts the voters {voters:?}", id(at)));
+            self.notes.log_effect(format_args!("node {} counts the voters {voters:?}", id(at)));
             self.quorum.nodes[at].members = Rc::new(members.clone());
             self.input(at, Input::Members(members))?;
         }
@@ -212,18 +212,18 @@ impl Turn<'_> {
     }
 
     pub(super) fn request(&mut self, from: usize, to: usize, message: Message) -> Checked {
-        self.send(from, to, message, Mishap::LateRequest)
+        self.send(from, to, message, StepFault::LateRequest)
     }
 
     fn respond(&mut self, from: usize, to: usize, message: Message) -> Checked {
-        if self.suffers(Mishap::LostResponse) {
+        if self.take_fault(StepFault::LostResponse) {
             return Ok(());
         }
-        self.send(from, to, message, Mishap::LateResponse)
+        self.send(from, to, message, StepFault::LateResponse)
     }
 
-    fn send(&mut self, from: usize, to: usize, message: Message, delay: Mishap) -> Checked {
-        if !self.suffers(delay) {
+    fn send(&mut self, from: usize, to: usize, message: Message, delay: StepFault) -> Checked {
+        if !self.take_fault(delay) {
             return self.deliver(from, to, message);
         }
         self.quorum.left.delays -= 1;
@@ -234,10 +234,12 @@ impl Turn<'_> {
     pub(super) fn deliver(&mut self, from: usize, to: usize, message: Message) -> Checked {
         let node = self.node(to);
         match message {
-            Message::Ask(directory, ballot) if [Uuid::ZERO, node.key.directory].contains(&directory) => {
+            Message::VoteRequest(directory, ballot)
+                if [Uuid::ZERO, node.key.directory].contains(&directory) =>
+            {
                 self.input(to, Input::Asked(ballot))
             }
-            Message::Answer(vote) => self.input(to, Input::Answered(vote)),
+            Message::VoteResponse(vote) => self.input(to, Input::Answered(vote)),
             Message::Notice(input) => self.input(to, input),
             Message::Fetch(replica, epoch, end) if node.raft.leads() == Some(epoch) => {
                 let fetched = self.serve(to, replica, epoch, end)?;
@@ -249,7 +251,7 @@ impl Turn<'_> {
                 self.take_fetched(to, epoch, fetched)
             }
             // The message is for another disk, another epoch or an earlier fetch.
-            Message::Ask(..) | Message::Fetch(..) | Message::Fetched(..) => Ok(()),
+            Message::VoteRequest(..) | Message::Fetch(..) | Message::Fetched(..) => Ok(()),
         }
     }
 

@@ -1,6 +1,6 @@
 //! The Raft model: voters and observers, with crashes, slow disks, late messages and changes of the voters.
 //!
-//! A request and its response are one step, unless that step has a [`Mishap`]. A crashed node restarts at once: one that stays
+//! A request and its response are one step, unless that step has a [`StepFault`]. A crashed node restarts at once: one that stays
 //! down is one that the schedule does not choose.
 
 mod driver;
@@ -72,7 +72,7 @@ probes! {
 #[derive(Clone, Copy, PartialEq)]
 enum Action {
     Timeout(usize),
-    Ask {
+    RequestVote {
         from: usize,
         to: usize,
     },
@@ -106,7 +106,7 @@ enum Action {
 
 /// What goes wrong within a step.
 #[derive(Clone, Copy, PartialEq)]
-enum Mishap {
+enum StepFault {
     LateRequest,
     LateResponse,
     LostResponse,
@@ -180,7 +180,11 @@ impl Quorum {
         let mut actions: Vec<Action> = (0..self.late.len()).map(Action::Deliver).collect();
         for (at, node) in self.nodes.iter().enumerate() {
             actions.push(Action::Timeout(at));
-            actions.extend(node.asks.iter().map(|(to, _)| Action::Ask { from: at, to: position(to.node) }));
+            actions.extend(
+                node.vote_requests
+                    .iter()
+                    .map(|(to, _)| Action::RequestVote { from: at, to: position(to.node) }),
+            );
             actions.extend((!node.writing.is_empty()).then_some(Action::FinishWrite(at)));
             if node.follows.is_some() {
                 actions.extend([Action::Fetch(at), Action::Disconnect(at)]);
@@ -206,7 +210,7 @@ impl Quorum {
 }
 
 impl Machine for Quorum {
-    type Step = (Action, Option<Mishap>);
+    type Step = (Action, Option<StepFault>);
 
     fn new(bounds: &Bounds) -> Result<Quorum, String> {
         let (voters, is_formed) = (bounds.get("voters"), bounds.get("formed") == 1);
@@ -248,7 +252,7 @@ impl Machine for Quorum {
             last_epoch: LeaderEpoch(epoch.0 + i32::from(bounds.get("elections"))),
         };
         for at in 0..quorum.nodes.len() {
-            let mut turn = Turn { quorum: &mut quorum, mishap: None, notes: &mut Notes::default() };
+            let mut turn = Turn { quorum: &mut quorum, fault: None, notes: &mut Notes::default() };
             turn.start(at).map_err(|_| "a single voter elects itself at once: elections must be above 0")?;
         }
         Ok(quorum)
@@ -258,47 +262,49 @@ impl Machine for Quorum {
         let (may_delay, may_stall) = (0 < self.left.delays, 0 < self.left.slow_writes);
         let mut steps = Vec::new();
         for action in self.actions() {
-            let has_response = matches!(action, Action::Ask { .. } | Action::Fetch(_));
+            let has_response = matches!(action, Action::RequestVote { .. } | Action::Fetch(_));
             let is_notice = matches!(action, Action::Announce { .. } | Action::AnnounceEnd { .. });
-            let may_write =
-                is_notice || matches!(action, Action::Ask { .. } | Action::Timeout(_) | Action::Deliver(_));
+            let may_write = is_notice
+                || matches!(action, Action::RequestVote { .. } | Action::Timeout(_) | Action::Deliver(_));
             steps.push((action, None));
-            for (mishap, is_possible) in [
-                (Mishap::LostResponse, has_response),
-                (Mishap::LateResponse, has_response && may_delay),
-                (Mishap::LateRequest, (has_response || is_notice) && may_delay),
-                (Mishap::SlowWrite, may_write && may_stall),
+            for (fault, is_possible) in [
+                (StepFault::LostResponse, has_response),
+                (StepFault::LateResponse, has_response && may_delay),
+                (StepFault::LateRequest, (has_response || is_notice) && may_delay),
+                (StepFault::SlowWrite, may_write && may_stall),
             ] {
                 if is_possible {
-                    steps.push((action, Some(mishap)));
+                    steps.push((action, Some(fault)));
                 }
             }
         }
         steps
     }
 
-    fn is_fault(&self, (action, mishap): Self::Step) -> bool {
+    fn is_fault(&self, (action, fault): Self::Step) -> bool {
         let is_fault = match action {
-            // While nobody leads or campaigns, only a timeout brings progress.
+            // While no node leads or campaigns, only a timeout brings progress.
             Action::Timeout(_) => {
-                self.nodes.iter().any(|node| node.raft.leads().is_some() || !node.asks.is_empty())
+                self.nodes.iter().any(|node| node.raft.leads().is_some() || !node.vote_requests.is_empty())
             }
             Action::Disconnect(_) | Action::Resign(_) | Action::Crash { .. } | Action::LoseDisk(_) => true,
             _ => false,
         };
-        is_fault || mishap.is_some()
+        is_fault || fault.is_some()
     }
 
     fn ends_delay((action, _): Self::Step) -> bool {
         matches!(action, Action::Deliver(_) | Action::FinishWrite(_))
     }
 
-    fn describe(&self, (action, mishap): Self::Step) -> String {
+    fn describe(&self, (action, fault): Self::Step) -> String {
         let action = match action {
             Action::Timeout(at) => format!("node {} times out", id(at)),
-            Action::Ask { from, to } => {
-                let is_pre_vote =
-                    self.nodes[from].asks.iter().any(|ask| ask.0.node == id(to) && ask.1.is_pre_vote);
+            Action::RequestVote { from, to } => {
+                let is_pre_vote = self.nodes[from]
+                    .vote_requests
+                    .iter()
+                    .any(|request| request.0.node == id(to) && request.1.is_pre_vote);
                 let what = if is_pre_vote { "pre-vote" } else { "vote" };
                 format!("node {} asks node {} for a {what}", id(from), id(to))
             }
@@ -335,21 +341,21 @@ impl Machine for Quorum {
                 )
             }
         };
-        let mishap = match mishap {
+        let fault = match fault {
             None => "",
-            Some(Mishap::LateRequest) => "; the request is delayed",
-            Some(Mishap::LateResponse) => "; the response is delayed",
-            Some(Mishap::LostResponse) => "; the response is lost",
-            Some(Mishap::SlowWrite) => "; a write of the election state is slow",
+            Some(StepFault::LateRequest) => "; the request is delayed",
+            Some(StepFault::LateResponse) => "; the response is delayed",
+            Some(StepFault::LostResponse) => "; the response is lost",
+            Some(StepFault::SlowWrite) => "; a write of the election state is slow",
         };
-        action + mishap
+        action + fault
     }
 
-    fn apply(&mut self, (action, mishap): Self::Step, notes: &mut Notes) -> Checked {
-        let mut turn = Turn { quorum: self, mishap, notes };
+    fn apply(&mut self, (action, fault): Self::Step, notes: &mut Notes) -> Checked {
+        let mut turn = Turn { quorum: self, fault, notes };
         turn.act(action)?;
-        // If the mishap had no occasion, this is the same step as the one without it.
-        stay_within(turn.mishap.is_none())
+        // If the fault had no occasion, this is the same step as the one without it.
+        stay_within(turn.fault.is_none())
     }
 }
 
@@ -357,10 +363,10 @@ impl Turn<'_> {
     fn act(&mut self, action: Action) -> Checked {
         match action {
             Action::Timeout(at) => self.time_out(at),
-            Action::Ask { from, to } => {
-                let ask = self.node(from).asks.iter().find(|(voter, _)| voter.node == id(to));
-                let (voter, ballot) = *ask.expect("the step is possible");
-                self.request(from, to, Message::Ask(voter.directory, ballot))
+            Action::RequestVote { from, to } => {
+                let request = self.node(from).vote_requests.iter().find(|(voter, _)| voter.node == id(to));
+                let (voter, ballot) = *request.expect("the step is possible");
+                self.request(from, to, Message::VoteRequest(voter.directory, ballot))
             }
             Action::Announce { from, to } => {
                 let (epoch, _) = self.node(from).raft.leader();

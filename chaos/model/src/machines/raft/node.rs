@@ -74,7 +74,7 @@ pub(super) struct Node {
     /// The membership that the state machine was last given.
     pub(super) members: Rc<Membership>,
     /// The node's current vote requests. Each can be sent any number of times.
-    pub(super) asks: Vec<(ReplicaKey, Ballot)>,
+    pub(super) vote_requests: Vec<(ReplicaKey, Ballot)>,
     pub(super) follows: Option<(LeaderEpoch, NodeId)>,
     /// The epoch that the node has resigned from, and its preferred successors.
     pub(super) resigned: Option<(LeaderEpoch, Vec<NodeId>)>,
@@ -100,7 +100,7 @@ impl Node {
             writing: Vec::new(),
             handled_while_writing: 0,
             members: Rc::new(members),
-            asks: Vec::new(),
+            vote_requests: Vec::new(),
             follows: None,
             resigned: None,
         }

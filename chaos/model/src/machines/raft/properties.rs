@@ -56,7 +56,7 @@ pub(super) fn elected(quorum: &mut Quorum, at: usize, epoch: LeaderEpoch, notes:
 /// Checks the node at `at`, which takes its first `end` records for committed.
 pub(super) fn committed(quorum: &mut Quorum, at: usize, end: usize, notes: &mut Notes) -> Checked {
     let (node, known) = (&quorum.nodes[at], quorum.history.committed.len().min(end));
-    notes.say(format_args!("node {} raises its high watermark to {end}", id(at)));
+    notes.log_effect(format_args!("node {} raises its high watermark to {end}", id(at)));
     check!(end <= node.log.len(), "RAFT-4", "node {} commits beyond the end of its log", id(at));
     let records = &node.log[..end];
     let agrees = records[..known] == quorum.history.committed[..known];

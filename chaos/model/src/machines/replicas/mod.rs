@@ -1,6 +1,6 @@
 //! The replication model: the leaders of one partition and the controller, with late metadata and lost or late messages.
 //!
-//! A request and its response are one step, unless that step has a [`Mishap`]. The logs, and the rule by which a follower
+//! A request and its response are one step, unless that step has a [`StepFault`]. The logs, and the rule by which a follower
 //! truncates, are stand-ins for those of the broker.
 
 mod broker;
@@ -75,9 +75,9 @@ enum Loss {
 
 /// What goes wrong within a step.
 #[derive(Clone, Copy, PartialEq)]
-enum Mishap {
+enum StepFault {
     LostResponse,
-    /// The sender gives up waiting, so the response reaches nobody.
+    /// The sender gives up waiting, so the response is dropped.
     LateRequest,
     LateResponse,
     /// This broker does not receive the step's metadata, nor later metadata until it catches up.
@@ -148,7 +148,7 @@ impl Cluster {
         if end <= broker.high_watermark {
             return Ok(());
         }
-        notes.say(format_args!("broker {} raises the high watermark to {end}", id(at)));
+        notes.log_effect(format_args!("broker {} raises the high watermark to {end}", id(at)));
         check!(end <= broker.log.len(), "REPL-4", "broker {} commits beyond the end of its log", id(at));
         let known = self.committed.len().min(end);
         let agrees = broker.log[..known] == self.committed[..known];
@@ -166,18 +166,18 @@ impl Cluster {
     }
 
     /// Gives the controller's latest metadata to the brokers that keep up.
-    fn publish(&mut self, mishap: Option<Mishap>, notes: &mut Notes) -> Checked {
+    fn publish(&mut self, fault: Option<StepFault>, notes: &mut Notes) -> Checked {
         let view = View::of(&self.controller);
         if view == *self.latest {
-            return stay_within(!matches!(mishap, Some(Mishap::Stall(_))));
+            return stay_within(!matches!(fault, Some(StepFault::Stall(_))));
         }
         stay_within(view.partition.partition_epoch <= self.last_change)?;
         if view.partition != self.latest.partition {
             let PartitionEpoch(version) = view.partition.partition_epoch;
-            notes.say(format_args!("{}, partition epoch {version}", summary(&view.partition)));
+            notes.log_effect(format_args!("{}, partition epoch {version}", summary(&view.partition)));
         }
         self.latest = Shared::new(view);
-        if let Some(Mishap::Stall(at)) = mishap {
+        if let Some(StepFault::Stall(at)) = fault {
             self.left.stalls -= 1;
             self.brokers[at].is_behind = true;
         }
@@ -227,7 +227,7 @@ impl Cluster {
         match fetched {
             Fetched::Records(record, high_watermark) => {
                 if let Some(record) = record {
-                    notes.say(format_args!("broker {} stores offset {}", id(at), broker.log.len()));
+                    notes.log_effect(format_args!("broker {} stores offset {}", id(at), broker.log.len()));
                     broker.log.push(record);
                 }
                 broker.high_watermark = broker.high_watermark.max(high_watermark.min(broker.log.len()));
@@ -235,7 +235,7 @@ impl Cluster {
             Fetched::Diverges(epoch, end) => {
                 let end = broker.log.partition_point(|own| Some(*own) <= epoch).min(end);
                 notes.reach(TRUNCATED);
-                notes.say(format_args!("broker {} truncates its log at {end}", id(at)));
+                notes.log_effect(format_args!("broker {} truncates its log at {end}", id(at)));
                 check!(
                     broker.high_watermark <= end,
                     "LOST",
@@ -256,7 +256,7 @@ impl Cluster {
         let is_eligible = |node: NodeId, epoch: BrokerEpoch| active.contains(&(node, epoch));
         if let Some(proposal) = leader.propose(now, high_watermark, end, Duration::ZERO, is_eligible) {
             let nodes: Vec<i32> = proposal.in_sync.iter().map(|(node, _)| *node).collect();
-            notes.say(format_args!("it proposes {nodes:?}"));
+            notes.log_effect(format_args!("it proposes {nodes:?}"));
         }
     }
 
@@ -269,7 +269,7 @@ impl Cluster {
             notes.reach_if(before < after, GROWN);
             return false;
         };
-        notes.say(format_args!("the controller refuses: {code}"));
+        notes.log_effect(format_args!("the controller refuses: {code}"));
         // After these codes, the decision about an earlier send may still be on its way in the metadata.
         !matches!(
             code,
@@ -291,17 +291,17 @@ impl Cluster {
         self.advance(at, notes)
     }
 
-    fn send_proposal(&mut self, at: usize, mishap: Option<Mishap>, notes: &mut Notes) -> Checked {
+    fn send_proposal(&mut self, at: usize, fault: Option<StepFault>, notes: &mut Notes) -> Checked {
         let pending = self.brokers[at].leader.as_ref().and_then(|leader| leader.proposal());
         let proposal = pending.expect("the step is possible");
-        if mishap == Some(Mishap::LateRequest) {
+        if fault == Some(StepFault::LateRequest) {
             self.delay(Late::Proposal(at, proposal));
             return Ok(());
         }
         let is_refused = self.decide(at, &proposal, notes);
-        match mishap {
-            Some(Mishap::LostResponse) => {}
-            Some(Mishap::LateResponse) => {
+        match fault {
+            Some(StepFault::LostResponse) => {}
+            Some(StepFault::LateResponse) => {
                 // The leader acts on no other response.
                 stay_within(is_refused)?;
                 self.delay(Late::Refusal(at, proposal.leader_epoch, proposal.partition_epoch));
@@ -309,7 +309,7 @@ impl Cluster {
             _ if is_refused => self.refused(at, proposal.leader_epoch, proposal.partition_epoch, notes)?,
             _ => {}
         }
-        self.publish(mishap, notes)
+        self.publish(fault, notes)
     }
 
     fn restart(&mut self, at: usize, loss: Loss) {
@@ -328,7 +328,7 @@ impl Cluster {
         self.brokers[at] = Shared::new(Broker::new(NodeId(id(at)), epoch, log, &view));
     }
 
-    fn act(&mut self, action: Action, mishap: Option<Mishap>, notes: &mut Notes) -> Checked {
+    fn act(&mut self, action: Action, fault: Option<StepFault>, notes: &mut Notes) -> Checked {
         match action {
             Action::Append(at) => {
                 self.left.records -= 1;
@@ -338,18 +338,18 @@ impl Cluster {
             }
             Action::Fetch(at) => {
                 let fetch = self.next_fetch(at).expect("the step is possible");
-                if mishap == Some(Mishap::LateRequest) {
+                if fault == Some(StepFault::LateRequest) {
                     self.delay(Late::Fetch(fetch));
                     return Ok(());
                 }
-                let fetched = self.serve(fetch, notes)?.filter(|_| mishap.is_none());
+                let fetched = self.serve(fetch, notes)?.filter(|_| fault.is_none());
                 return fetched.map_or(Ok(()), |fetched| self.take_fetched(at, fetched, notes));
             }
             Action::Propose { leader, is_lag_over } => {
                 self.propose(leader, is_lag_over, notes);
                 return Ok(());
             }
-            Action::SendProposal(at) => return self.send_proposal(at, mishap, notes),
+            Action::SendProposal(at) => return self.send_proposal(at, fault, notes),
             Action::CatchUp(at) => {
                 self.brokers[at].apply(&self.latest);
                 return self.advance(at, notes);
@@ -370,7 +370,7 @@ impl Cluster {
                 Late::Refusal(to, epoch, version) => self.refused(to, epoch, version, notes)?,
             },
         }
-        self.publish(mishap, notes)
+        self.publish(fault, notes)
     }
 
     fn actions(&self) -> Vec<Action> {
@@ -399,7 +399,7 @@ impl Cluster {
 }
 
 impl Machine for Cluster {
-    type Step = (Action, Option<Mishap>);
+    type Step = (Action, Option<StepFault>);
 
     fn new(bounds: &Bounds) -> Result<Cluster, String> {
         let count = bounds.get("replicas");
@@ -436,30 +436,30 @@ impl Machine for Cluster {
                 Action::Append(_) | Action::Propose { .. } | Action::CatchUp(_) => (false, false),
             };
             let may_delay = is_request && 0 < self.left.delays;
-            steps.extend(is_request.then_some((action, Some(Mishap::LostResponse))));
-            steps.extend(may_delay.then_some((action, Some(Mishap::LateRequest))));
-            steps.extend((may_delay && is_for_controller).then_some((action, Some(Mishap::LateResponse))));
+            steps.extend(is_request.then_some((action, Some(StepFault::LostResponse))));
+            steps.extend(may_delay.then_some((action, Some(StepFault::LateRequest))));
+            steps.extend((may_delay && is_for_controller).then_some((action, Some(StepFault::LateResponse))));
             if is_for_controller && 0 < self.left.stalls {
                 let may_stall = |at: &usize| {
                     !self.brokers[*at].is_behind && !matches!(action, Action::Restart(own, _) if own == *at)
                 };
                 steps.extend(
-                    (0..self.brokers.len()).filter(may_stall).map(|at| (action, Some(Mishap::Stall(at)))),
+                    (0..self.brokers.len()).filter(may_stall).map(|at| (action, Some(StepFault::Stall(at)))),
                 );
             }
         }
         steps
     }
 
-    fn is_fault(&self, (action, mishap): Self::Step) -> bool {
-        mishap.is_some() || matches!(action, Action::Expire(_) | Action::Restart(..))
+    fn is_fault(&self, (action, fault): Self::Step) -> bool {
+        fault.is_some() || matches!(action, Action::Expire(_) | Action::Restart(..))
     }
 
     fn ends_delay((action, _): Self::Step) -> bool {
         matches!(action, Action::Deliver(_) | Action::CatchUp(_))
     }
 
-    fn describe(&self, (action, mishap): Self::Step) -> String {
+    fn describe(&self, (action, fault): Self::Step) -> String {
         let action = match action {
             Action::Append(at) => format!("broker {} appends a record", id(at)),
             Action::Fetch(at) => format!("broker {} fetches", id(at)),
@@ -487,17 +487,17 @@ impl Machine for Cluster {
                 format!("late message {} arrives: {what}", at + 1)
             }
         };
-        match mishap {
+        match fault {
             None => action,
-            Some(Mishap::LostResponse) => format!("{action}; the response is lost"),
-            Some(Mishap::LateRequest) => format!("{action}; the request is delayed"),
-            Some(Mishap::LateResponse) => format!("{action}; the response is delayed"),
-            Some(Mishap::Stall(at)) => format!("{action}; broker {} stops receiving metadata", id(at)),
+            Some(StepFault::LostResponse) => format!("{action}; the response is lost"),
+            Some(StepFault::LateRequest) => format!("{action}; the request is delayed"),
+            Some(StepFault::LateResponse) => format!("{action}; the response is delayed"),
+            Some(StepFault::Stall(at)) => format!("{action}; broker {} stops receiving metadata", id(at)),
         }
     }
 
-    fn apply(&mut self, (action, mishap): Self::Step, notes: &mut Notes) -> Checked {
-        self.act(action, mishap, notes)?;
+    fn apply(&mut self, (action, fault): Self::Step, notes: &mut Notes) -> Checked {
+        self.act(action, fault, notes)?;
         notes.reach_if(1 < self.brokers.iter().filter(|broker| broker.leader.is_some()).count(), TWO_LEADERS);
         let partition = &self.latest.partition;
         for node in partition.in_sync.iter().chain(&partition.eligible) {

@@ -18,7 +18,7 @@ use ottla_net::messages::{
 use super::evidence::{Evidence, name_of};
 use crate::run::monitor::writes::Chain;
 
-/// A marker that is being confirmed is among so many batches at the end of its log.
+/// A marker that is being confirmed is among this many batches at the end of its log.
 const RECENT_BATCHES: usize = 64;
 
 /// A leader's writes, unless its log was truncated or replaced while the request was pending.
@@ -26,22 +26,22 @@ fn unchanged<'a>(
     evidence: &Evidence<'a>,
     node: usize,
     state: &ReplicaState,
-    asked: Duration,
+    requested_at: Duration,
 ) -> Option<&'a Chain> {
-    evidence.writes.chain(&name_of(state), node).filter(|chain| chain.cut_at < asked)
+    evidence.writes.chain(&name_of(state), node).filter(|chain| chain.cut_at < requested_at)
 }
 
 /// Checks the acknowledgement of a batch by a node that leads.
 pub(super) fn check_batch(
     evidence: &Evidence<'_>,
     (node, state): (usize, &ReplicaState),
-    asked: Duration,
+    requested_at: Duration,
     acks: i16,
     response: &PartitionProduceResponse,
 ) -> Result<(), String> {
     let (end, what) =
         if acks == -1 { (state.high_watermark, "committed") } else { (state.kept_end, "stored") };
-    if response.base_offset < end.0 || unchanged(evidence, node, state, asked).is_none() {
+    if response.base_offset < end.0 || unchanged(evidence, node, state, requested_at).is_none() {
         return Ok(());
     }
     Err(format!(
@@ -55,7 +55,7 @@ pub(super) fn check_batch(
 pub(super) fn check_markers(
     evidence: &Evidence<'_>,
     node: usize,
-    asked: Duration,
+    requested_at: Duration,
     request: &WriteTxnMarkersRequest,
     response: &WriteTxnMarkersResponse,
 ) -> Result<(), String> {
@@ -63,15 +63,16 @@ pub(super) fn check_markers(
     for (marker, result) in markers.filter(|(marker, _)| 2 <= marker.transaction_version) {
         let uncommitted = |topic: &str, index: i32| {
             let state = evidence.leader(node, evidence.partition(Uuid::ZERO, topic, index)?)?;
-            let recent = unchanged(evidence, node, &state, asked)?.batches.range(..state.log_end.0).rev();
-            let copies = recent.take(RECENT_BATCHES).filter(|(_, written)| {
+            let recent =
+                unchanged(evidence, node, &state, requested_at)?.batches.range(..state.log_end.0).rev();
+            let matching = recent.take(RECENT_BATCHES).filter(|(_, written)| {
                 let batch = written.batch();
                 batch.producer_id() == Some(ProducerId(marker.producer_id))
                     && batch.producer_epoch() == marker.producer_epoch
                     && batch.is_control()
                     && Marker::of(&batch).is_some_and(|own| own.coordinator_epoch == marker.coordinator_epoch)
             });
-            copies.map(|(offset, _)| *offset).min().filter(|first| state.high_watermark.0 <= *first)
+            matching.map(|(offset, _)| *offset).min().filter(|first| state.high_watermark.0 <= *first)
         };
         for topic in &result.topics {
             for partition in topic.partitions.iter().filter(|partition| partition.error_code == 0) {
@@ -104,9 +105,9 @@ pub(super) fn check_controller(
         }
         Response::AlterPartition(response) => response.topics.iter().find_map(|topic| {
             let known = view.image.topic_by_id(topic.topic_id)?;
-            let early = topic.partitions.iter().filter(|told| told.error_code == 0).find(|told| {
-                let committed = known.partition(PartitionIndex(told.partition_index));
-                committed.is_some_and(|committed| committed.partition_epoch.0 < told.partition_epoch)
+            let early = topic.partitions.iter().filter(|result| result.error_code == 0).find(|result| {
+                let committed = known.partition(PartitionIndex(result.partition_index));
+                committed.is_some_and(|committed| committed.partition_epoch.0 < result.partition_epoch)
             })?;
             Some(format!("the in-sync set {:?} of {}-{}", early.isr, known.name, early.partition_index))
         }),

@@ -28,8 +28,8 @@ impl Commits {
         }
     }
 
-    /// Takes in the high watermark of a fetch response. A leader cannot have learned one from others that nobody has sent, so it
-    /// has committed that offset itself.
+    /// Checks the high watermark of a fetch response. If no node has sent such a high one before, this leader cannot have
+    /// learned it from another, so it has committed that offset itself.
     pub(super) fn reveal(
         &mut self,
         evidence: &Evidence<'_>,

@@ -36,11 +36,11 @@ impl Brokers {
         Brokers(served.map(Arc::downgrade).collect())
     }
 
-    /// Looks at a node, if it serves.
-    fn with<T>(&self, node: usize, look: impl FnOnce(&Running<SimEnv>) -> T) -> Option<T> {
+    /// Inspects a node, if it is serving.
+    fn with<T>(&self, node: usize, inspect_node: impl FnOnce(&Running<SimEnv>) -> T) -> Option<T> {
         let served = self.0.get(node)?.upgrade()?;
         let running = served.try_lock().ok()?;
-        running.as_ref().map(look)
+        running.as_ref().map(inspect_node)
     }
 }
 
@@ -102,7 +102,7 @@ impl Evidence<'_> {
         self.world.durability(&name(node), &written.path, written.inode, written.position, &written.bytes)
     }
 
-    /// Whether a power loss could take a batch from a node.
+    /// Whether a power loss could remove a batch from a node's disk.
     pub(super) fn is_volatile(&self, node: usize, chain: &Chain, written: &Written) -> bool {
         chain.journaled < written.end()
             && match self.durability(node, written) {

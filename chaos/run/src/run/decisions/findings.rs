@@ -9,14 +9,14 @@ use ottla_sim::World;
 pub(in crate::run) struct Findings(Vec<String>);
 
 impl Findings {
-    /// Takes in the result of a check of something that has just happened.
+    /// Records the result of a check of something that has just happened.
     pub(in crate::run) fn note(&mut self, world: &World, result: Result<(), String>) {
         if let Err(violation) = result {
             self.add(world, world.elapsed(), &violation);
         }
     }
 
-    /// Takes in a violation that happened at the time `at`.
+    /// Records a violation that happened at the time `at`.
     pub(in crate::run) fn add(&mut self, world: &World, at: Duration, violation: &str) {
         let id = violation.split(':').next();
         if self.0.iter().all(|known| known.split(':').next() != id) {

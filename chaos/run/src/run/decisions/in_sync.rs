@@ -1,4 +1,4 @@
-//! Checks how leaders treat the in-sync set: whom they propose (REPL-10), and whom they count (REPL-11).
+//! Checks how leaders treat the in-sync set: which replicas they propose (REPL-10), and which they wait for (REPL-11).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Compares what the members of a group believe with each other (BOTH OWN), and with their sessions (EVICTED).
+//! Compares the partitions that a group's members report with each other (BOTH OWN), and with their sessions (EVICTED).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ const DRIFT: Duration = Duration::from_millis(100);
 pub(super) struct Exchange<'a> {
     pub(super) group: &'a str,
     pub(super) member: &'a str,
-    pub(super) asked: Duration,
+    pub(super) requested_at: Duration,
     pub(super) now: Duration,
     /// The leader epoch of the coordinator's partition, if the node still leads it. Coordinators of different epochs may disagree.
     pub(super) coordinator: Option<LeaderEpoch>,
@@ -31,15 +31,15 @@ pub(super) struct Exchange<'a> {
 #[derive(Default)]
 struct Member {
     /// When it last sent any request.
-    heard_at: Duration,
-    /// The coordinator that has accepted its last request, and the time until which that must keep it.
+    last_request_at: Duration,
+    /// The coordinator that has accepted its last request, and the time before which it must not evict the member.
     lease: Option<(LeaderEpoch, Duration)>,
     /// The same for the request before the one that is pending.
     earlier_lease: Option<(LeaderEpoch, Duration)>,
     /// In the classic protocol: the shorter of its two timeouts, and whether it has its assignment of this generation.
     timeout: Duration,
     is_synced: bool,
-    /// In the consumer protocol: its last assignment, and whether it has yet to report that it has given a part up.
+    /// In the consumer protocol: its last assignment, and whether it has yet to report a revocation.
     assigned: BTreeSet<PartitionId>,
     is_revoking: bool,
     /// The partitions that it reports as its own, each since when.
@@ -95,7 +95,7 @@ fn reported(request: &ConsumerGroupHeartbeatRequest) -> Option<BTreeSet<Partitio
 
 impl Member {
     /// Checks the error code of a heartbeat.
-    fn check_kept(&self, exchange: Exchange<'_>, code: i16) -> Result<(), String> {
+    fn check_not_evicted(&self, exchange: Exchange<'_>, code: i16) -> Result<(), String> {
         match self.earlier_lease {
             Some((coordinator, until))
                 if code == ErrorCode::UnknownMemberId.code()
@@ -128,21 +128,21 @@ impl Members {
     }
 
     /// When a member last sent a request to a coordinator.
-    pub(in crate::run) fn heard_at(&self, group: &str, member: &str) -> Duration {
+    pub(in crate::run) fn last_request_at(&self, group: &str, member: &str) -> Duration {
         self.members
             .get(&(group.to_owned(), member.to_owned()))
-            .map_or(Duration::ZERO, |member| member.heard_at)
+            .map_or(Duration::ZERO, |member| member.last_request_at)
     }
 
-    /// Takes in a request that extends a session, but on which no lease is based.
-    pub(super) fn heard(&mut self, now: Duration, group: &str, member: &str) {
-        self.member(group, member).heard_at = now;
+    /// Records a request that extends a session, but on which no lease is based.
+    pub(super) fn on_request(&mut self, now: Duration, group: &str, member: &str) {
+        self.member(group, member).last_request_at = now;
     }
 
-    /// Takes in a heartbeat of either protocol.
-    pub(super) fn beats(&mut self, now: Duration, group: &str, member: &str) {
+    /// Records a heartbeat of either protocol.
+    pub(super) fn on_heartbeat(&mut self, now: Duration, group: &str, member: &str) {
         let member = self.member(group, member);
-        (member.heard_at, member.earlier_lease) = (now, member.lease.take());
+        (member.last_request_at, member.earlier_lease) = (now, member.lease.take());
     }
 
     /// Ends the leases of a group, because a request may have removed any of its members.
@@ -153,7 +153,8 @@ impl Members {
     }
 
     pub(super) fn joins(&mut self, now: Duration, request: &JoinGroupRequest) {
-        *self.member(&request.group_id, &request.member_id) = Member { heard_at: now, ..Member::default() };
+        *self.member(&request.group_id, &request.member_id) =
+            Member { last_request_at: now, ..Member::default() };
     }
 
     pub(super) fn joined(
@@ -174,11 +175,11 @@ impl Members {
 
     /// A member whose request succeeds keeps its partitions, so its generation must be the present one.
     fn check_generation(&self, exchange: Exchange<'_>, generation: i32, code: i16) -> Result<(), String> {
-        let Exchange { group, member, asked, coordinator, .. } = exchange;
+        let Exchange { group, member, requested_at, coordinator, .. } = exchange;
         match self.generations.get(group).filter(|_| code == 0 && !self.converted.contains(group)) {
             Some(last)
                 if generation < last.number
-                    && last.since < asked
+                    && last.since < requested_at
                     && Some(last.coordinator) == coordinator =>
             {
                 Err(format!(
@@ -200,8 +201,8 @@ impl Members {
         self.check_generation(exchange, generation, code)
     }
 
-    /// Takes in the response to a heartbeat of the classic protocol. No rebalance had begun if it has no error.
-    pub(super) fn beaten(
+    /// Checks the response to a heartbeat of the classic protocol. No rebalance had begun if it has no error.
+    pub(super) fn on_heartbeat_response(
         &mut self,
         exchange: Exchange<'_>,
         generation: i32,
@@ -209,19 +210,19 @@ impl Members {
     ) -> Result<(), String> {
         let member = self.member(exchange.group, exchange.member);
         member.is_synced &= code == 0;
-        let until = exchange.asked + member.timeout;
+        let until = exchange.requested_at + member.timeout;
         member.lease = exchange.coordinator.filter(|_| member.is_synced).map(|epoch| (epoch, until));
-        member.check_kept(exchange, code)?;
+        member.check_not_evicted(exchange, code)?;
         self.check_generation(exchange, generation, code)
     }
 
-    /// Takes in a heartbeat of the consumer protocol.
-    pub(super) fn reports(&mut self, now: Duration, request: &ConsumerGroupHeartbeatRequest) {
-        self.beats(now, &request.group_id, &request.member_id);
+    /// Records a heartbeat of the consumer protocol.
+    pub(super) fn on_consumer_heartbeat(&mut self, now: Duration, request: &ConsumerGroupHeartbeatRequest) {
+        self.on_heartbeat(now, &request.group_id, &request.member_id);
         self.converted.insert(request.group_id.to_string());
         let member = self.member(&request.group_id, &request.member_id);
         if request.member_epoch <= 0 {
-            *member = Member { heard_at: now, is_revoking: true, ..Member::default() };
+            *member = Member { last_request_at: now, is_revoking: true, ..Member::default() };
         } else if let Some(reported) = reported(request) {
             member.owned.retain(|partition, _| reported.contains(partition));
             // A coordinator may take a partition back at once if the member has not reported it yet.
@@ -231,19 +232,19 @@ impl Members {
         }
     }
 
-    /// Takes in the response to such a heartbeat.
-    pub(super) fn accepted(
+    /// Checks the response to such a heartbeat.
+    pub(super) fn on_consumer_response(
         &mut self,
         exchange: Exchange<'_>,
         request: &ConsumerGroupHeartbeatRequest,
         response: &ConsumerGroupHeartbeatResponse,
     ) -> Result<(), String> {
-        let until = exchange.asked + self.session;
+        let until = exchange.requested_at + self.session;
         let member = self.member(exchange.group, exchange.member);
         if response.error_code != 0 {
             // The coordinator may have begun a revocation all the same.
             member.is_revoking = true;
-            return member.check_kept(exchange, response.error_code);
+            return member.check_not_evicted(exchange, response.error_code);
         }
         if let Some(assigned) = assignment(response) {
             member.is_revoking |= !member.assigned.is_subset(&assigned);
@@ -257,14 +258,18 @@ impl Members {
         };
         member.lease = (!member.is_revoking).then_some((coordinator, until));
         for (partition, since) in
-            member.owned.clone().into_iter().filter(|(_, since)| *since <= exchange.asked)
+            member.owned.clone().into_iter().filter(|(_, since)| *since <= exchange.requested_at)
         {
-            let own =
-                Ownership { member: exchange.member.to_owned(), since, until: exchange.asked, coordinator };
+            let own = Ownership {
+                member: exchange.member.to_owned(),
+                since,
+                until: exchange.requested_at,
+                coordinator,
+            };
             if let Some(other) = self.owners.insert((exchange.group.to_owned(), partition), own)
                 && other.member != exchange.member
                 && other.coordinator == coordinator
-                && other.since.max(since) < other.until.min(exchange.asked)
+                && other.since.max(since) < other.until.min(exchange.requested_at)
             {
                 return Err(format!(
                     "BOTH OWN: at {:.3?}, both {} and {} of group {} own partition {}, and the coordinator accepts the heartbeats of both",
@@ -288,7 +293,7 @@ mod tests {
 
     fn at(seconds: u64) -> Exchange<'static> {
         let now = Duration::from_secs(seconds);
-        Exchange { group: "g", member: "m", asked: now, now, coordinator: COORDINATOR }
+        Exchange { group: "g", member: "m", requested_at: now, now, coordinator: COORDINATOR }
     }
 
     fn join(members: &mut Members, seconds: u64, member: &'static str, generation_id: i32) {
@@ -304,32 +309,32 @@ mod tests {
     }
 
     /// Returns the id of the violation that a heartbeat in generation 1 shows, after one that was accepted at second 2.
-    fn judged(exchange: Exchange<'_>, code: ErrorCode, has_rebalanced: bool) -> Option<String> {
+    fn violation_id(exchange: Exchange<'_>, code: ErrorCode, has_rebalanced: bool) -> Option<String> {
         let mut members = Members::new(Duration::ZERO);
         join(&mut members, 0, "m", 1);
         members.synced(at(1), 1, 0).unwrap();
-        members.beaten(at(2), 1, 0).unwrap();
+        members.on_heartbeat_response(at(2), 1, 0).unwrap();
         if has_rebalanced {
             join(&mut members, 3, "other", 2);
         }
-        members.beats(exchange.asked, "g", "m");
-        let violation = members.beaten(exchange, 1, code.code()).err()?;
+        members.on_heartbeat(exchange.requested_at, "g", "m");
+        let violation = members.on_heartbeat_response(exchange, 1, code.code()).err()?;
         Some(violation.split_once(':')?.0.to_owned())
     }
 
     #[test]
-    fn a_member_is_kept_for_its_session() {
+    fn a_member_is_not_evicted_during_its_session() {
         let successor = Exchange { coordinator: Some(LeaderEpoch(2)), ..at(5) };
-        assert_eq!(judged(at(5), ErrorCode::UnknownMemberId, false).as_deref(), Some("EVICTED"));
-        assert_eq!(judged(at(12), ErrorCode::UnknownMemberId, false), None);
-        assert_eq!(judged(successor, ErrorCode::UnknownMemberId, false), None);
+        assert_eq!(violation_id(at(5), ErrorCode::UnknownMemberId, false).as_deref(), Some("EVICTED"));
+        assert_eq!(violation_id(at(12), ErrorCode::UnknownMemberId, false), None);
+        assert_eq!(violation_id(successor, ErrorCode::UnknownMemberId, false), None);
     }
 
     #[test]
     fn only_the_present_generation_is_accepted() {
-        let overtaken = Exchange { asked: Duration::from_secs(2), ..at(5) };
-        assert_eq!(judged(at(5), ErrorCode::None, true).as_deref(), Some("BOTH OWN"));
-        assert_eq!(judged(at(5), ErrorCode::IllegalGeneration, true), None);
-        assert_eq!(judged(overtaken, ErrorCode::None, true), None);
+        let overtaken = Exchange { requested_at: Duration::from_secs(2), ..at(5) };
+        assert_eq!(violation_id(at(5), ErrorCode::None, true).as_deref(), Some("BOTH OWN"));
+        assert_eq!(violation_id(at(5), ErrorCode::IllegalGeneration, true), None);
+        assert_eq!(violation_id(overtaken, ErrorCode::None, true), None);
     }
 }

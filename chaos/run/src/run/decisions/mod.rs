@@ -46,7 +46,7 @@ use self::{
     voters::Voters,
     votes::Votes,
     watermarks::Watermarks,
-    wire::{Asked, Sent, Wire},
+    wire::{Call, Sent, Wire},
 };
 pub(super) use self::{evidence::Brokers, findings::Findings, producers::Producers};
 use super::{
@@ -136,19 +136,19 @@ impl Watch {
                 Sent::Request(request) => {
                     findings.note(world, checks.request(evidence, broker(client), server, request));
                 }
-                Sent::Response(asked, response) => {
+                Sent::Response(call, response) => {
                     refusals::error_codes(response, |code| {
                         if code != 0 {
-                            probes.reach(Probe::Refused(Api(asked.request.key()), code), evidence.now);
+                            probes.reach(Probe::Refused(Api(call.request.key()), code), evidence.now);
                         }
                     });
-                    findings.note(world, checks.response(evidence, server, asked, response));
+                    findings.note(world, checks.response(evidence, server, call, response));
                 }
             });
         });
     }
 
-    /// Checks a step of a broker's disk, before the model of its writes takes that in.
+    /// Checks a step of a broker's disk, before the model of its writes records it.
     pub(super) fn check_step(&mut self, world: &World, node: usize, step: Step<'_>) {
         self.decide(world, |evidence, _, checks, findings, _| match step {
             Step::Write { path, bytes, .. } if path.starts_with(METADATA_LOG) && path.ends_with(".log") => {
@@ -164,7 +164,7 @@ impl Watch {
         });
     }
 
-    /// Checks the nodes and leaders at a periodic look. A leader on the controller's node sends its proposals in no message.
+    /// Checks the nodes and leaders periodically. A leader on the controller's node sends no message for a proposal.
     pub(super) fn check_leaders(&mut self, world: &World, look: &Look<'_>) {
         let newest = &mut self.decisions.newest;
         if let Some(view) =
@@ -204,7 +204,7 @@ impl Checks {
         }
     }
 
-    /// Takes in a request to the broker `to`. `from` is its sender, if that is a broker too.
+    /// Checks a request to the broker `to`. `from` is its sender, if that is a broker too.
     fn request(
         &mut self,
         evidence: &Evidence<'_>,
@@ -215,7 +215,9 @@ impl Checks {
         let now = evidence.now;
         match (request, from) {
             (Request::Fetch(request), _) => return self.fetch(evidence, from, request),
-            (Request::Vote(request), Some(from)) => return self.votes.asked(evidence, from, to, request),
+            (Request::Vote(request), Some(from)) => {
+                return self.votes.on_request(evidence, from, to, request);
+            }
             (Request::BeginQuorumEpoch(request), Some(_)) => {
                 return self.votes.announced(&self.voters, request);
             }
@@ -237,29 +239,29 @@ impl Checks {
                 for marker in &request.markers {
                     let marked = OfProducer::Marked { commits: marker.transaction_result };
                     let subject = Subject::Producer(marker.producer_id, marker.producer_epoch, marked);
-                    self.state(evidence, from, now, subject);
+                    self.record_statement(evidence, from, now, subject);
                 }
             }
-            (Request::InitProducerId(request), _) => self.producers.asked_to_start(request),
-            (Request::EndTxn(request), _) => self.producers.asked_to_end(request),
+            (Request::InitProducerId(request), _) => self.producers.on_init_request(request),
+            (Request::EndTxn(request), _) => self.producers.on_end_request(request),
             (Request::JoinGroup(request), _) => self.members.joins(now, request),
             (Request::SyncGroup(request), _) => {
-                self.members.heard(now, &request.group_id, &request.member_id)
+                self.members.on_request(now, &request.group_id, &request.member_id)
             }
             (Request::OffsetCommit(request), _) => {
-                self.members.heard(now, &request.group_id, &request.member_id)
+                self.members.on_request(now, &request.group_id, &request.member_id)
             }
             (Request::Heartbeat(request), _) => {
-                self.members.beats(now, &request.group_id, &request.member_id)
+                self.members.on_heartbeat(now, &request.group_id, &request.member_id)
             }
             (Request::LeaveGroup(request), _) => self.members.leaves(&request.group_id),
-            (Request::ConsumerGroupHeartbeat(request), _) => self.members.reports(now, request),
+            (Request::ConsumerGroupHeartbeat(request), _) => self.members.on_consumer_heartbeat(now, request),
             _ => {}
         }
         Ok(())
     }
 
-    /// Takes in a follower's fetch.
+    /// Checks a follower's fetch.
     fn fetch(
         &mut self,
         evidence: &Evidence<'_>,
@@ -289,7 +291,7 @@ impl Checks {
         result
     }
 
-    /// Takes in a leader's response to a follower.
+    /// Checks a leader's response to a follower.
     fn fetched(
         &mut self,
         evidence: &Evidence<'_>,
@@ -310,25 +312,31 @@ impl Checks {
         Ok(())
     }
 
-    /// Keeps a coordinator's statement for the model, which an unclean election leaves without a log.
-    fn state(&mut self, evidence: &Evidence<'_>, node: usize, asked: Duration, subject: Subject) {
+    /// Queues a coordinator's statement for the model. With unclean elections, the model has no log to compare it with.
+    fn record_statement(
+        &mut self,
+        evidence: &Evidence<'_>,
+        node: usize,
+        requested_at: Duration,
+        subject: Subject,
+    ) {
         if !self.is_unclean {
-            self.statements.extend(Statement::new(evidence, node, asked, subject));
+            self.statements.extend(Statement::new(evidence, node, requested_at, subject));
         }
     }
 
-    /// Takes in a response of the broker `node`.
+    /// Checks a response of the broker `node`.
     fn response(
         &mut self,
         evidence: &Evidence<'_>,
         node: usize,
-        asked: &Asked,
+        call: &Call,
         response: &Response,
     ) -> Result<(), String> {
-        for subject in statements::subjects(evidence, &asked.request, response) {
-            self.state(evidence, node, asked.at, subject);
+        for subject in statements::subjects(evidence, &call.request, response) {
+            self.record_statement(evidence, node, call.at, subject);
         }
-        match (&asked.request, response) {
+        match (&call.request, response) {
             (_, Response::Fetch(response)) => return self.fetched(evidence, node, response),
             (Request::Produce(request), Response::Produce(response)) => {
                 for topic in &response.responses {
@@ -340,7 +348,7 @@ impl Checks {
                         acknowledgements::check_batch(
                             evidence,
                             (node, &state),
-                            asked.at,
+                            call.at,
                             request.acks,
                             partition,
                         )?;
@@ -349,13 +357,13 @@ impl Checks {
                 }
             }
             (Request::WriteTxnMarkers(request), Response::WriteTxnMarkers(response)) => {
-                return acknowledgements::check_markers(evidence, node, asked.at, request, response);
+                return acknowledgements::check_markers(evidence, node, call.at, request, response);
             }
             (Request::Vote(request), Response::Vote(response)) => {
-                return self.votes.answered(evidence, node, asked.at, request, response);
+                return self.votes.on_response(evidence, node, call.at, request, response);
             }
             (Request::AlterPartition(request), _) => {
-                self.promises.answered(request.broker_id as usize);
+                self.promises.on_response(request.broker_id as usize);
                 return acknowledgements::check_controller(evidence, node, response);
             }
             (_, Response::BrokerRegistration(_)) => {
@@ -375,17 +383,21 @@ impl Checks {
                 response,
             ),
             (Request::SyncGroup(request), Response::SyncGroup(response)) => {
-                let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
+                let exchange = exchange(evidence, node, call, &request.group_id, &request.member_id);
                 return self.members.synced(exchange, request.generation_id, response.error_code);
             }
             (Request::LeaveGroup(request), _) => self.members.leaves(&request.group_id),
             (Request::Heartbeat(request), Response::Heartbeat(response)) => {
-                let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
-                return self.members.beaten(exchange, request.generation_id, response.error_code);
+                let exchange = exchange(evidence, node, call, &request.group_id, &request.member_id);
+                return self.members.on_heartbeat_response(
+                    exchange,
+                    request.generation_id,
+                    response.error_code,
+                );
             }
             (Request::ConsumerGroupHeartbeat(request), Response::ConsumerGroupHeartbeat(response)) => {
-                let exchange = exchange(evidence, node, asked, &request.group_id, &request.member_id);
-                return self.members.accepted(exchange, request, response);
+                let exchange = exchange(evidence, node, call, &request.group_id, &request.member_id);
+                return self.members.on_consumer_response(exchange, request, response);
             }
             _ => {}
         }
@@ -403,14 +415,14 @@ fn coordinator(evidence: &Evidence<'_>, node: usize, group: &str) -> Option<Lead
 fn exchange<'a>(
     evidence: &Evidence<'_>,
     node: usize,
-    asked: &Asked,
+    call: &Call,
     group: &'a str,
     member: &'a str,
 ) -> Exchange<'a> {
     Exchange {
         group,
         member,
-        asked: asked.at,
+        requested_at: call.at,
         now: evidence.now,
         coordinator: coordinator(evidence, node, group),
     }

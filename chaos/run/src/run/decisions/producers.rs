@@ -1,4 +1,4 @@
-//! What transactional producers have asked for, and the identities that producers were given: META-2 and TXN-5.
+//! The requests of transactional producers, and the identities that producers were given: META-2 and TXN-5.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,8 +14,8 @@ use ottla_net::messages::generated::{
 /// The InitProducerId requests of one transactional id.
 #[derive(Default)]
 struct Starts {
-    unanswered: usize,
-    answered_at: Duration,
+    pending: usize,
+    responded_at: Duration,
 }
 
 #[derive(Default)]
@@ -32,24 +32,24 @@ pub(in crate::run) struct Producers {
 }
 
 impl Producers {
-    pub(super) fn asked_to_end(&mut self, request: &EndTxnRequest) {
+    pub(super) fn on_end_request(&mut self, request: &EndTxnRequest) {
         self.ends.insert((request.producer_id, request.producer_epoch, request.committed));
     }
 
-    pub(super) fn asked_to_start(&mut self, request: &InitProducerIdRequest) {
+    pub(super) fn on_init_request(&mut self, request: &InitProducerIdRequest) {
         if let Some(id) = &request.transactional_id {
-            self.starts.entry(id.to_string()).or_default().unanswered += 1;
+            self.starts.entry(id.to_string()).or_default().pending += 1;
         }
     }
 
-    /// Whether a producer has ever asked for this outcome in this epoch.
-    pub(in crate::run) fn has_asked_to_end(&self, producer: i64, epoch: i16, commits: bool) -> bool {
+    /// Whether a producer has ever requested this outcome in this epoch.
+    pub(in crate::run) fn has_requested_end(&self, producer: i64, epoch: i16, commits: bool) -> bool {
         self.ends.contains(&(producer, epoch, commits))
     }
 
     /// Whether a coordinator may have received an InitProducerId request for `id` since that time.
     pub(in crate::run) fn may_have_restarted(&self, id: &str, since: Duration) -> bool {
-        self.starts.get(id).is_some_and(|starts| 0 < starts.unanswered || since <= starts.answered_at)
+        self.starts.get(id).is_some_and(|starts| 0 < starts.pending || since <= starts.responded_at)
     }
 
     pub(super) fn allocated(&mut self, response: &AllocateProducerIdsResponse) -> Result<(), String> {
@@ -67,7 +67,7 @@ impl Producers {
         Ok(())
     }
 
-    /// Takes in a response to InitProducerId. With `is_unclean`, a coordinator may have lost the epochs that it gave out.
+    /// Checks a response to InitProducerId. With `is_unclean`, a coordinator may have lost the epochs that it gave out.
     pub(super) fn started(
         &mut self,
         now: Duration,
@@ -77,7 +77,7 @@ impl Producers {
     ) -> Result<(), String> {
         let id = request.transactional_id.as_ref().map(ToString::to_string);
         if let Some(starts) = id.as_ref().and_then(|id| self.starts.get_mut(id)) {
-            (starts.unanswered, starts.answered_at) = (starts.unanswered.saturating_sub(1), now);
+            (starts.pending, starts.responded_at) = (starts.pending.saturating_sub(1), now);
         }
         if response.error_code != 0 {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Checks that a node keeps to what it has promised, also after a restart or after it has reopened a log: RAFT-11 and REPL-11.
+//! Checks that a node honours its vote and its proposals, also after a restart or after it has reopened a log: RAFT-11 and REPL-11.
 
 use std::collections::BTreeMap;
 
@@ -40,8 +40,8 @@ impl Promises {
         }
     }
 
-    /// Takes in a response to a node's proposals, which may refuse them.
-    pub(super) fn answered(&mut self, node: usize) {
+    /// Records a response to a node's proposals, which may refuse them.
+    pub(super) fn on_response(&mut self, node: usize) {
         self.proposals.remove(&node);
     }
 
@@ -54,9 +54,9 @@ impl Promises {
     ) -> Result<(), String> {
         let &(node, incarnation, running) = up;
         let is_new = self.started.insert(node, incarnation) != Some(incarnation);
-        // The controller's own node gets its responses in no message.
+        // The controller's own node gets its responses without a message.
         if is_new || view.leader == Some(view.replica.node) {
-            self.answered(node);
+            self.on_response(node);
         }
         if !is_new || evidence.is_corrupt(node) {
             return Ok(());

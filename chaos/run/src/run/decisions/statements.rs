@@ -54,7 +54,7 @@ pub(in crate::run) struct Statement {
     pub(in crate::run) node: usize,
     pub(in crate::run) subject: Subject,
     /// When the request was sent, and when the statement was.
-    pub(in crate::run) asked: Duration,
+    pub(in crate::run) requested_at: Duration,
     pub(in crate::run) at: Duration,
     /// The node's high watermark at that time in each partition of the topic that it led.
     high_watermarks: Vec<Option<i64>>,
@@ -64,14 +64,14 @@ impl Statement {
     pub(super) fn new(
         evidence: &Evidence<'_>,
         node: usize,
-        asked: Duration,
+        requested_at: Duration,
         subject: Subject,
     ) -> Option<Statement> {
         let topic = evidence.image.topic(subject.topic().name())?;
         let of =
             |index| Some(evidence.leader(node, PartitionId { topic: topic.id, index })?.high_watermark.0);
         let high_watermarks = topic.indexed().map(|(index, _)| of(index)).collect();
-        Some(Statement { node, subject, asked, at: evidence.now, high_watermarks })
+        Some(Statement { node, subject, requested_at, at: evidence.now, high_watermarks })
     }
 
     /// Whether the node may have committed this offset of a partition when it made the statement.
@@ -98,14 +98,14 @@ pub(super) fn subjects(evidence: &Evidence<'_>, request: &Request, response: &Re
                     .filter(|of| of.name == topic.name && of.topic_id == topic.topic_id);
                 let stored = results.flat_map(|of| &of.partitions).filter(|result| result.error_code == 0);
                 subjects.extend(stored.filter_map(|result| {
-                    let asked = topic
+                    let sent = topic
                         .partitions
                         .iter()
-                        .rfind(|asked| asked.partition_index == result.partition_index)?;
+                        .rfind(|sent| sent.partition_index == result.partition_index)?;
                     let offset = OfGroup::Offset {
                         topic: name?.to_owned(),
-                        index: asked.partition_index,
-                        offset: asked.committed_offset,
+                        index: sent.partition_index,
+                        offset: sent.committed_offset,
                         member: request.member_id.to_string(),
                         generation: request.generation_id_or_member_epoch,
                     };
@@ -118,14 +118,14 @@ pub(super) fn subjects(evidence: &Evidence<'_>, request: &Request, response: &Re
                 let results = response.topics.iter().filter(|of| of.name == topic.name);
                 let stored = results.flat_map(|of| &of.partitions).filter(|result| result.error_code == 0);
                 subjects.extend(stored.filter_map(|result| {
-                    let asked = topic
+                    let sent = topic
                         .partitions
                         .iter()
-                        .rfind(|asked| asked.partition_index == result.partition_index)?;
+                        .rfind(|sent| sent.partition_index == result.partition_index)?;
                     let offset = OfGroup::Offset {
                         topic: topic.name.to_string(),
-                        index: asked.partition_index,
-                        offset: asked.committed_offset,
+                        index: sent.partition_index,
+                        offset: sent.committed_offset,
                         member: request.member_id.to_string(),
                         generation: request.generation_id_or_member_epoch,
                     };
@@ -135,20 +135,20 @@ pub(super) fn subjects(evidence: &Evidence<'_>, request: &Request, response: &Re
         }
         (Request::OffsetFetch(request), Response::OffsetFetch(response)) => {
             let mut fetched = |group: &str, topic: &str, index: i32, offset: i64| {
-                let said = OfGroup::Fetched { topic: topic.to_owned(), index, offset };
-                subjects.extend((0 <= offset).then(|| Subject::Group(group.to_owned(), said)));
+                let claim = OfGroup::Fetched { topic: topic.to_owned(), index, offset };
+                subjects.extend((0 <= offset).then(|| Subject::Group(group.to_owned(), claim)));
             };
             // Up to version 7, a request is for one group.
             for topic in &response.topics {
-                for told in &topic.partitions {
-                    fetched(&request.group_id, &topic.name, told.partition_index, told.committed_offset);
+                for result in &topic.partitions {
+                    fetched(&request.group_id, &topic.name, result.partition_index, result.committed_offset);
                 }
             }
             for group in &response.groups {
                 for topic in &group.topics {
                     let Some(name) = topic_name(evidence, topic.topic_id, &topic.name) else { continue };
-                    for told in &topic.partitions {
-                        fetched(&group.group_id, name, told.partition_index, told.committed_offset);
+                    for result in &topic.partitions {
+                        fetched(&group.group_id, name, result.partition_index, result.committed_offset);
                     }
                 }
             }

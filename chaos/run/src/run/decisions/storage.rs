@@ -9,7 +9,7 @@ use ottla_sim::durability::Durability;
 
 use super::evidence::Evidence;
 
-/// REPL-12: a replica that its leader counts keeps what that leader has committed. Recovery is checked by other means.
+/// REPL-12: an in-sync replica never truncates what its leader has committed. Recovery is checked by other means.
 pub(super) fn check_truncation(
     evidence: &Evidence<'_>,
     node: usize,

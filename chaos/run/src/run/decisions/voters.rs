@@ -19,7 +19,7 @@ pub(super) struct Voters {
 }
 
 impl Voters {
-    /// Takes in a write to a segment of the metadata log.
+    /// Records a write to a segment of the metadata log.
     pub(super) fn written(&mut self, bytes: &[u8]) {
         for (_, batch) in batches(bytes) {
             for (_, control) in controls_of(&batch).unwrap_or_default() {

@@ -35,8 +35,8 @@ fn log_end(evidence: &Evidence<'_>, node: usize) -> Option<(i32, i64)> {
 }
 
 impl Votes {
-    /// Takes in a request of the node `from` for the vote of `to`. The candidate has voted for itself.
-    pub(super) fn asked(
+    /// Checks a request of the node `from` for the vote of `to`. The candidate has voted for itself.
+    pub(super) fn on_request(
         &mut self,
         evidence: &Evidence<'_>,
         from: usize,
@@ -49,12 +49,12 @@ impl Votes {
         self.cast(evidence, from, ballot.replica_epoch, ballot.replica_id)
     }
 
-    /// Takes in a voter's response to a request that was sent at the time `asked`.
-    pub(super) fn answered(
+    /// Checks a voter's response to a request that was sent at the time `requested_at`.
+    pub(super) fn on_response(
         &mut self,
         evidence: &Evidence<'_>,
         voter: usize,
-        asked: Duration,
+        requested_at: Duration,
         request: &VoteRequest,
         response: &VoteResponse,
     ) -> Result<(), String> {
@@ -69,9 +69,9 @@ impl Votes {
         let (candidate, epoch) = (ballot.replica_id, vote.leader_epoch);
         self.cast(evidence, voter, epoch, candidate)?;
         let is_unchanged =
-            evidence.writes.chain(METADATA_LOG, voter).is_some_and(|chain| chain.cut_at < asked);
+            evidence.writes.chain(METADATA_LOG, voter).is_some_and(|chain| chain.cut_at < requested_at);
         let theirs = (ballot.last_offset_epoch, ballot.last_offset);
-        match self.log_ends.get(&(voter, asked)) {
+        match self.log_ends.get(&(voter, requested_at)) {
             Some(own)
                 if theirs < *own
                     && epoch == ballot.replica_epoch
@@ -118,10 +118,10 @@ impl Votes {
 
     /// Checks a node's announcement that it leads.
     pub(super) fn announced(&self, voters: &Voters, request: &BeginQuorumEpochRequest) -> Result<(), String> {
-        let Some(told) = request.topics.first().and_then(|topic| topic.partitions.first()) else {
+        let Some(announcement) = request.topics.first().and_then(|topic| topic.partitions.first()) else {
             return Ok(());
         };
-        let (leader, epoch) = (told.leader_id, told.leader_epoch);
+        let (leader, epoch) = (announcement.leader_id, announcement.leader_epoch);
         let granted = self.granted.range((epoch, leader, 0)..=(epoch, leader, i32::MAX));
         let granted: BTreeSet<i32> = granted.map(|(.., voter)| *voter).chain([leader]).collect();
         if voters.is_majority(|node, _| granted.contains(&node.0)) {

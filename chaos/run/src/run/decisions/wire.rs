@@ -13,7 +13,7 @@ use ottla_net::{
 };
 use ottla_sim::observer::Segment;
 
-/// The APIs that a check looks at. Others are not decoded.
+/// The APIs that a check needs. Others are not decoded.
 const CHECKED: [ApiKey; 18] = [
     ApiKey::Fetch,
     ApiKey::Produce,
@@ -36,7 +36,7 @@ const CHECKED: [ApiKey; 18] = [
 ];
 
 /// A request, and when it was sent.
-pub(super) struct Asked {
+pub(super) struct Call {
     pub(super) request: Request,
     pub(super) at: Duration,
     id: i32,
@@ -46,14 +46,14 @@ pub(super) struct Asked {
 /// A message whose last byte has just been sent.
 pub(super) enum Sent<'a> {
     Request(&'a Request),
-    Response(&'a Asked, &'a Response),
+    Response(&'a Call, &'a Response),
 }
 
 #[derive(Default)]
 struct Connection {
     /// The start of an incomplete request, and of an incomplete response.
     partial: [BytesMut; 2],
-    pending: VecDeque<Asked>,
+    pending: VecDeque<Call>,
 }
 
 /// The connections to the brokers.
@@ -76,7 +76,7 @@ fn split_frames(partial: &mut BytesMut, bytes: &Bytes, mut visit: impl FnMut(Byt
     }
 }
 
-fn decode_request(frame: Bytes, at: Duration) -> Option<Asked> {
+fn decode_request(frame: Bytes, at: Duration) -> Option<Call> {
     let (key, version, id) = header::peek(&frame)?;
     let api = CHECKED.into_iter().find(|api| *api as i16 == key)?;
     let mut reader = Reader::new(frame, false);
@@ -84,19 +84,19 @@ fn decode_request(frame: Bytes, at: Duration) -> Option<Asked> {
     let request = Request::decode(api, version, &mut reader).ok()?;
     // The auditors check what consumers fetch.
     let is_of_consumer = matches!(&request, Request::Fetch(fetch) if fetch.replica_state.replica_id < 0);
-    (!is_of_consumer).then_some(Asked { request, at, id, version })
+    (!is_of_consumer).then_some(Call { request, at, id, version })
 }
 
-fn decode_response(frame: Bytes, pending: &mut VecDeque<Asked>) -> Option<(Asked, Response)> {
+fn decode_response(frame: Bytes, pending: &mut VecDeque<Call>) -> Option<(Call, Response)> {
     let id = i32::from_be_bytes(*frame.first_chunk()?);
     // Earlier requests had acks=0, and get no response.
-    let position = pending.iter().position(|asked| asked.id == id)?;
-    let asked = pending.drain(..=position).next_back()?;
-    let api = asked.request.key();
-    let mut reader = Reader::new(frame.slice(4..), header::is_flexible(api, asked.version));
+    let position = pending.iter().position(|call| call.id == id)?;
+    let call = pending.drain(..=position).next_back()?;
+    let api = call.request.key();
+    let mut reader = Reader::new(frame.slice(4..), header::is_flexible(api, call.version));
     reader.skip_tags().ok()?;
-    let response = Response::decode(api, asked.version, &mut reader).ok()?;
-    Some((asked, response))
+    let response = Response::decode(api, call.version, &mut reader).ok()?;
+    Some((call, response))
 }
 
 impl Wire {
@@ -105,12 +105,12 @@ impl Wire {
         let Connection { partial, pending } = self.0.entry(segment.connection).or_default();
         split_frames(&mut partial[usize::from(segment.is_response)], segment.bytes, |frame| {
             if segment.is_response {
-                if let Some((asked, response)) = decode_response(frame, pending) {
-                    visit(Sent::Response(&asked, &response));
+                if let Some((call, response)) = decode_response(frame, pending) {
+                    visit(Sent::Response(&call, &response));
                 }
-            } else if let Some(asked) = decode_request(frame, now) {
-                visit(Sent::Request(&asked.request));
-                pending.push_back(asked);
+            } else if let Some(call) = decode_request(frame, now) {
+                visit(Sent::Request(&call.request));
+                pending.push_back(call);
             }
         });
     }

@@ -22,7 +22,7 @@ struct Change {
 #[derive(Default)]
 pub(super) struct Decision {
     changes: Vec<Change>,
-    /// The decision begins with a change of a broker's state, and so doubts no replica.
+    /// The decision begins with a change of a broker's state, and so marks no replica as suspect.
     is_of_broker: Option<bool>,
     unfenced: Vec<i32>,
 }
@@ -57,7 +57,7 @@ impl Decision {
                 || !context.watch.scope.is_checked(topic.name.as_str());
             let keeps_eligible = self.is_of_broker == Some(true) && !may_be_unclean;
             if let Some((id, what)) = change.violation(image, topic, may_be_unclean, keeps_eligible) {
-                let (before, after) = (in_words(&change.before), in_words(&change.after));
+                let (before, after) = (describe(&change.before), describe(&change.after));
                 return Err(format!(
                     "{id}: the controller {what} for {}-{}, which goes from ({before}) to ({after})",
                     topic.name, change.index
@@ -75,7 +75,7 @@ impl Decision {
                 return Err(format!(
                     "ISR-4: the controller keeps eligible replicas for {}-{index} ({}), although records can commit without them",
                     topic.name,
-                    in_words(partition)
+                    describe(partition)
                 ));
             }
         }
@@ -86,7 +86,7 @@ impl Decision {
                     return Err(format!(
                         "ISR-3: the controller makes b{node} active, and does not elect it for {}-{index} ({})",
                         topic.name,
-                        in_words(partition)
+                        describe(partition)
                     ));
                 }
             }
@@ -95,7 +95,7 @@ impl Decision {
     }
 }
 
-fn in_words(p: &PartitionImage) -> String {
+fn describe(p: &PartitionImage) -> String {
     let leader = p.leader.map_or("no leader".to_owned(), |leader| format!("leader b{leader}"));
     format!(
         "{leader} in epoch {}, replicas {:?}, adding {:?}, in sync {:?}, eligible {:?}",
@@ -120,10 +120,10 @@ impl Change {
         };
         if let Some(leader) = after.leader.filter(|_| after.leader != before.leader).map(|leader| leader.0) {
             // A proposal can add a replica and make it the leader at once, by ending a reassignment or relieving a full disk.
-            let is_moving = !before.adding.is_empty() || !before.removing.is_empty();
+            let is_reassigning = !before.adding.is_empty() || !before.removing.is_empty();
             let may_be_proposed = before
                 .leader
-                .is_some_and(|old| image.is_active(old.0) && (is_moving || !image.has_room(old.0)));
+                .is_some_and(|old| image.is_active(old.0) && (is_reassigning || !image.has_room(old.0)));
             if !was_complete(&leader) && !may_be_unclean && !may_be_proposed {
                 return Some(("ISR-3", format!("elects b{leader}, which was neither in sync nor eligible,")));
             }

@@ -21,17 +21,17 @@ fn merge(records: &mut BTreeMap<i64, Progress>, batches: &[StateBatch]) {
 }
 
 impl Snapshots {
-    /// Takes in the next committed record of the share coordinators.
+    /// Checks the next committed record of the share coordinators.
     pub(super) fn append(&mut self, record: &Record) -> Result<(), String> {
         match record {
             Record::Snapshot(key, Some(snapshot)) => {
                 let (state, mut records) = (&snapshot.state, BTreeMap::new());
                 merge(&mut records, &state.batches);
                 let (epoch, before) = self.0.remove(key).unwrap_or_default();
-                let mut kept =
+                let mut retained =
                     before.range(state.start.unwrap_or_default().0..).filter(|_| epoch == state.state_epoch);
-                let lost =
-                    kept.find(|(offset, known)| records.get(*offset).copied().unwrap_or_default() < **known);
+                let lost = retained
+                    .find(|(offset, known)| records.get(*offset).copied().unwrap_or_default() < **known);
                 self.0.insert(key.clone(), (state.state_epoch, records));
                 if let Some((offset, (is_finished, count))) = lost {
                     let what = if *is_finished { "finished" } else { "unfinished" };

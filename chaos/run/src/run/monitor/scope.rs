@@ -15,7 +15,7 @@ pub enum TopicChecks {
     None,
     /// The invariants of replication and durability. This is the default.
     Replication,
-    /// Also the model of the committed log. Nobody may delete the topic or its records, or change its configuration.
+    /// Also the model of the committed log. The topic and its records must not be deleted, nor its configuration changed.
     Log,
 }
 
@@ -23,7 +23,7 @@ pub(in crate::run) struct Scope {
     has_scenario: bool,
     /// Only the workload is tested.
     pub(in crate::run) is_off: bool,
-    /// Brokers have several log directories. The observed writes do not tell them apart, so nothing can be modelled.
+    /// Brokers have several log directories. The observed writes do not distinguish them, so nothing can be modelled.
     pub(in crate::run) has_several_disks: bool,
     topics: BTreeMap<String, TopicChecks>,
 }
@@ -57,7 +57,7 @@ impl Scope {
         !self.has_scenario || self.topics.get(topic) != Some(&TopicChecks::None)
     }
 
-    /// Removes the replicas that are not checked from a look.
+    /// Removes the replicas that are not checked from a periodic check.
     pub(in crate::run) fn leave_out<T>(&self, replicas: &mut Vec<(T, ReplicaState)>) {
         replicas.retain(|(_, state)| self.is_checked(state.topic.as_str()));
     }

@@ -30,7 +30,7 @@ pub(super) type ProcessMain =
     Arc<dyn Fn(SimEnv) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> + Send + Sync>;
 type Check = Box<dyn FnMut() -> Result<(), String> + Send>;
 
-/// How far a run is.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
     #[default]
@@ -158,8 +158,8 @@ impl Control {
         }
     }
 
-    fn with<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        look(&self.state())
+    fn with<T>(&self, read: impl FnOnce(&State) -> T) -> T {
+        read(&self.state())
     }
 
     /// Returns the number of the request.
@@ -211,11 +211,11 @@ impl Control {
         self.carry_out(Request::Act(Action::Up(node))).await;
     }
 
-    /// Cuts the network between the two clusters, or ends one such cut.
-    pub fn separate(&self, is_cut: bool) {
+    /// Partitions the network between the two clusters, or ends one such partition.
+    pub fn separate(&self, is_partitioned: bool) {
         for (broker, peer) in self.brokers().flat_map(|broker| self.peers().map(move |peer| (broker, peer))) {
             for (from, to) in [(broker, peer), (peer, broker)] {
-                self.request(Request::Act(if is_cut {
+                self.request(Request::Act(if is_partitioned {
                     Action::Block(from, to)
                 } else {
                     Action::Unblock(from, to)

@@ -44,7 +44,7 @@ pub struct Workload {
 }
 
 impl Workload {
-    /// `settings` are those of all brokers and peers, and give way to the plan's. `{node}` in a value stands for the node's id.
+    /// `settings` are those of all brokers and peers, and the plan's override them. `{node}` in a value stands for the node's id.
     pub fn new(
         settings: Vec<(String, String)>,
         main: impl FnOnce(Control) -> Main + Send + 'static,
@@ -62,7 +62,7 @@ impl Workload {
     /// Runs a plan with this workload, as [`run`](super::run) does without one.
     ///
     /// # Panics
-    /// The plan does not fit together, or names no scenario.
+    /// The plan is invalid, or names no scenario.
     pub fn run(self, plan: &Plan, keep: usize) -> (Verdict, Counts) {
         run_observed(plan, keep, Recorder::default(), Some(self))
     }
@@ -90,7 +90,7 @@ pub(super) struct ScenarioRun {
 }
 
 impl Drop for ScenarioRun {
-    /// Requests and checks may hold the control, which would then keep itself and the world.
+    /// Requests and checks may hold the control, which would then keep itself and the world alive.
     fn drop(&mut self) {
         if !std::thread::panicking() {
             let mut state = self.control.state();
@@ -189,7 +189,7 @@ impl Run<'_> {
             Action::Up(node) if plan.nodes < node => self.host(node).up(&control),
             Action::LoseDisk(node) if plan.nodes < node => {
                 self.host(node).down(world, Crash::Power).await;
-                // Nothing tells whether the second cluster would survive the loss.
+                // No check determines whether the second cluster would survive the loss.
                 if control.peers().contains(&node) {
                     self.soften();
                 } else {
@@ -246,7 +246,7 @@ impl Run<'_> {
         scenario.invariants.check(&look).map_err(|violation| format!("{violation} (among the peers)"))
     }
 
-    /// Tells the workload that the plan's faults are over, and returns whether it may still inject its own.
+    /// Notifies the workload that the plan's faults are over, and returns whether it may still inject its own.
     pub(super) fn scenario_goes_on(&mut self) -> bool {
         let Some(scenario) = &mut self.scenario else { return false };
         if scenario.calm_since.is_none() {
@@ -264,7 +264,7 @@ impl Run<'_> {
         self.follow_scenario(Phase::Healed).await
     }
 
-    /// Cuts the power of the peers too, and lets the workload check what is left.
+    /// Gives the peers a power loss too, and lets the workload check what is left.
     pub(super) async fn finish_scenario(&mut self) -> Result<(), String> {
         let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
             return Ok(());

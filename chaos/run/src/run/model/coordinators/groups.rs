@@ -85,17 +85,18 @@ impl GroupLog {
     }
 
     /// EARLY RESPONSE: a coordinator states only what its log has committed. GROUP-2: it stores no offset of a fenced member.
-    pub(super) fn check(&self, statement: &Statement, group: &str, said: &OfGroup) -> Result<(), String> {
+    pub(super) fn check(&self, statement: &Statement, group: &str, claim: &OfGroup) -> Result<(), String> {
         let assignments = |member: &String| self.assignments.get(&(group.to_owned(), member.clone()));
-        let unfounded = match said {
+        let unfounded = match claim {
             OfGroup::Offset { topic, index, offset, member, generation } => {
                 let all = self
                     .offsets
                     .get(&(group.to_owned(), topic.clone(), *index, *offset))
                     .into_iter()
                     .flatten();
-                let own = all
-                    .filter(|at| statement.asked <= at.at && statement.may_rely_on(at.partition, at.offset));
+                let own = all.filter(|at| {
+                    statement.requested_at <= at.at && statement.may_rely_on(at.partition, at.offset)
+                });
                 let reasons: Vec<Option<String>> = own
                     .map(|at| self.why_fenced(group, member, *generation, *at).filter(|_| 0 <= *generation))
                     .collect();

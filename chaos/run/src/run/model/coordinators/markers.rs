@@ -28,7 +28,7 @@ pub(super) struct Markers {
     boundaries: BTreeMap<(String, i32, i64), Vec<Boundary>>,
     /// The boundaries that wait for the coordinators' logs, each with its topic and producer id.
     unchecked: Vec<(String, i64, Boundary)>,
-    /// How many completed transactions were taken in.
+    /// How many completed transactions were processed.
     taken: usize,
     /// The partitions of completed transactions that wait for their models, each with the record that completes it.
     awaited: Vec<((String, i32, i64), Position)>,
@@ -104,7 +104,7 @@ fn check_boundary(
                 state.partitions.get(topic).is_some_and(|all| all.contains(&PartitionIndex(partition)));
             has_partition && (state.status == Status::Ongoing || is_prepared(state.status))
         }
-        // Version 1 of the protocol cannot tell a late marker from that of the next transaction.
+        // Version 1 of the protocol cannot distinguish a late marker from that of the next transaction.
         Some(_) => state.version < 2 || is_prepared(state.status) && outcome(state.status) == commits,
     });
     if is_expected {

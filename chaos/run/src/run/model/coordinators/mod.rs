@@ -50,7 +50,7 @@ pub(in crate::run) fn is_complete(partitions: &Partitions, topic: Topic) -> bool
 }
 
 impl Coordinators {
-    /// Takes in the next committed batch of any partition.
+    /// Records the next committed batch of any partition.
     pub(super) fn append(&mut self, topic: &str, partition: i32, written: &Written) {
         let batch = written.batch();
         let (offset, epoch) = (batch.base_offset().0, batch.leader_epoch());
@@ -70,7 +70,7 @@ impl Coordinators {
         }
     }
 
-    /// Checks all that the models can tell by now.
+    /// Runs the checks for which the models have all committed records by now.
     pub(super) fn check(
         &mut self,
         context: &mut Context<'_>,
@@ -85,9 +85,9 @@ impl Coordinators {
             [Topic::Offsets, Topic::Transactions].map(|topic| is_complete(partitions, topic));
         self.statements.retain(|statement| {
             let result = match &statement.subject {
-                Subject::Group(group, said) if has_groups => self.groups.check(statement, group, said),
-                Subject::Producer(id, epoch, said) if has_transactions => {
-                    self.transactions.check_statement(statement, (*id, *epoch), *said)
+                Subject::Group(group, claim) if has_groups => self.groups.check(statement, group, claim),
+                Subject::Producer(id, epoch, claim) if has_transactions => {
+                    self.transactions.check_statement(statement, (*id, *epoch), *claim)
                 }
                 Subject::Group(..) | Subject::Producer(..) => return true,
             };

@@ -55,10 +55,10 @@ fn may_follow(before: &Transaction, after: Option<&Transaction>) -> bool {
     let is_later = after.producer != before.producer || before.epoch < after.epoch;
     match after.status {
         Status::Ongoing if before.status == Status::Ongoing => {
-            let keeps = |(topic, indexes): (&String, _)| {
-                after.partitions.get(topic).is_some_and(|kept| kept.is_superset(indexes))
+            let remains = |(topic, indexes): (&String, _)| {
+                after.partitions.get(topic).is_some_and(|current| current.is_superset(indexes))
             };
-            is_same && after.started == before.started && before.partitions.iter().all(keeps)
+            is_same && after.started == before.started && before.partitions.iter().all(remains)
         }
         Status::Ongoing => is_idle && is_same,
         Status::PrepareCommit | Status::PrepareAbort if before.status == Status::Ongoing => {
@@ -76,7 +76,7 @@ fn may_follow(before: &Transaction, after: Option<&Transaction>) -> bool {
     }
 }
 
-fn in_words(state: Option<&Transaction>) -> String {
+fn describe(state: Option<&Transaction>) -> String {
     state.map_or("a tombstone".to_owned(), |state| {
         format!(
             "{:?} of producer {} in epoch {} with {:?}",
@@ -139,7 +139,7 @@ impl TransactionLog {
             let (from, to) = (Some(before), after.as_ref());
             if !may_follow(before, to) {
                 let violation =
-                    format!("TXN-1: the coordinator takes {id} from {} to {}", in_words(from), in_words(to));
+                    format!("TXN-1: the coordinator takes {id} from {} to {}", describe(from), describe(to));
                 found.push((position.at, violation));
             }
             let Some(after) =
@@ -163,7 +163,7 @@ impl TransactionLog {
                 || Duration::from_millis(before.timeout_ms as u64) <= lasted + error
                 || producers.may_have_restarted(&id, began.at)
                 || after.next != NO_PRODUCER;
-            if !producers.has_asked_to_end(before.producer.0, before.epoch, commits)
+            if !producers.has_requested_end(before.producer.0, before.epoch, commits)
                 && (commits || !may_abort)
             {
                 let violation = format!(
@@ -181,11 +181,11 @@ impl TransactionLog {
         &self,
         statement: &Statement,
         (producer, epoch): (i64, i16),
-        said: OfProducer,
+        claim: OfProducer,
     ) -> Result<(), String> {
         let is_stated = |state: &Transaction| {
             let is_own = state.producer.0 == producer;
-            match said {
+            match claim {
                 OfProducer::Started => is_own && state.epoch == epoch,
                 OfProducer::Marked { commits } => {
                     is_own
@@ -207,7 +207,7 @@ impl TransactionLog {
         if committed.any(|(_, state)| state.as_ref().is_some_and(is_stated)) {
             return Ok(());
         }
-        let what = match said {
+        let what = match claim {
             OfProducer::Started => "confirms the start",
             OfProducer::Ended { commits: true } => "confirms the commit",
             OfProducer::Ended { commits: false } => "confirms the abort",

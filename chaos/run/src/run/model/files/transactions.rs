@@ -35,7 +35,7 @@ struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    /// Takes in the next batch, and returns the transaction that it ends.
+    /// Replays the next batch, and returns the transaction that it ends.
     fn note(&mut self, segment: &Segment<'_>, batch: BatchView<'a>) -> Option<Open> {
         let producer = batch.producer_id().filter(|_| segment.start <= batch.base_offset())?;
         let previous = self.last.insert(producer, batch);
