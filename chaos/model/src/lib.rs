@@ -55,16 +55,32 @@ pub fn replay(text: &str) -> Result<Report, String> {
     named(field("model:")?)?.replay(&settings, &steps)
 }
 
-/// Tries all models in turn until one finds a violation or `is_over` returns true.
+/// Returns the models of the state machine that an injected bug's name begins with, as in `raft/commits-alone`.
+///
+/// Some such bugs are in the broker's driver of that machine, which no model runs.
+pub fn models_for(bug: &str) -> Vec<&'static Model> {
+    let names: &[&str] = match bug.split_once('/') {
+        Some(("raft", _)) => &["raft"],
+        Some(("controller", _)) => &["controller", "replicas"],
+        Some(("replica", _)) => &["replicas"],
+        Some(("group", _)) => &["classic-group", "consumer-group", "offsets"],
+        Some(("transaction", _)) => &["transactions", "transactions-v1"],
+        Some(("share", _)) => &["queue"],
+        _ => &[],
+    };
+    ALL.iter().filter(|model| names.contains(&model.name)).collect()
+}
+
+/// Tries `models` in turn until one finds a violation or `is_over` returns true.
 ///
 /// Each round runs more random schedules than the one before, and searches twice as many states exhaustively.
 ///
 /// # Errors
 /// The present rules do not let a model reach its initial state.
-pub fn find(is_over: &mut dyn FnMut() -> bool) -> Result<Option<Counterexample>, String> {
-    let (mut seeds, mut states, mut unfinished) = (1..=50, 2_000, ALL.iter().collect::<Vec<_>>());
-    while !is_over() {
-        for model in ALL {
+pub fn find(models: &[&Model], is_over: &mut dyn FnMut() -> bool) -> Result<Option<Counterexample>, String> {
+    let (mut seeds, mut states, mut unfinished) = (1..=50, 2_000, models.to_vec());
+    while !models.is_empty() && !is_over() {
+        for model in models {
             let report = model.sample(&[], seeds.clone(), SCHEDULE_STEPS, is_over);
             if let End::Violation(found) = report?.end {
                 return Ok(Some(found));

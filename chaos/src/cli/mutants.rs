@@ -5,7 +5,7 @@ mod held_out;
 use std::{
     env,
     path::Path,
-    process::{Command, ExitCode, Stdio},
+    process::{Command, ExitCode},
     sync::OnceLock,
     time::{Duration, Instant},
 };
@@ -16,10 +16,11 @@ use ottla_chaos::{
     mutants::{ALL, Mutant, Plans},
     search::Corpus,
 };
+use ottla_chaos_model::models_for;
 use ottla_chaos_scenarios::{Scenario, find};
 use serde::{Deserialize, Serialize};
 
-use super::{exit_code, in_parallel, invocation, quoted};
+use super::{exit_code, in_parallel, invocation, is_over_after, quoted};
 
 #[derive(Args)]
 pub(super) struct Mutants {
@@ -29,8 +30,9 @@ pub(super) struct Mutants {
     /// The maximum number of seeds per range.
     #[arg(long, default_value_t = 300)]
     seeds: usize,
-    /// Search for each bug as `search` does, from an empty corpus and for this long, for example `2m`. This replaces `--ranges` and
-    /// `--seeds`, which try only the plans that suit the bug.
+    /// Search for each bug as `search` does, from an empty corpus and for this long, for example `2m`. If the bug's state machine has a
+    /// model, the model checker gets the last tenth of that time. This replaces `--ranges` and `--seeds`, which try only the plans that
+    /// suit the bug.
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
     /// The number of processes to run in parallel.
@@ -60,6 +62,8 @@ struct Found {
     seconds: f64,
     /// The seed, and the violation.
     what: Option<(u64, String)>,
+    /// The model that found the bug after the simulator had missed it, and the violated property.
+    by_model: Option<(String, String)>,
 }
 
 /// A bug of the broker, or one of a subsystem with the scenario that has to find it.
@@ -128,6 +132,8 @@ impl Bug {
 const TARGET_DIR: &str = "target/mutants";
 /// Ranges of seeds begin this far apart.
 const RANGE: u64 = 100_000;
+/// The model checker gets one of this many parts of `--time`. Its schedules are far cheaper than simulated runs.
+const TIME_PARTS: u32 = 10;
 
 impl Mutants {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
@@ -169,17 +175,20 @@ impl Mutants {
             command.args(["mutants", "--search", &at.to_string()]);
             command.args(["--ranges", &self.ranges.to_string(), "--seeds", &self.seeds.to_string()]);
             command.args(self.time.map(|time| format!("--time={}", humantime::format_duration(time))));
-            let output = command.stderr(Stdio::null()).output().map_err(|e| e.to_string());
-            let found: Result<Vec<Found>, String> =
-                output.and_then(|output| serde_json::from_slice(&output.stdout).map_err(|e| e.to_string()));
-            (*mutant, found)
+            (*mutant, results_of(&mut command))
         };
-        let (mut all, mut count) = (true, 0);
+        let (mut all, mut count, mut by_models) = (true, 0, 0);
         in_parallel(self.jobs, chosen.iter(), search, |(mutant, found)| {
             println!("{}", line(mutant, found.as_deref()));
-            let is_found = found.is_ok_and(|found| found.iter().any(|f| f.what.is_some()));
+            let found = found.unwrap_or_default();
+            let is_by_model = found.iter().any(|f| f.by_model.is_some());
+            let is_found = is_by_model || found.iter().any(|f| f.what.is_some());
+            by_models += usize::from(is_by_model);
             (all, count) = (all && (is_found || mutant.schedule().is_some()), count + usize::from(is_found));
         });
+        if self.time.is_some() {
+            println!("{} by the simulator's search, {by_models} by the model checker", count - by_models);
+        }
         println!("{count} of {} found", chosen.len());
         Ok(exit_code(all))
     }
@@ -193,15 +202,40 @@ impl Mutants {
                 seeds += 1;
                 ottla_chaos::run(&plan, 0).violation.map(|violation| (plan.seed, violation))
             });
-            Found { seeds, seconds: began.elapsed().as_secs_f64(), what }
+            Found { seeds, seconds: began.elapsed().as_secs_f64(), what, by_model: None }
         };
         let found: Vec<Found> = match self.time {
-            Some(time) => vec![search_for(time, mutant.scenario())],
+            Some(time) => vec![search_and_check_models(time, mutant)?],
             None => (0..self.ranges).map(range).collect(),
         };
         println!("{}", serde_json::to_string(&found).expect("numbers and texts"));
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Runs the process that searches for one bug, and parses its results.
+fn results_of(command: &mut Command) -> Result<Vec<Found>, String> {
+    let output = command.output().map_err(|e| e.to_string())?;
+    if !output.status.success() {
+        let errors = String::from_utf8_lossy(&output.stderr);
+        let reason = errors.lines().filter_map(|line| line.strip_prefix("chaos: ")).next_back();
+        return Err(reason.map_or_else(|| output.status.to_string(), str::to_owned));
+    }
+    serde_json::from_slice(&output.stdout).map_err(|e| e.to_string())
+}
+
+/// Searches in the simulator. If that misses the bug, checks the models of its state machine for the rest of `time`.
+fn search_and_check_models(time: Duration, bug: Bug) -> Result<Found, String> {
+    let (began, models) = (Instant::now(), models_for(bug.name()));
+    let for_models = if models.is_empty() { Duration::ZERO } else { time / TIME_PARTS };
+    let searched = search_for(time - for_models, bug.scenario());
+    if searched.what.is_some() {
+        return Ok(searched);
+    }
+    // The last simulated run may end late, which must not shorten the models' time.
+    let found = ottla_chaos_model::find(&models, &mut is_over_after(Some(for_models)))?;
+    let by_model = found.map(|found| (found.model.to_owned(), found.property().to_owned()));
+    Ok(Found { seconds: began.elapsed().as_secs_f64(), by_model, ..searched })
 }
 
 /// Searches without any knowledge of the bug but its subsystem.
@@ -214,7 +248,7 @@ fn search_for(time: Duration, scenario: Option<&Scenario>) -> Found {
         corpus.learn(&plan, &verdict);
         (seeds, what) = (seeds + 1, verdict.violation.map(|violation| (number, violation)));
     }
-    Found { seeds, seconds: began.elapsed().as_secs_f64(), what }
+    Found { seeds, seconds: began.elapsed().as_secs_f64(), what, by_model: None }
 }
 
 /// The bug that `--plant` has put back in this process.
@@ -263,6 +297,9 @@ fn line(mutant: Bug, found: Result<&[Found], &String>) -> String {
         Ok(found) => found,
         Err(why) => return format!("{name:<36} the search failed: {why}"),
     };
+    if let [Found { seeds, seconds, by_model: Some((model, id)), .. }] = found {
+        return format!("{name:<36} {seeds:>8} {seconds:>8.1}  {id}, by the model {model}; {source}");
+    }
     let mut hits: Vec<&Found> = found.iter().filter(|found| found.what.is_some()).collect();
     hits.sort_by_key(|found| found.seeds);
     let Some(median) = hits.get(hits.len().saturating_sub(1) / 2) else {
