@@ -1,5 +1,6 @@
 //! Planning and throttling reassignments.
 
+mod ongoing;
 mod plan;
 pub mod throttle;
 
@@ -7,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
 
+pub(crate) use self::ongoing::Ongoing;
 pub use self::plan::{Partition, Plan};
 use crate::sizes::Sizes;
 

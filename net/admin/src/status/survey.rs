@@ -29,6 +29,7 @@ use super::{BrokerStatus, Minimums, Status};
 use crate::{
     configuration,
     nodes::{Nodes, address},
+    reassign::Ongoing,
 };
 
 /// How long a controller may not have fetched the metadata without being missed. It fetches twice a second.
@@ -78,13 +79,14 @@ impl Survey {
         let metadata = client.describe_topics(None).await?;
         status.count(&metadata);
         minimums.update(client, &metadata).await;
-        status.compare(&metadata, minimums);
 
         let (active, mut reports) = (status.responding(), Vec::new());
         for (node, address) in &active {
             reports.push(own_report(nodes, *node, address));
         }
-        let (reports, quorum) = join(join_all(reports), for_quorum.describe_quorum()).await;
+        let (reports, (quorum, ongoing)) =
+            join(join_all(reports), ask_controller(for_quorum, &metadata)).await;
+        status.compare(&metadata, minimums, &ongoing);
         for (report, node) in reports.into_iter().zip(active.keys()) {
             match report {
                 Ok(OwnReport { version, offline, is_full, offline_dirs }) => {
@@ -131,6 +133,20 @@ impl Survey {
             Err(why) => Err(why.clone()),
         }
     }
+}
+
+/// Describes the quorum and lists the reassignments. If they cannot be listed, all replicas of a partition count.
+async fn ask_controller<E: Env>(
+    client: &Client<E>,
+    metadata: &MetadataResponse,
+) -> (Result<DescribeQuorumResponse, ClientError>, Ongoing) {
+    let quorum = client.describe_quorum().await;
+    let ongoing = match quorum {
+        // Kafka with ZooKeeper has a controller, but no quorum.
+        Ok(_) | Err(ClientError::Unsupported(_)) => Ongoing::ask(client, metadata).await.unwrap_or_default(),
+        Err(_) => Ongoing::default(),
+    };
+    (quorum, ongoing)
 }
 
 /// Each broker knows its own state best.
@@ -185,15 +201,15 @@ impl Status {
     }
 
     /// Compares each topic's replicas with its `min.insync.replicas`.
-    fn compare(&mut self, metadata: &MetadataResponse, minimums: &Minimums) {
+    fn compare(&mut self, metadata: &MetadataResponse, minimums: &Minimums, ongoing: &Ongoing) {
         for topic in &metadata.topics {
             let name = topic.name.as_deref().unwrap_or_default();
             let least = minimums.of(name);
-            self.below_min_in_sync.extend(below_min_in_sync(topic, least));
+            self.below_min_in_sync.extend(below_min_in_sync(topic, least, ongoing));
             // Kafka's default for these topics is 2, which a single broker did not ask for.
             let is_default =
                 matches!(name, "__transaction_state" | "__share_group_state") && self.brokers.len() == 1;
-            if !is_default && topic.partitions.iter().any(|p| p.replica_nodes.len() < least) {
+            if !is_default && topic.partitions.iter().any(|p| ongoing.replicas_after(name, p) < least) {
                 self.too_few_replicas.insert(name.to_owned(), least);
             }
         }
@@ -245,10 +261,11 @@ fn broker(b: &DescribeClusterBroker) -> (i32, BrokerStatus) {
 }
 
 /// Names the partitions of a topic that have fewer replicas in sync than its setting asks for, with their leaders.
-fn below_min_in_sync(topic: &MetadataResponseTopic, least: usize) -> Vec<String> {
+fn below_min_in_sync(topic: &MetadataResponseTopic, least: usize, ongoing: &Ongoing) -> Vec<String> {
     let name = topic.name.as_ref().map(ToString::to_string).unwrap_or_default();
-    // A partition with fewer replicas than the setting asks for needs all of them.
-    let is_short = |p: &&MetadataResponsePartition| p.isr_nodes.len() < least.min(p.replica_nodes.len());
+    // A partition with fewer replicas than the setting asks for needs all of them, except those that are being added.
+    let is_short =
+        |p: &&MetadataResponsePartition| p.isr_nodes.len() < least.min(ongoing.replicas_before(&name, p));
     let short = topic.partitions.iter().filter(|p| 0 <= p.leader_id).filter(is_short);
     short.map(|p| format!("{name}-{} (led by {})", p.partition_index, p.leader_id)).collect()
 }

@@ -1,0 +1,62 @@
+//! The reassignments that are under way. Metadata lists a partition's old and new replicas together, but only the old ones limit
+//! its `min.insync.replicas`.
+
+use std::collections::BTreeMap;
+
+use ottla_client::{
+    Client, ClientError, Env,
+    messages::generated::{
+        list_partition_reassignments::response::OngoingPartitionReassignment,
+        metadata::{MetadataResponse, response::MetadataResponsePartition},
+    },
+};
+
+/// The reassignments, by topic and partition.
+#[derive(Default)]
+pub(crate) struct Ongoing(BTreeMap<String, BTreeMap<i32, OngoingPartitionReassignment>>);
+
+impl Ongoing {
+    /// Asks the controller, unless all replicas are in sync: a reassignment has ended by then.
+    pub(crate) async fn ask<E: Env>(
+        client: &Client<E>,
+        metadata: &MetadataResponse,
+    ) -> Result<Ongoing, ClientError> {
+        let mut ongoing = Ongoing::default();
+        if lacks_replicas(metadata) {
+            for ((topic, index), reassignment) in client.reassignments().await? {
+                ongoing.0.entry(topic).or_default().insert(index, reassignment);
+            }
+        }
+        Ok(ongoing)
+    }
+
+    /// The reassignment of a partition, unless it has begun or changed since the partition was described.
+    pub(crate) fn of(
+        &self,
+        topic: &str,
+        partition: &MetadataResponsePartition,
+    ) -> Option<&OngoingPartitionReassignment> {
+        let (found, described) =
+            (self.0.get(topic)?.get(&partition.partition_index)?, &partition.replica_nodes);
+        let is_same =
+            found.replicas.len() == described.len() && found.replicas.iter().all(|id| described.contains(id));
+        is_same.then_some(found)
+    }
+
+    /// The number of replicas that a partition had before its reassignment, if it has one.
+    pub(crate) fn replicas_before(&self, topic: &str, partition: &MetadataResponsePartition) -> usize {
+        let adding = self.of(topic, partition).map_or(0, |found| found.adding_replicas.len());
+        partition.replica_nodes.len().saturating_sub(adding)
+    }
+
+    /// The number of replicas that a partition will have after its reassignment, if it has one.
+    pub(crate) fn replicas_after(&self, topic: &str, partition: &MetadataResponsePartition) -> usize {
+        let removing = self.of(topic, partition).map_or(0, |found| found.removing_replicas.len());
+        partition.replica_nodes.len().saturating_sub(removing)
+    }
+}
+
+fn lacks_replicas(metadata: &MetadataResponse) -> bool {
+    let mut partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.any(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
+}
