@@ -36,6 +36,8 @@ pub(crate) struct Partition {
     pub(crate) replicas: Vec<(i32, State)>,
     pub(crate) leader: Option<i32>,
     pub(crate) settings: Settings,
+    /// The partition once its reassignment has ended and all replicas are in sync, if it has a reassignment.
+    pub(crate) reassigned: Option<Box<Partition>>,
 }
 
 impl Partition {
@@ -235,6 +237,13 @@ impl Cluster {
                 read.index
             ));
         }
+        let reassigned = reassigned(topic, read, settings)?.map(Box::new);
+        // The simulated partition is not being reassigned, so it gets the minimum that is in force in the real one.
+        let before = read.replicas.iter().filter(|id| !read.adding.contains(id)).count();
+        let settings = match read.adding.is_empty() {
+            true => settings,
+            false => Settings { min_in_sync: settings.min_in_sync.min(before), ..settings },
+        };
         let is_up = |id: &i32| !self.nodes[id].is_down;
         // The controller is about to replace a leader on a fenced broker.
         let serving = [read.leader].into_iter().chain(read.in_sync.iter().copied());
@@ -262,8 +271,35 @@ impl Cluster {
         let has_candidate = replicas.iter().any(|(_, state)| state.is_lagging());
         let unclean = settings.unclean && (leader.is_some() || !has_candidate);
         let settings = Settings { unclean, ..settings };
-        Ok(Partition { topic: topic.to_owned(), index: read.index, replicas, leader, settings })
+        Ok(Partition { topic: topic.to_owned(), index: read.index, replicas, leader, settings, reassigned })
     }
+}
+
+/// A partition after its reassignment, if it has one.
+fn reassigned(topic: &str, read: &shape::Partition, settings: Settings) -> Result<Option<Partition>, String> {
+    if read.adding.is_empty() && read.removing.is_empty() {
+        return Ok(None);
+    }
+    let is_proper_part = |part: &[i32]| {
+        part.iter().all(|id| read.replicas.contains(id)) && read.replicas.iter().any(|id| !part.contains(id))
+    };
+    if !is_proper_part(&read.adding) || !is_proper_part(&read.removing) {
+        return Err(format!(
+            "partition {} of {topic:?} in the shape: `adding` and `removing` must each name some of its replicas, but not all",
+            read.index
+        ));
+    }
+    let staying = read.replicas.iter().copied().filter(|id| !read.removing.contains(id));
+    let leader = staying.clone().min_by_key(|id| *id != read.leader);
+    let replicas = staying.map(|id| (id, State::Up)).collect();
+    Ok(Some(Partition {
+        topic: topic.to_owned(),
+        index: read.index,
+        replicas,
+        leader,
+        settings,
+        reassigned: None,
+    }))
 }
 
 impl Unknown {
@@ -293,9 +329,11 @@ impl Unknown {
         let silent: Vec<i32> = silent.map(|broker| broker.id).collect();
         if let Some(first) = silent.first().filter(|_| !supplied.trusts_silent_brokers) {
             sentences.push(format!(
-"The state of {} ({}): no response, although the controller has not fenced it. Add --fault 'broker {first} hangs', \
+                "The state of {} ({}): no response, although the controller has not fenced it. Add --fault 'broker {first} hangs', \
                  or --trust-silent-brokers if only this machine cannot reach it.",
-counted(silent.len(), "broker"), listed(&silent)));
+                counted(silent.len(), "broker"),
+                listed(&silent)
+            ));
         }
         let concerns_all = !sentences.is_empty();
         let names = |is_named: &dyn Fn(&shape::Topic) -> bool| -> BTreeSet<String> {

@@ -142,7 +142,7 @@ impl Finding {
 
     fn add(&mut self, case: &Case<'_>) {
         self.topics.entry(case.partition.topic.clone()).or_default().push(case.partition.index);
-        if case.remedy.steps.contains(&Step::Reassign) {
+        if case.remedy.steps.iter().any(|step| matches!(step, Step::Reassign { .. })) {
             let brokers: Vec<String> =
                 case.remedy.partition.replicas.iter().map(|(id, _)| id.to_string()).collect();
             self.reassignments.push(format!("{}={}", case.partition.name(), brokers.join(",")));

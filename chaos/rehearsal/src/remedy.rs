@@ -13,8 +13,13 @@ use crate::{
 pub(crate) enum Step {
     StartVoters,
     MoveVoters,
+    FinishReassignment,
     CatchUp,
-    Reassign,
+    /// With the number of replicas before and after.
+    Reassign {
+        from: usize,
+        to: usize,
+    },
     MinInSync(usize),
     Sync,
     CleanElections,
@@ -29,7 +34,13 @@ impl Step {
                 "keep a majority of the voters outside the fault, as with three voters in three racks".into()
             }
             Step::CatchUp => "first get all replicas in sync: wait for them, or start their brokers".into(),
-            Step::Reassign => "put more replicas outside the fault".into(),
+            Step::FinishReassignment => "first let the reassignment finish, with all replicas in sync".into(),
+            Step::Reassign { from, to } if from == to => "put more replicas outside the fault".into(),
+            Step::Reassign { from, to } => {
+                format!(
+                    "put more replicas outside the fault, which raises the replication factor from {from} to {to}"
+                )
+            }
             Step::MinInSync(count) => format!("lower min.insync.replicas to {count}"),
             Step::Sync => "set flush.messages=1".into(),
             Step::CleanElections => {
@@ -168,7 +179,10 @@ impl<'a> Advisor<'a> {
 
     /// Gives a partition enough in-sync replicas outside the fault, with as few changes as it can.
     fn place(&mut self, partition: &Partition) -> (Vec<Step>, Partition) {
-        let (cluster, mut steps, mut changed) = (self.cluster, Vec::new(), partition.clone());
+        // Replicas that catch up end a reassignment, so the remedy must work for its target.
+        let mut steps = Vec::from_iter(partition.reassigned.is_some().then_some(Step::FinishReassignment));
+        let partition = partition.reassigned.as_deref().unwrap_or(partition);
+        let (cluster, mut changed) = (self.cluster, partition.clone());
         let spared =
             |partition: &Partition| partition.replicas.iter().filter(|(id, _)| cluster.spares(*id)).count();
         let would_help = |&(id, state): &(i32, State)| state != State::Up && cluster.spares(id);
@@ -188,9 +202,7 @@ impl<'a> Advisor<'a> {
         if spared(&changed) == 0 {
             return (Vec::new(), partition.clone());
         }
-        if factor < changed.replicas.len() {
-            steps.push(Step::Reassign);
-        }
+        let has_new_replicas = factor < changed.replicas.len();
         if spared(&changed) < changed.min_in_sync() {
             changed.settings.min_in_sync = spared(&changed);
             steps.push(Step::MinInSync(changed.settings.min_in_sync));
@@ -200,6 +212,7 @@ impl<'a> Advisor<'a> {
         {
             changed.replicas.remove(at);
         }
+        steps.extend(has_new_replicas.then_some(Step::Reassign { from: factor, to: changed.replicas.len() }));
         let in_sync = changed.replicas.iter().filter(|(_, state)| *state == State::Up).map(|(id, _)| *id);
         changed.leader = in_sync.min_by_key(|id| Some(*id) != partition.leader);
         (steps, changed)

@@ -134,7 +134,7 @@ impl Report {
             stopped_groups: groups.cloned().collect(),
             pause_seconds: (simulated.pause.as_secs_f64() * 10.0).round() / 10.0,
             unknown: setup.unknown.sentences.clone(),
-            notes: notes(shape, supplied),
+            notes: notes(shape, supplied, is_lost),
             read_errors: shape.errors.clone(),
             kafka_differences: kafka_differences(shape, setup, &findings),
             findings,
@@ -162,8 +162,14 @@ impl Report {
     }
 }
 
-fn notes(shape: &Shape, supplied: &Supplied) -> Vec<String> {
+fn notes(shape: &Shape, supplied: &Supplied, is_quorum_lost: bool) -> Vec<String> {
     let mut notes = Vec::new();
+    if is_quorum_lost {
+        notes.push(
+            "Topics without a finding are undecided: their fate depends on how the quorum is restored."
+                .to_owned(),
+        );
+    }
     if !shape.reassigning.is_empty() {
         notes
             .push(format!("Being reassigned, so rehearse again afterwards: {}.", listed(&shape.reassigning)));

@@ -18,6 +18,7 @@ mod settings;
 mod share_consumer;
 mod share_groups;
 mod slow;
+mod surveys;
 mod topic_reader;
 mod transactions;
 mod uploads;

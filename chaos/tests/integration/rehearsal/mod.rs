@@ -78,6 +78,9 @@ fn a_rack_without_power_stops_badly_placed_topics_and_their_plans_show_it() {
     assert_eq!(effects(&report, "__consumer_offsets"), ["stops_acks_all"], "{report:#}");
     assert_eq!(report["stopped_groups"], json!(["billing"]));
     assert_eq!(findings(&report, "one-rack")[0]["reassignments"], json!(["one-rack-0=3,2,5"]));
+    let remedy = |topic: &str| findings(&report, topic)[0]["remedy"].to_string();
+    assert!(remedy("one-rack").contains("raises the replication factor from 2 to 3"), "{report:#}");
+    assert!(!remedy("__consumer_offsets").contains("replication factor"), "{report:#}");
     assert_confirmed(&report);
 
     let plan = "target/chaos/rehearsal/1.ron";
@@ -192,6 +195,26 @@ fn a_broker_that_does_not_respond_leaves_the_answer_open() {
 }
 
 #[test]
+fn a_reassignment_is_judged_by_its_old_replicas_and_remedied_for_its_new_ones() {
+    let moving = |name: &str, from: i32, to: i32| {
+        let partition = json!({
+            "index": 0, "replicas": [to, from], "leader": from, "in_sync": [from], "adding": [to], "removing": [from]
+        });
+        with(topic(name, &[from], 2), &[("/partitions/0", partition)])
+    };
+    let mut shape = shape(&[moving("elsewhere", 1, 4), moving("leaving", 2, 4)]);
+    shape["reassigning"] = json!(["elsewhere-0", "leaving-0"]);
+    let arguments = ["--fault", "restart broker 2", "--acks", "all", "--assume", "min.insync.replicas=3"];
+    let report = report(&shape, &arguments, 1);
+    assert_eq!(report["unaffected"], json!(["elsewhere"]), "{report:#}");
+    let remedy = json!(["first let the reassignment finish, with all replicas in sync"]);
+    assert_eq!(findings(&report, "leaving")[0]["remedy"], remedy, "{report:#}");
+    assert_confirmed(&report);
+    let notes = report["notes"].to_string();
+    assert!(notes.contains("elsewhere-0, leaving-0") && notes.contains("--assume was not used"), "{notes}");
+}
+
+#[test]
 fn mistakes_are_named() {
     let (dir, good) = (tempdir().unwrap(), shape(&[topic("orders", &[1, 3, 5], 2)]));
     for (arguments, wanted) in [
@@ -209,6 +232,11 @@ fn mistakes_are_named() {
     }
     for (pointer, value, wanted) in [
         ("/topics/0/partitions/0/replicas", json!([1, 3, 9]), "distinct brokers"),
+        (
+            "/topics/0/partitions/0",
+            json!({ "index": 0, "replicas": [1], "leader": 1, "in_sync": [1], "adding": [1] }),
+            "some of its replicas, but not all",
+        ),
         ("/quorum/missing", json!([3, 5]), "a majority of the voters is down"),
         ("/brokers", json!(7), "is not a shape"),
     ] {

@@ -99,4 +99,10 @@ pub struct Partition {
     /// The replicas that are not in sync, but have all committed records (KIP-966).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub eligible: Vec<i32>,
+    /// The replicas that a reassignment is adding.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub adding: Vec<i32>,
+    /// The replicas that a reassignment will remove.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removing: Vec<i32>,
 }

@@ -31,6 +31,7 @@ use super::{Broker, Partition, Quorum, Shape, Topic};
 use crate::{
     configuration::{self, BROKER, TOPIC},
     nodes::Nodes,
+    reassign::Ongoing,
     status::missing_voters,
 };
 
@@ -69,7 +70,6 @@ impl Shape {
         // What can wait for a failed node comes first, so that leaders and in-sync sets are as recent as possible.
         let mut results = vec![
             ("the groups", shape.read_groups(client).await),
-            ("the reassignments", shape.read_reassignments(client).await),
             ("the permission to describe topics", shape.read_permission(client).await),
             ("the quorum", shape.read_quorum(client).await),
         ];
@@ -81,8 +81,18 @@ impl Shape {
         ));
         let metadata = client.retry_for(WITHIN, || client.describe_topics(None)).await?;
         shape.brokers = brokers(client, &metadata, &reports.silent).await;
-        shape.topics = metadata.topics.iter().map(topic).collect();
+        // A reassignment that was listed before the metadata might have ended in between, and would lower a minimum.
+        let ongoing = reassignments(client, &metadata).await.unwrap_or_else(|error| {
+            results.push(("the reassignments", Err(error)));
+            Ongoing::default()
+        });
+        shape.topics = metadata.topics.iter().map(|described| topic(described, &ongoing)).collect();
         shape.topics.sort_by(|a, b| a.name.cmp(&b.name));
+        for topic in &shape.topics {
+            let reassigning =
+                topic.partitions.iter().filter(|p| !p.adding.is_empty() || !p.removing.is_empty());
+            shape.reassigning.extend(reassigning.map(|p| format!("{}-{}", topic.name, p.index)));
+        }
         results.push(("the eligible replicas", shape.read_eligible(client).await));
         results.push(("the settings of topics", shape.read_topic_settings(client, &reports).await));
         let errors = results.into_iter().filter_map(|(what, result)| Some((what, result.err()?)));
@@ -122,14 +132,6 @@ impl Shape {
             }
             client.env().sleep(SAMPLE_EVERY).await;
         }
-        Ok(())
-    }
-
-    async fn read_reassignments<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
-        let client = client.reconfigured(client.config().clone());
-        let asked = until(client.env().sleep(WITHIN), client.reassignments()).await;
-        let moving = asked.ok_or(ClientError::Timeout)??;
-        self.reassigning = moving.iter().map(|((topic, index), _)| format!("{topic}-{index}")).collect();
         Ok(())
     }
 
@@ -292,10 +294,21 @@ async fn describe_broker<E: Env>(
     }
 }
 
-/// The highest default among the brokers that hold a topic. `described` stands in for those whose own is unknown.
+async fn reassignments<E: Env>(
+    client: &Client<E>,
+    metadata: &MetadataResponse,
+) -> Result<Ongoing, ClientError> {
+    let client = client.reconfigured(client.config().clone());
+    let asked = until(client.env().sleep(WITHIN), Ongoing::ask(&client, metadata)).await;
+    asked.ok_or(ClientError::Timeout)?
+}
+
+/// The highest default among the brokers that hold a topic. One whose default is unknown is given the highest of the cluster, so
+/// that the result does not depend on the broker that has `described` the topic.
 fn highest_default(topic: &Topic, defaults: &BTreeMap<i32, i64>, described: i64) -> i64 {
+    let highest = defaults.values().copied().max().unwrap_or(described);
     let brokers = topic.partitions.iter().flat_map(|partition| &partition.replicas);
-    brokers.map(|id| defaults.get(id).copied().unwrap_or(described)).max().unwrap_or(described)
+    brokers.map(|id| defaults.get(id).copied().unwrap_or(highest)).max().unwrap_or(highest)
 }
 
 /// Metadata omits fenced brokers, and so does DescribeCluster before Kafka 4.0. They are then known only as replicas.
@@ -321,16 +334,21 @@ async fn brokers<E: Env>(
     brokers.into_values().collect()
 }
 
-fn topic(described: &MetadataResponseTopic) -> Topic {
-    let partitions = described.partitions.iter().map(|partition| Partition {
-        index: partition.partition_index,
-        replicas: partition.replica_nodes.clone(),
-        leader: partition.leader_id,
-        in_sync: partition.isr_nodes.clone(),
-        eligible: Vec::new(),
+fn topic(described: &MetadataResponseTopic, ongoing: &Ongoing) -> Topic {
+    let name = described.name.as_deref().unwrap_or_default().to_owned();
+    let partitions = described.partitions.iter().map(|partition| {
+        let reassignment = ongoing.of(&name, partition);
+        Partition {
+            index: partition.partition_index,
+            replicas: partition.replica_nodes.clone(),
+            leader: partition.leader_id,
+            in_sync: partition.isr_nodes.clone(),
+            eligible: Vec::new(),
+            adding: reassignment.map(|found| found.adding_replicas.clone()).unwrap_or_default(),
+            removing: reassignment.map(|found| found.removing_replicas.clone()).unwrap_or_default(),
+        }
     });
     let mut partitions: Vec<Partition> = partitions.collect();
     partitions.sort_by_key(|partition| partition.index);
-    let name = described.name.as_deref().unwrap_or_default().to_owned();
     Topic { name, min_in_sync: None, unclean: None, flush_messages: None, partitions }
 }
