@@ -147,21 +147,21 @@ impl Shrinker {
     }
 
     /// Tries a few guesses that each remove much, and so make all later runs cheaper.
-    fn try_large_steps(&mut self, told: &mut impl FnMut(&str)) {
+    fn try_large_steps(&mut self, report: &mut impl FnMut(&str)) {
         for recent_ms in RECENT_MS {
             let mut candidate = self.plan.clone();
             let ends_ms = |event: &Event| event.at_ms + { event.fault }.lasts_ms().map_or(0, |ms| *ms);
             let last_ms = candidate.events.iter().map(|event| event.at_ms).max().unwrap_or(0);
             candidate.events.retain(|event| last_ms <= ends_ms(event) + recent_ms);
             if self.accepts(&candidate) {
-                told("only recent faults");
+                report("only recent faults");
                 break;
             }
         }
         let workloads = simpler(&self.plan).into_iter().take(WORKLOADS);
         let plain = workloads.fold(self.plan.clone(), |plan, (_, smaller)| smaller(&plan).unwrap_or(plan));
         if self.accepts(&plain) {
-            told("only producers and readers");
+            report("only producers and readers");
         }
     }
 

@@ -128,7 +128,7 @@ pub trait Observer: Send + Sync {
     /// Takes in a step of `node`.
     fn step(&self, world: &World, node: &str, step: Step<'_>);
 
-    /// Takes in the bytes that `from` sends, whether or not they will arrive. The sending task holds none of its node's locks.
+    /// Observes the bytes that `from` sends, whether or not they will arrive. The sending task holds none of its node's locks.
     fn segment(&self, world: &World, from: &str, segment: Segment<'_>) {
         let _ = (world, from, segment);
     }

@@ -42,7 +42,7 @@ impl Plan {
                 ];
                 [0, draw.below(500)].map(|after| (after, at_step(pick(draw, &steps), harm, for_ms))).into()
             }
-            // A controller keeps records that nobody else has, and its successor fails before it has committed any.
+            // A controller keeps records that no other node has, and its successor fails before it has committed any.
             2 => {
                 let steps = [Step::Request(Api(ApiKey::BeginQuorumEpoch)), Step::Response(Api(ApiKey::Vote))];
                 vec![
@@ -51,7 +51,7 @@ impl Plan {
                     (2, at_step(pick(draw, &steps), harm, draw.range(50, 2_000))),
                 ]
             }
-            // Two leaders in a row keep records that nobody else has.
+            // Two leaders in a row keep records that no other node has.
             3 => {
                 let second = self.session_ms.min(for_ms) + draw.below(500);
                 vec![
@@ -59,7 +59,7 @@ impl Plan {
                     (second, hit(Who::Leader(partition), Harm::Cut)),
                 ]
             }
-            // A follower returns, and somebody fails while its leader proposes it as in sync.
+            // A follower returns, and a node fails while its leader proposes it as in sync.
             4 => {
                 let steps = [
                     Step::Point(Point::Proposed),

@@ -21,7 +21,7 @@ impl Plan {
         self.settings.iter().rfind(|(name, _)| name == KEY).map(|(_, value)| value.as_str())
     }
 
-    /// Makes this the plan of a scenario, with so many brokers in a second cluster and so many processes of the subsystem.
+    /// Makes this the plan of a scenario, with `peers` brokers in a second cluster and `processes` processes of the subsystem.
     pub fn set_scenario(&mut self, name: &str, peers: usize, processes: usize) {
         self.put_setting(KEY.to_owned(), name);
         self.set_peers(peers);

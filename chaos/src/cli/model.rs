@@ -29,7 +29,7 @@ pub(super) struct Model {
         requires = "name", conflicts_with_all = ["random", "seed", "seeds", "steps"]
     )]
     states: u32,
-    /// Run random schedules instead of all. Each draws the bounds that are not set, from larger ranges.
+    /// Run random schedules instead of all. Each generates the bounds that are not set, from larger ranges.
     #[arg(long, requires = "name")]
     random: bool,
     /// The seed of the first random schedule.

@@ -111,7 +111,7 @@ impl Bug {
         }
     }
 
-    /// The test with a schedule that finds it, where chance hardly does.
+    /// The scripted test that finds it, if random plans rarely do.
     fn schedule(self) -> Option<&'static str> {
         if let Bug::Broker(mutant) = self { mutant.schedule } else { None }
     }

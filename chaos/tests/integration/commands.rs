@@ -387,10 +387,10 @@ fn the_nodes_of_a_live_run_end_when_it_is_killed() {
 fn a_scenario_takes_the_commands_of_plans() {
     let dir = tempdir().unwrap();
     let short = "--scenario registry --set seconds=3 --set 'events=[]' --set scenario.records=none";
-    let [told, _] = chaos(&dir, &format!("run --seed 1 {short}"), 0);
-    fs::write(dir.path().join("plan.ron"), &told).unwrap();
+    let [output, _] = chaos(&dir, &format!("run --seed 1 {short}"), 0);
+    fs::write(dir.path().join("plan.ron"), &output).unwrap();
     let [again, _] = chaos(&dir, "replay plan.ron", 0);
-    assert!(told.contains(r#"("scenario", "registry")"#) && again.contains("holds"), "{told}");
+    assert!(output.contains(r#"("scenario", "registry")"#) && again.contains("holds"), "{output}");
     chaos(&dir, "search --scenario registry --runs 1 --corpus corpus.json", 0);
     for (words, part) in [
         ("search --runs 1 --corpus corpus.json", "--scenario registry"),

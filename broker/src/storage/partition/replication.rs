@@ -195,7 +195,7 @@ impl<E: Env> Partition<E> {
 
     /// Takes the role of an `image` without a leader, so that the log can be truncated before the next one. A partition that has
     /// this role already may have been stopped for that next role, which would refuse the truncation.
-    pub(crate) async fn follow_nobody(self: &Arc<Self>, me: NodeId, image: &PartitionImage) {
+    pub(crate) async fn become_leaderless(self: &Arc<Self>, me: NodeId, image: &PartitionImage) {
         self.take_role(me, image, 1, None).await;
         let mut inner = self.lock();
         if matches!(inner.role, Role::Follower(None)) {

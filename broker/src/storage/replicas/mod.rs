@@ -412,8 +412,11 @@ impl<E: Env> ReplicaManager<E> {
     /// partition spends the epoch before `image` as one. Returns whether that has succeeded.
     async fn truncate_for_link(&self, here: &Arc<Partition<E>>, image: &PartitionImage, to: Offset) -> bool {
         let epoch = here.epoch().max(LeaderEpoch(image.leader_epoch.0 - 1));
-        here.follow_nobody(self.node, &PartitionImage { leader: None, leader_epoch: epoch, ..image.clone() })
-            .await;
+        here.become_leaderless(
+            self.node,
+            &PartitionImage { leader: None, leader_epoch: epoch, ..image.clone() },
+        )
+        .await;
         tracing::warn!(
             "truncating {}-{} to offset {to}, from where its link copies again",
             here.topic,

@@ -19,7 +19,7 @@ pub(super) const TICK_MS: i32 = 1_000;
 pub(super) const SESSION_MS: i32 = 2 * TICK_MS;
 pub(super) const GROUP: &str = "readers";
 
-/// The time after so many ticks. The wall clock stands still, so stored times do not distinguish states.
+/// The time after this many ticks. The wall clock stands still, so stored times do not distinguish states.
 pub(super) fn time(ticks: u8) -> Now {
     let wall = Timestamp(1_000_000);
     Now { mono: Mono(u64::from(ticks) * TICK_MS as u64 * 1_000_000), wall, expiry: Expiry::by(wall) }

@@ -101,7 +101,7 @@ pub(super) struct Strikes {
     pub(super) trapped: Arc<Mutex<Option<usize>>>,
     /// The nodes that aimed faults have hit, each with its harm and the end of that.
     pub(super) aimed: Vec<(usize, Harm, Duration)>,
-    /// Aimed faults that found nobody.
+    /// Aimed faults that found no target.
     pub(super) missed: u64,
     /// Faults that did less harm than the plan says.
     pub(super) softened: u64,

@@ -28,7 +28,7 @@ fn unchanged<'a>(
     state: &ReplicaState,
     requested_at: Duration,
 ) -> Option<&'a Chain> {
-    evidence.writes.chain(&name_of(state), node).filter(|chain| chain.cut_at < requested_at)
+    evidence.writes.chain(&name_of(state), node).filter(|chain| chain.truncated_at < requested_at)
 }
 
 /// Checks the acknowledgement of a batch by a node that leads.

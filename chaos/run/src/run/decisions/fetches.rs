@@ -35,8 +35,8 @@ pub(super) fn check_position(
     let (end, epoch) = (fetch.fetch_offset, fetch.last_fetched_epoch);
     let chain = evidence.writes.chain(partition, node).filter(|chain| {
         let may_be_outdated = partition == METADATA_LOG
-            && !chain.cut_at.is_zero()
-            && evidence.now < chain.cut_at + CONNECTING_MAX;
+            && !chain.truncated_at.is_zero()
+            && evidence.now < chain.truncated_at + CONNECTING_MAX;
         0 <= epoch && !may_be_outdated && !evidence.is_corrupt(node)
     });
     let Some((chain, last)) = chain.and_then(|chain| Some((chain, chain.covering(end - 1)?))) else {

@@ -69,7 +69,7 @@ impl Votes {
         let (candidate, epoch) = (ballot.replica_id, vote.leader_epoch);
         self.cast(evidence, voter, epoch, candidate)?;
         let is_unchanged =
-            evidence.writes.chain(METADATA_LOG, voter).is_some_and(|chain| chain.cut_at < requested_at);
+            evidence.writes.chain(METADATA_LOG, voter).is_some_and(|chain| chain.truncated_at < requested_at);
         let theirs = (ballot.last_offset_epoch, ballot.last_offset);
         match self.log_ends.get(&(voter, requested_at)) {
             Some(own)

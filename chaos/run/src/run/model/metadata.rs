@@ -108,7 +108,7 @@ impl Metadata {
             self.versions.get(self.versions.partition_point(|version| version.end < id.offset.0))?;
         // A later snapshot may have replaced it by now.
         let Some(bytes) = context.world.read_file(&name(node), path) else { return Some(Ok(())) };
-        let flaw = match snapshot::read(&bytes, id) {
+        let mismatch = match snapshot::read(&bytes, id) {
             Err(why) => format!("cannot be read: {why}"),
             Ok(_) if (version.end, version.epoch) != (id.offset.0, id.epoch) => {
                 format!("should end at offset {} of epoch {}", version.end, version.epoch)
@@ -122,7 +122,7 @@ impl Metadata {
             }
             Ok(_) => return Some(Ok(())),
         };
-        Some(Err(format!("META-5: node {node} has written the snapshot {path}, which {flaw}")))
+        Some(Err(format!("META-5: node {node} has written the snapshot {path}, which {mismatch}")))
     }
 
     fn append(

@@ -197,9 +197,9 @@ impl Observer for Monitor {
             }
             Step::Rename { from, to } => {
                 watch.writes.renamed(node, from, to);
-                watch.writes.cut(node, from, now);
+                watch.writes.note_truncation(node, from, now);
             }
-            Step::Truncate { path, .. } | Step::Remove(path) => watch.writes.cut(node, path, now),
+            Step::Truncate { path, .. } | Step::Remove(path) => watch.writes.note_truncation(node, path, now),
             Step::Log(line) => {
                 watch.probes.reach(Probe::Logged(line.source), now);
                 watch.errors.logged(node, line);

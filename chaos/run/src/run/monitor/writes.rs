@@ -55,7 +55,7 @@ pub(in crate::run) struct Chain {
     /// The batches below this offset were found there, or in a journal file that has not been retired since.
     pub(in crate::run) journaled: i64,
     /// When the node last truncated or removed a segment.
-    pub(in crate::run) cut_at: Duration,
+    pub(in crate::run) truncated_at: Duration,
 }
 
 impl Chain {
@@ -174,10 +174,10 @@ impl Writes {
     }
 
     /// Notes that a file or directory is truncated, renamed or removed.
-    pub(super) fn cut(&mut self, node: usize, path: &str, now: Duration) {
+    pub(super) fn note_truncation(&mut self, node: usize, path: &str, now: Duration) {
         let partition = if path.ends_with(".log") { parent(path) } else { path };
         if let Some(chain) = self.chains.get_mut(partition).and_then(|chains| chains.get_mut(&node)) {
-            chain.cut_at = now;
+            chain.truncated_at = now;
         }
     }
 
