@@ -77,6 +77,14 @@ pub enum Fact {
     },
     /// A step of a scenario's client or process, in words.
     Noted(String),
+    /// A sink's target has stored the records with these names.
+    Stored(Vec<String>),
+    /// A sink's target has told a task that it has a partition's records below this offset.
+    Resumed { partition: String, offset: i64 },
+    /// A scenario's client has got the acknowledgement of a record.
+    Acknowledged { partition: String, offset: i64 },
+    /// A scenario's checker knows the cause of a violation. Each step has its time, its host and its words.
+    Explained { violation: String, finding: String, steps: Vec<(Duration, String, String)> },
     /// A member of the group did or learned something.
     Member(Told),
     /// A client has learned the outcome of a transaction; `None` if it is unknown.

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join5;
 use ottla_chaos_plan::Fault;
-use ottla_chaos_run::run::scenario::{Control, TopicChecks};
+use ottla_chaos_run::{
+    journal::Fact,
+    run::scenario::{Control, TopicChecks},
+};
 use ottla_client::{
     Bytes, Client,
     messages::ApiKey,
@@ -129,8 +132,9 @@ fn watch(run: &Control, bucket: &SimBucket) {
                 _ => continue,
             }
             let numbers = numbers(&change.body);
-            let names = Vec::from_iter(numbers.iter().map(|number| format!("{MARK}{number}"))).join(", ");
-            reporter.note(&node, format_args!("writes {key} with {names}"));
+            let names = Vec::from_iter(numbers.iter().map(|number| format!("{MARK}{number}")));
+            reporter.note(&node, format_args!("writes {key} with {}", names.join(", ")));
+            reporter.record(&node, || Fact::Stored(names));
             reporter.count("objects", 1);
             for number in numbers {
                 if let Some(other) = homes.insert(number, key.clone()) {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_chaos_plan::Plan;
-use ottla_chaos_run::run::scenario::Control;
+use ottla_chaos_run::{journal::Fact, run::scenario::Control};
 use ottla_connect::{
     Connector, Context, Error, Partition, Plugins, Result, Sink, SinkBatch, Source, SourceBatch, async_trait,
     data::{Data, Record, Value},
@@ -142,6 +142,8 @@ impl Task {
             self.run
                 .note(&self.name, format_args!("stores {count} changes of shard-{shard}, from {first} on"));
         }
+        let name = |(shard, change): &(usize, i64)| format!("change {change} of shard-{shard}");
+        self.run.record(&self.name, || Fact::Stored(changes.iter().map(name).collect()));
         if let Err(why) = changes.iter().try_for_each(|(shard, change)| systems.stored.add(*shard, *change)) {
             self.run.fail(format!("CONNECT-2: the target {why}"));
         }
@@ -226,6 +228,9 @@ impl Sink for Task {
     async fn resume(&mut self, partition: &Partition) -> Result<Option<i64>> {
         let offset = self.systems.lock().offsets.get(partition).copied();
         self.known.insert(partition.clone(), offset);
+        if let (Some(offset), (topic, index)) = (offset, partition) {
+            self.run.record(&self.name, || Fact::Resumed { partition: format!("{topic}-{index}"), offset });
+        }
         Ok(offset)
     }
 }

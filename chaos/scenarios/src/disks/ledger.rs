@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use ottla_chaos_run::run::scenario::Control;
+use ottla_chaos_run::{journal::Fact, run::scenario::Control};
 use ottla_client::{
     Client,
     cluster_admin::Place,
@@ -78,6 +78,7 @@ impl Ledger {
             .await
             .map_err(|e| format!("DIRS-5: {topic}-{index} takes no record in time: {e}"))?;
         let offset = report.offset;
+        self.run.record("clients", || Fact::Acknowledged { partition: format!("{topic}-{index}"), offset });
         let earlier =
             self.partitions.lock().entry(place.clone()).or_default().acknowledged.insert(offset, number);
         if earlier.is_some() {

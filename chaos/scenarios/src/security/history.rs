@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_chaos_run::run::scenario::Control;
+use ottla_chaos_run::{journal::Fact, run::scenario::Control};
 use ottla_core::{
     env::Env,
     types::{Mono, Timestamp},
@@ -143,7 +143,7 @@ impl Tenant {
         // Only the end shows whether a late copy of the grant has arrived.
         let is_certain = why != Some(AFTER_REVOCATION) || !history.may_be_granted_again;
         match (why, outcome) {
-            (Some(why), Outcome::Done) if is_certain => self.run.fail(self.violation(attempt, why)),
+            (Some(why), Outcome::Done) if is_certain => self.run.fail(self.violation(&history, attempt, why)),
             (Some(DENIED), _) if self.ending == Ending::Never && history.shown < *began => {
                 self.run.fail(format!(
                     "SEC-3: {} has lost its access, which nobody has revoked: {action:?} {id}",
@@ -154,13 +154,59 @@ impl Tenant {
         }
     }
 
-    fn violation(&self, Attempt { action, id, broker, began, .. }: &Attempt, why: &str) -> String {
+    fn violation(&self, history: &History, attempt: &Attempt, why: &str) -> String {
+        let Attempt { action, id, broker, began, .. } = attempt;
         let place = broker.map_or(String::new(), |broker| format!(" at b{broker}"));
         let sent = began.since(Mono(0));
-        format!(
+        let violation = format!(
             "SEC-1: an operation of {} has taken effect {why}: {action:?} {id}{place}, sent at {sent:.3?}",
             self.name
-        )
+        );
+        if why == AFTER_REVOCATION {
+            self.explain(history, attempt, &violation);
+        }
+        violation
+    }
+
+    /// Records the steps that show that a broker has accepted an attempt although it knew of the revocation.
+    fn explain(&self, history: &History, attempt: &Attempt, violation: &str) {
+        let Attempt { action, id, broker, began, response } = attempt;
+        let Some((responded, Outcome::Done)) = *response else { return };
+        let (host, revoked) = match broker.filter(|_| !action.is_forwarded()) {
+            Some(broker) => (format!("b{broker}"), history.revoked[broker - 1]),
+            None => ("every broker".to_owned(), history.revoked.iter().copied().max().unwrap_or(Mono::NEVER)),
+        };
+        if *began <= revoked {
+            return;
+        }
+        let (finding, known) = match self.ending {
+            Ending::AclsDeleted | Ending::Denied => (
+                "a broker has authorized a request against the ACLs that it had applied",
+                "has shown a change of ACLs that follows the revocation",
+            ),
+            Ending::TokenExpired => (
+                "a broker has accepted a login, or continued a session, with a token that had expired",
+                "is past the token's expiry by its own clock",
+            ),
+            _ => (
+                "a broker has accepted a login, or continued a session, with a password that it knew to be revoked",
+                "has applied the revocation, longer ago than a session may last",
+            ),
+        };
+        let (now, elapsed) = (self.run.env().now(), self.run.world().elapsed());
+        let step =
+            |at: Mono, host: &str, words| (elapsed.saturating_sub(now.since(at)), host.to_owned(), words);
+        let responder = broker.map_or("a broker".to_owned(), |broker| format!("b{broker}"));
+        let steps = vec![
+            step(revoked, &host, known.to_owned()),
+            step(*began, &self.name, format!("sends {action:?} {id}")),
+            step(responded, &responder, format!("accepts {action:?} {id}")),
+        ];
+        self.run.record("clients", || Fact::Explained {
+            violation: violation.to_owned(),
+            finding: finding.to_owned(),
+            steps,
+        });
     }
 
     /// From when all brokers must refuse it, if that time comes.
@@ -202,7 +248,7 @@ impl Tenant {
             let has_effect =
                 matches!(attempt.response, Some((_, Outcome::Done))) || effects.ids.contains(&attempt.id);
             let kind = match (history.why_forbidden(self.ending, attempt), has_effect) {
-                (Some(why), true) => return Err(self.violation(attempt, why)),
+                (Some(why), true) => return Err(self.violation(&history, attempt, why)),
                 (Some(why), false) => why,
                 (None, true) => "allowed",
                 (None, false) => "failed otherwise",

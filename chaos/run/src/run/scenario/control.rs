@@ -272,6 +272,11 @@ impl Control {
     /// Notes a step of a host for the trace and for `explain`, as in "registers a schema". It does not change the run.
     pub fn note(&self, host: &str, words: fmt::Arguments<'_>) {
         self.world().remark(host, format_args!("note: {words}"));
-        self.0.recorder.record(self.world().elapsed(), host, || Fact::Noted(words.to_string()));
+        self.record(host, || Fact::Noted(words.to_string()));
+    }
+
+    /// Adds evidence for `explain` to the journal. `fact` is called only if the run has a journal, so it must not change the run.
+    pub fn record(&self, host: &str, fact: impl FnOnce() -> Fact) {
+        self.0.recorder.record(self.world().elapsed(), host, fact);
     }
 }
