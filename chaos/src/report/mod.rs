@@ -7,9 +7,13 @@ mod copies;
 mod culprit;
 mod decisions;
 mod group;
+mod image;
+mod logs;
 mod membership;
 mod metadata;
 mod nodes;
+mod offsets;
+mod producers;
 mod queue;
 mod quorum;
 mod record;
@@ -128,6 +132,8 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         .unwrap_or_else(|| record::story(sentence, &culprit, &name, &observed, &moments));
     let cause = cause.or_else(|| match verdict.id()? {
         "STUCK" => transaction::incomplete(journal).or_else(|| quorum::without_leader(journal)),
+        "COMMIT LOST" => offsets::lost(violation, journal),
+        "RETURNED" => queue::returned(violation, &culprit, journal),
         "RECOVERY-1" => recovery::of_image(violation, journal, &name, &format!("b{}", culprit.node?)),
         "ERROR LOGGED" => nodes::unsynced_rename(journal, &name, &format!("b{}", culprit.node?)),
         _ => None,
@@ -141,6 +147,8 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
         ),
         (wrong, later) => wrong.or(later),
     };
+    let cause =
+        Cause::followed_by(verdict.id().and_then(|id| wrong_state(id, &culprit, &name, journal)), cause);
     if queue::is_of_queue(violation) {
         life.extend(queue::steps(journal));
     }
@@ -187,6 +195,24 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     // A text of the run must not end the script.
     let html = PAGE.replace("\"DATA\"", &json.replace("</", "<\\/"));
     Page { verdict, html, subject, deviations, life, guilty, finding, culprit, end }
+}
+
+/// The step since which a node's state is wrong. The checks see only what the node does with that state.
+fn wrong_state(id: &str, culprit: &Culprit, partition: &str, journal: &[Entry]) -> Option<Cause> {
+    match id {
+        "META-4" | "META-5" => image::diverging(journal),
+        "FILE-3"
+        | "FILE-4"
+        | "LOG-8"
+        | "LOG-9"
+        | "SEQUENCE"
+        | "REPEATED or REORDERED"
+        | "ABORTED"
+        | "WRONG FETCH" => {
+            producers::wrong_state(journal, partition, culprit.node.map(|node| format!("b{node}")).as_deref())
+        }
+        _ => None,
+    }
 }
 
 /// Brokers come first, then clients and members, then the others.

@@ -83,6 +83,17 @@ impl Cause {
     pub(super) fn new(finding: impl Into<String>, steps: impl IntoIterator<Item = Step>) -> Option<Cause> {
         Some(Cause { finding: finding.into(), steps: steps.into_iter().collect() })
     }
+
+    /// A cause together with what it has led to, or whichever of them is known.
+    pub(super) fn followed_by(first: Option<Cause>, later: Option<Cause>) -> Option<Cause> {
+        match (first, later) {
+            (Some(first), Some(later)) => Cause::new(
+                format!("{}; later, {}", first.finding, later.finding),
+                [first.steps, later.steps].concat(),
+            ),
+            (first, later) => first.or(later),
+        }
+    }
 }
 
 /// The steps of whatever a violation is about.

@@ -1,0 +1,94 @@
+//! Replays the committed metadata with the brokers' own code, to find the first record that this code applies wrongly.
+
+use std::collections::BTreeMap;
+
+use ottla_core::controller::{Image, access, records::Record};
+
+use super::{
+    logs::{self, BROKERS, Logs},
+    metadata, quorum,
+    step::{Cause, Step},
+};
+use crate::journal::{Entry, Fact};
+
+/// The committed records, if the journal has all of them and the nodes agree on them.
+fn committed<'a>(logs: &'a Logs<'a>, journal: &[Entry]) -> Option<Vec<(&'a logs::Record<'a>, Record)>> {
+    let commits = journal.iter().filter_map(|entry| match entry.fact {
+        Fact::CommittedMetadata { end, .. } => Some(end),
+        _ => None,
+    });
+    let end = commits.max().filter(|_| metadata::first_disagreement(journal).is_none())?;
+    let mut next = 0;
+    for append in logs
+        .appends
+        .iter()
+        .filter(|append| append.is_kept && logs::topic_of(append.partition) == quorum::TOPIC)
+    {
+        (append.batch.base_offset().0 == next).then_some(())?;
+        next = append.batch.last_offset().0 + 1;
+    }
+    let own = logs.records.iter().filter(|record| record.is_kept && record.topic() == quorum::TOPIC);
+    own.take_while(|record| record.offset < end)
+        .map(|record| Some((record, Record::decode(record.value.as_deref()?).ok()?)))
+        .collect()
+}
+
+fn step(stored: &logs::Record<'_>, record: &Record) -> Step {
+    let what = match record {
+        Record::Config(config) if access::is_about_access(config) => access::describe(config),
+        record => format!("{:.160}", format!("{record:?}")),
+    };
+    stored.step(&format!("\"{what}\""))
+}
+
+/// The first record after which an image differs from the one that its own snapshot gives.
+pub(super) fn diverging(journal: &[Entry]) -> Option<Cause> {
+    let logs = Logs::read(journal, BROKERS);
+    let (records, mut image) = (committed(&logs, journal)?, Image::default());
+    for (at, (stored, record)) in records.iter().enumerate() {
+        image.replay(record);
+        // Within a batch, a topic can lack its partitions.
+        let ends_write = records.get(at + 1).is_none_or(|(next, _)| !std::ptr::eq(next.entry, stored.entry));
+        if ends_write || matches!(record, Record::Config(_)) {
+            let mut restored = Image::default();
+            image.snapshot().iter().for_each(|record| restored.replay(record));
+            if restored != image {
+                let finding = format!(
+                    "after offset {} of the metadata log, a replayed image differs from the one that its snapshot restores",
+                    stored.offset
+                );
+                return Cause::new(finding, [step(stored, record)]);
+            }
+        }
+    }
+    None
+}
+
+/// The first record that changes an ACL or a password, and leaves the image as it was.
+pub(super) fn ignored_change_of_access(journal: &[Entry]) -> Option<Cause> {
+    let logs = Logs::read(journal, BROKERS);
+    let (records, mut image, mut last) = (committed(&logs, journal)?, Image::default(), BTreeMap::new());
+    for (stored, record) in &records {
+        let before = image.access().clone();
+        image.replay(record);
+        let Record::Config(config) = record else { continue };
+        if !access::is_about_access(config) || config.resource.is_empty() {
+            continue;
+        }
+        let key = (config.resource_type, &config.resource, &config.name);
+        let earlier = last.insert(key, (config.value.as_ref(), step(stored, record)));
+        if earlier.as_ref().and_then(|(value, _)| *value) != config.value.as_ref()
+            && before == *image.access()
+        {
+            let finding = format!(
+                "offset {} of the metadata log changes the access, and replaying it has no effect",
+                stored.offset
+            );
+            return Cause::new(
+                finding,
+                earlier.map(|(_, step)| step).into_iter().chain([step(stored, record)]),
+            );
+        }
+    }
+    None
+}
