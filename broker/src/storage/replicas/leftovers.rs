@@ -378,9 +378,22 @@ impl<E: Env> ReplicaManager<E> {
             (self.env.clone(), dir.disk.clone(), dir.flusher.clone(), dir.flusher.rewrites());
         dir.spawn("remove-deleted", async move {
             // From now on a start knows that this broker has applied the deletion: what an operator brings
-            // back is kept. A full disk takes no checkpoint, and needs the room.
-            flusher.rewrite(seen).await;
+            // back is kept.
+            let is_rewritten = flusher.rewrite(seen).await;
             env.sleep(Duration::from_millis(delay_ms)).await;
+            if !is_rewritten {
+                // The disk may be full, so the files go now. Only the empty directories wait for the checkpoints.
+                for name in &names {
+                    for file in disk.list(name).unwrap_or_default() {
+                        remove(&env, &disk, &format!("{name}/{file}")).await;
+                    }
+                }
+                let mut pause = REWRITE_PAUSE_MIN;
+                while !flusher.rewrite(seen).await {
+                    env.sleep(pause).await;
+                    pause = REWRITE_PAUSE_MAX.min(2 * pause);
+                }
+            }
             for name in names {
                 tracing::info!("removing {name}: no partition of this broker needs it");
                 remove(&env, &disk, &name).await;
@@ -402,6 +415,10 @@ impl<E: Env> ReplicaManager<E> {
 
 /// The pause before a file or directory is removed again for which the process had no descriptor.
 const EXHAUSTED_PAUSE: Duration = Duration::from_secs(1);
+
+/// The pauses between attempts to write checkpoints that no longer name a deleted partition.
+const REWRITE_PAUSE_MIN: Duration = Duration::from_secs(1);
+const REWRITE_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Removes a file or directory that nobody needs.
 async fn remove<E: Env>(env: &E, disk: &E::Disk, path: &str) {
