@@ -9,9 +9,12 @@ use ottla_broker::{
     Running,
     inspect::{QuorumView, ReplicaState},
 };
-use ottla_core::{controller::Image, transaction::Status};
+use ottla_core::{config::is_tiered, controller::Image, transaction::Status};
 
-use super::{Run, config, model::coordinators::is_complete, monitor::probes::Probe, name, nemesis::Action};
+use super::{
+    Run, config, model::coordinators::is_complete, monitor::probes::Probe, name, nemesis::Action,
+    tiering::TieringRun,
+};
 use crate::{
     NO_PANIC,
     group::GROUP,
@@ -117,6 +120,8 @@ impl Run<'_> {
         let controller = views.iter().filter(|(node, _)| healthy.contains(node));
         let controller =
             controller.filter(|(_, view)| view.controls.is_some()).max_by_key(|(_, view)| view.controls);
+        let (is_store_faulty, mut waits_for_store) =
+            (self.tiering.as_ref().is_some_and(TieringRun::has_faults), false);
         for (node, view) in &views {
             let watch = self.monitor.watch();
             if self.outages.held.contains(node) || watch.errors.is_ailing(*node) {
@@ -128,6 +133,8 @@ impl Run<'_> {
                 .expect(NO_PANIC)
                 .as_ref()
                 .map_or_else(Vec::new, Running::replicas);
+            waits_for_store |=
+                is_store_faulty && replicas.iter().any(|state| awaits_manifest(*node, &view.image, state));
             replicas.retain(|state| {
                 watch.scope.is_checked(state.topic.as_str()) && !watch.scope.has_several_disks
             });
@@ -139,7 +146,9 @@ impl Run<'_> {
         }
         if let Some((node, view)) = controller {
             duties.extend(self.fencings(*node, view));
-            duties.extend(self.coordinator_duties(&view.image, &healthy));
+            if !waits_for_store {
+                duties.extend(self.coordinator_duties(&view.image, &healthy));
+            }
         }
         self.note_leaderless(&views);
         let result = self.deadlines.check(now, duties);
@@ -268,6 +277,15 @@ impl Run<'_> {
             }
         }
     }
+}
+
+/// Whether an empty replica of a tiered partition was elected, and accepts no marker until it has read the manifest.
+fn awaits_manifest(node: usize, image: &Image, state: &ReplicaState) -> bool {
+    let Some(topic) = image.topic_by_id(state.topic_id).filter(|topic| is_tiered(&topic.configs)) else {
+        return false;
+    };
+    let leader = topic.partition(state.index).and_then(|placed| placed.leader);
+    leader.is_some_and(|leader| leader.0 as usize == node) && !state.leads && state.log_start == state.log_end
 }
 
 /// A node gives its replicas the metadata that it has replayed.

@@ -81,6 +81,11 @@ impl TieringRun {
         Duration::from_millis(if outage_ms == 0 { 0 } else { outage_at_ms + outage_ms })
     }
 
+    /// Whether requests to the store may fail now.
+    pub(super) fn has_faults(&self) -> bool {
+        self.store.has_faults()
+    }
+
     /// Does what the plan has for this moment.
     pub(super) fn advance(&mut self, world: &World) {
         self.store.advance(world);

@@ -41,6 +41,13 @@ impl Store {
         Store { bucket, plan, is_out: false, damaged: None, is_healed: false }
     }
 
+    /// Whether an outage lasts, or single requests fail at random.
+    pub(super) fn has_faults(&self) -> bool {
+        let mut plan = self.plan;
+        plan.outage_ms = 0;
+        !self.is_healed && (self.is_out || plan.has_store_faults())
+    }
+
     /// Begins and ends the faults whose time has come.
     pub(super) fn advance(&mut self, world: &World) {
         let TieringPlan { outage_at_ms, outage_ms, outage_node, damage_at_ms, .. } = self.plan;
