@@ -244,8 +244,7 @@ impl<E: Env> Worker<E> {
                 feed.committed = Some(*offset).filter(|offset| 0 <= *offset);
                 feed.seek((*offset).max(0));
             }
-            // Only what a fetch from now on says about the end of a changelog counts.
-            task.feeds[task.inputs..].iter_mut().for_each(|feed| feed.seek(feed.backlog.position));
+            task.resume_changelogs(&progress);
             let graph = &self.shared.topology.0;
             task.resume_from(graph, &progress);
             self.is_definition_changed |= super::definitions::has_changed(graph, task.id, &progress);

@@ -1,20 +1,27 @@
 //! Writes, commits and checkpoints what the tasks have done, or undoes it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join;
-use ottla_base::{env::Env, planted, record::BatchView};
+use ottla_base::{
+    env::{Env, until},
+    planted,
+    record::BatchView,
+};
 use ottla_client::{
     ClientConfig, ClientError, ErrorCode, Str,
     batches::{BatchWriter, Place},
+    offsets::LATEST,
 };
 
 use super::{
     definitions,
     fetching::lost,
+    outbox::Outbox,
     partitioning::partition_counts,
     progress::{Note, Progress, hash},
-    task::{Phase, Purpose, Task},
+    tail,
+    task::{Feed, Phase, Purpose, Task},
     worker::{Setback, Worker},
 };
 use crate::{
@@ -23,7 +30,25 @@ use crate::{
     store::Store,
 };
 
-const REFRESH_EVERY: std::time::Duration = std::time::Duration::from_secs(3_600);
+const REFRESH_EVERY: Duration = Duration::from_secs(3_600);
+/// How long the tasks may wait for the periodic check of their changelogs.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Where the batches for one partition were written.
+struct Written {
+    start: i64,
+    end: i64,
+    /// Fewer than the offsets in between, if another write has come between two batches.
+    records: i64,
+}
+
+/// Has the tasks start again, so that restoration deals with the records that a task has not seen.
+fn unexpected_records(feed: &Feed) -> Setback {
+    let ((topic, partition), offset) = (&feed.backlog.place, feed.backlog.position);
+    let why =
+        format!("{topic}-{partition} has records from offset {offset} on that its task has not written");
+    Setback::Retry(ClientError::Misuse(why))
+}
 
 impl Task {
     pub(super) fn needs_commit(&self) -> bool {
@@ -32,7 +57,43 @@ impl Task {
         };
         self.id != TaskId::Global
             && self.phase == Phase::Running
-            && (self.has_uncommitted || self.has_positions() && has_moved())
+            && (self.has_uncommitted
+                || self.has_positions() && (has_moved() || self.feeds.iter().any(Feed::needs_repair)))
+    }
+
+    /// Adds the changed rows to the outbox, and the rows that stale records have hidden.
+    fn write_changelogs(&mut self, graph: &Graph, outbox: &mut Outbox, is_exact: bool) -> Result<()> {
+        let commit = if self.has_committed { self.last_commit } else { 0 };
+        let commit = commit.to_string();
+        for feed in &self.feeds {
+            let Purpose::Changelog(store) = feed.purpose else { continue };
+            let batches = outbox.changelog(&feed.backlog.place);
+            let header = [(definitions::HEADER, Some(graph.stores[store].definition.as_bytes()))];
+            let mut headers = &header[..];
+            let mut log = |key: &[u8], value: Option<&[u8]>, time: i64| {
+                let record = Outgoing { key: Some(key), value, time, headers, routed_by: None };
+                if is_exact {
+                    batches.push(&record);
+                } else {
+                    batches.push_with_batch_header(&record, (tail::HEADER, Some(commit.as_bytes())));
+                }
+                headers = &[];
+            };
+            if feed.needs_repair() {
+                let (topic, partition) = &feed.backlog.place;
+                tracing::warn!(
+                    "{topic}-{partition} has stale records from an earlier owner or a failed commit, so their keys are written again"
+                );
+            }
+            for (key, time) in feed.tail.iter().flat_map(|tail| &tail.stale_keys) {
+                self.stores[store].get(key, |row| {
+                    log(key.as_slice(), row.map(|row| row.value), row.map_or(*time, |row| row.time));
+                    Ok(())
+                })?;
+            }
+            self.stores[store].changes(log);
+        }
+        Ok(())
     }
 
     /// What it commits beside its offsets, given where its changelogs end now.
@@ -44,6 +105,9 @@ impl Task {
         let mut progress =
             Progress { stream_time: self.times.stream_time, is_exact, entries: changelogs.collect() };
         progress.set(Note::Task, definitions::summary(graph, self.id), self.times.latest);
+        if !is_exact {
+            progress.set(Note::Commit, 0, self.last_commit + 1);
+        }
         self.note_times(graph, &mut progress)?;
         let mut holding = std::mem::take(&mut self.holding);
         let noted = holding.note(graph, &self.positions(), &self.stores, &self.calls, &mut progress);
@@ -109,23 +173,24 @@ impl<E: Env> Worker<E> {
         let id = (config.guarantee == Guarantee::ExactlyOnce)
             .then(|| format!("{}-{}", config.application_id, self.id));
         // A transaction often begins while the coordinator still completes the last one.
-        let eager = ClientConfig {
-            retry_backoff: std::time::Duration::from_millis(5),
-            ..self.client.config().clone()
-        };
+        let eager = ClientConfig { retry_backoff: Duration::from_millis(5), ..self.client.config().clone() };
         let (client, timeout) = (self.client.reconfigured(eager), config.transaction_timeout);
         async move { BatchWriter::open_with_timeout(client, id.as_deref(), timeout).await }
     }
 
-    /// Sends the outbox. Returns the offsets at which its batches begin and end in each partition.
-    async fn send(&mut self) -> Result<Vec<(Place, i64, i64)>, Setback> {
+    /// Sends the outbox.
+    async fn send(&mut self) -> Result<BTreeMap<Place, Written>, Setback> {
         let writes = self.outbox.take();
-        let Some(writer) = self.writer.as_mut().filter(|_| !writes.is_empty()) else { return Ok(Vec::new()) };
-        let last_count = |batches: &[bytes::BytesMut]| {
-            batches.last().and_then(|batch| BatchView::new(batch)).map_or(0, |batch| batch.record_count())
+        let Some(writer) = self.writer.as_mut().filter(|_| !writes.is_empty()) else {
+            return Ok(BTreeMap::new());
         };
-        let counts: Vec<(Place, i32)> =
-            writes.iter().map(|(place, batches)| (place.clone(), last_count(batches))).collect();
+        let count = |batch: &bytes::BytesMut| {
+            BatchView::new(batch).map_or(0, |batch| i64::from(batch.record_count()))
+        };
+        let counts: Vec<(Place, Vec<i64>)> = writes
+            .iter()
+            .map(|(place, batches)| (place.clone(), batches.iter().map(count).collect()))
+            .collect();
         let written = writer.write(writes).await.map_err(|failure| {
             let what = failure
                 .places
@@ -138,7 +203,10 @@ impl<E: Env> Worker<E> {
         Ok(counts
             .into_iter()
             .zip(written)
-            .map(|((place, count), bases)| (place, bases[0], bases[bases.len() - 1] + i64::from(count)))
+            .map(|((place, counts), bases)| {
+                let end = bases[bases.len() - 1] + counts[counts.len() - 1];
+                (place, Written { start: bases[0], end, records: counts.iter().sum() })
+            })
             .collect())
     }
 
@@ -168,26 +236,15 @@ impl<E: Env> Worker<E> {
         let shared = self.shared.clone();
         let graph = &shared.topology.0;
         for task in self.tasks.values_mut().filter(|task| task.needs_commit()) {
-            for feed in &task.feeds {
-                let Purpose::Changelog(store) = feed.purpose else { continue };
-                let batches = self.outbox.changelog(&feed.backlog.place);
-                let header = [(definitions::HEADER, Some(graph.stores[store].definition.as_bytes()))];
-                let mut headers = &header[..];
-                task.stores[store].changes(|key, value, time| {
-                    batches.push(&Outgoing { key: Some(key), value, time, headers, routed_by: None });
-                    headers = &[];
-                });
-            }
+            task.write_changelogs(graph, &mut self.outbox, is_exact)?;
         }
         let counts = partition_counts(self.client.clone(), self.partitioning.watched_topics(graph));
         let (written, counts) = join(self.send(), counts).await;
         self.require_same_counts(|topic| counts.get(topic).copied())?;
         let written = written?;
         for feed in ids.iter().flat_map(|id| &self.tasks[id].feeds).filter(|feed| feed.store().is_some()) {
-            if let Some((_, start, _)) = written
-                .iter()
-                .find(|(place, start, _)| *place == feed.backlog.place && *start < feed.backlog.position)
-            {
+            let Some(&Written { start, end, records }) = written.get(&feed.backlog.place) else { continue };
+            if start < feed.backlog.position {
                 return Err(lost(
                     feed,
                     &self.shared.config.application_id,
@@ -195,8 +252,12 @@ impl<E: Env> Worker<E> {
                 )
                 .into());
             }
+            if !is_exact && feed.backlog.position + records != end {
+                return Err(unexpected_records(feed));
+            }
         }
-        let ends: BTreeMap<Place, i64> = written.into_iter().map(|(place, _, end)| (place, end)).collect();
+        let ends: BTreeMap<Place, i64> =
+            written.into_iter().map(|(place, written)| (place, written.end)).collect();
         let mut offsets = Vec::new();
         for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
             let mut progress = task.progress(graph, &ends, is_exact)?;
@@ -234,6 +295,7 @@ impl<E: Env> Worker<E> {
         let wall = self.env.wall().0;
         for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
             task.has_unsaved = true;
+            (task.last_commit, task.has_committed) = (task.last_commit + 1, true);
             task.stores.iter_mut().for_each(Store::commit);
             let (inputs, changelogs) = task.feeds.split_at_mut(task.inputs);
             inputs.iter_mut().for_each(|feed| feed.committed = Some(feed.backlog.position));
@@ -246,7 +308,7 @@ impl<E: Env> Worker<E> {
                         feed.definition = definition.cloned();
                     }
                 }
-                feed.current_at = wall;
+                (feed.current_at, feed.tail) = (wall, None);
             }
             task.has_uncommitted = false;
         }
@@ -336,6 +398,27 @@ tracing::warn!("{topic}-{partition} keeps growing, because its processed records
             self.directory.as_mut().filter(|_| self.shared.standing.lock().assigned.is_some())
         {
             directory.tidy(self.tasks.keys().copied(), self.env.now());
+        }
+        Ok(())
+    }
+
+    /// Without transactions, looks for late writes to the changelogs. A commit only notices them in those that it writes to.
+    pub(super) async fn check_changelogs(&mut self) -> Result<(), Setback> {
+        let mut places: Vec<Place> = Vec::new();
+        for task in self.tasks.values().filter(|task| task.phase == Phase::Running) {
+            places.extend(task.feeds[task.inputs..].iter().map(|feed| feed.backlog.place.clone()));
+        }
+        if places.is_empty() || self.shared.config.guarantee == Guarantee::ExactlyOnce {
+            return Ok(());
+        }
+        places.sort();
+        let ends = until(self.env.sleep(CHECK_TIMEOUT), self.client.list_offsets(&places, LATEST)).await;
+        // The next check or the next restoration finds what this one misses.
+        let Some(Ok(ends)) = ends else { return Ok(()) };
+        for feed in self.tasks.values().flat_map(|task| &task.feeds) {
+            if ends.get(&feed.backlog.place).is_some_and(|end| feed.backlog.position < *end) {
+                return Err(unexpected_records(feed));
+            }
         }
         Ok(())
     }

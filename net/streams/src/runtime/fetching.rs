@@ -103,7 +103,7 @@ impl<E: Env> Worker<E> {
                 feed.has_unstable = fetched.last_stable < fetched.high_watermark;
                 let next = feed.backlog.fetched;
                 self.reader.seek(place, next);
-                self.restore(id, at, fetched.high_watermark)?;
+                self.restore(id, at, fetched.high_watermark).await?;
             }
             Event::OutOfRange { start, .. } if position < start => {
                 let is_new = feed.committed.is_none()

@@ -26,6 +26,7 @@ mod restore;
 mod sampling;
 mod snapshots;
 mod survey;
+mod tail;
 mod task;
 mod timing;
 mod topics;

@@ -37,6 +37,19 @@ impl Batches {
         size
     }
 
+    /// Adds a record, with one more header if it is the first of its batch.
+    pub(super) fn push_with_batch_header(&mut self, record: &Outgoing<'_>, header: (&[u8], Option<&[u8]>)) {
+        let size = BatchBuilder::size_of(record.key, record.value, record.headers);
+        if 0 < self.open.count() && self.open.size() + size <= BATCH_BYTES {
+            self.open.push(record.time, record.key, record.value, record.headers);
+        } else {
+            self.close();
+            let mut headers: Vec<(&[u8], Option<&[u8]>)> = record.headers.to_vec();
+            headers.push(header);
+            self.open.push(record.time, record.key, record.value, &headers);
+        }
+    }
+
     fn close(&mut self) {
         if 0 < self.open.count() {
             self.full.push(self.open.build().into());

@@ -27,6 +27,8 @@ pub(super) struct Progress {
 pub(super) enum Note<'a> {
     /// A hash of the definitions of the task's stores, and its latest record time. Release 0.2.0 has no notes, not even this one.
     Task,
+    /// Without transactions, the number of this commit, from 1. It tells [stale changelog records](super::tail) from current ones.
+    Commit,
     /// The latest time that the task has written to a repartition topic, or an earlier one from which it still holds results back.
     Written(&'a TopicName),
     /// For a repartition topic and an input, the offset from which results may still be held back. Without it, none are.
@@ -42,6 +44,7 @@ impl Note<'_> {
     fn key(self) -> u32 {
         let name = match self {
             Note::Task => "the task".into(),
+            Note::Commit => "the commit".into(),
             Note::Written(topic) => format!("written {}", topic.of("")),
             Note::Held(topic, (input, partition)) => format!("held {} {input} {partition}", topic.of("")),
             Note::Placement(topic) => format!("placement {}", topic.of("")),

@@ -9,6 +9,7 @@ use super::{
     definitions,
     fetching::lost,
     progress::hash,
+    tail::Action,
     task::{Phase, Purpose, Task},
     worker::Worker,
 };
@@ -121,11 +122,7 @@ impl<E: Env> Worker<E> {
                 .map(|feed| {
                     (
                         feed.backlog.place.1,
-                        Checkpoint {
-                            topic_id: feed.topic_id,
-                            offset: feed.backlog.position,
-                            at: feed.current_at,
-                        },
+                        Checkpoint { topic_id: feed.topic_id, offset: feed.applied(), at: feed.current_at },
                     )
                 })
                 .collect();
@@ -173,8 +170,10 @@ impl<E: Env> Worker<E> {
             ));
         }
         let is_global = id == TaskId::Global;
-        let (position, age_max) =
-            (feed.backlog.fetched, if is_global { GLOBAL_TOMBSTONES_LAST } else { TOMBSTONES_LAST });
+        let (position, age_max) = (
+            feed.backlog.fetched.max(feed.applied()),
+            if is_global { GLOBAL_TOMBSTONES_LAST } else { TOMBSTONES_LAST },
+        );
         // A global table has no changelog, so with other types it is simply read again.
         let is_retyped = is_global
             && feed.definition.as_ref().is_some_and(|old| *old != shared.topology.0.stores[store].definition);
@@ -185,14 +184,25 @@ impl<E: Env> Worker<E> {
         if !is_other && !is_stale {
             return Ok(false);
         }
+        self.empty_store(id, store).await?;
+        Ok(true)
+    }
+
+    /// Has a store restored in full.
+    async fn empty_store(&mut self, id: TaskId, store: StoreId) -> Result<()> {
+        let (shared, wall) = (self.shared.clone(), self.env.wall().0);
+        let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
         let name = &shared.topology.0.stores[store].name;
         tracing::info!("the store {name} of task {id} is out of date, and is restored in full");
         task.stores[store] = Store::new();
         for feed in task.feeds.iter_mut().filter(|feed| feed.store() == Some(store)) {
             feed.seek(0);
+            if let Some(tail) = &mut feed.tail {
+                tail.reset();
+            }
             (feed.topic_id, feed.target, feed.current_at, feed.definition) = (Uuid::ZERO, None, wall, None);
         }
-        if is_global {
+        if id == TaskId::Global {
             task.phase = Phase::Restoring(super::progress::Progress::unknown());
             (task.is_waiting, task.unreadable) = (false, None);
             self.pending.retain(|(waiting, ..)| *waiting != id);
@@ -200,11 +210,11 @@ impl<E: Env> Worker<E> {
         if let Some(database) = &task.database {
             database.wipe(name).await?;
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Applies what has been fetched of a changelog.
-    pub(super) fn restore(&mut self, id: TaskId, at: usize, high_watermark: i64) -> Result<()> {
+    pub(super) async fn restore(&mut self, id: TaskId, at: usize, high_watermark: i64) -> Result<()> {
         let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
         let feed = &mut task.feeds[at];
         if let Phase::Restoring(progress) = &task.phase
@@ -212,8 +222,14 @@ impl<E: Env> Worker<E> {
         {
             let committed = progress.changelog(&feed.backlog.place.0).map_or(0, |(_, end)| end);
             let end = if id == TaskId::Global { feed.end.unwrap_or(0) } else { high_watermark };
-            let target =
-                *feed.target.get_or_insert(if progress.is_exact { committed } else { committed.max(end) });
+            // A task that writes without transactions has to know every record before its own, also markers.
+            let is_exact = progress.is_exact && self.shared.config.guarantee == Guarantee::ExactlyOnce;
+            let applied = feed.tail.as_ref().map_or(0, |tail| tail.applied);
+            let target = *feed.target.get_or_insert(if is_exact {
+                committed
+            } else {
+                committed.max(end).max(applied)
+            });
             let now = self.env.now();
             if high_watermark >= target {
                 feed.short_since = None;
@@ -229,7 +245,11 @@ impl<E: Env> Worker<E> {
         }
         let Purpose::Changelog(store) = feed.purpose else { return Ok(()) };
         while feed.backlog.fill()? {
-            let (offset, length) = feed.backlog.with_next(|input| {
+            let ((offset, action), length) = feed.backlog.with_next(|input| {
+                let action = feed.tail.as_mut().map_or(Action::Apply, |tail| tail.check(input));
+                if action != Action::Apply {
+                    return (input.offset, action);
+                }
                 let row = input.record.value.map(|value| Row { value, time: input.timestamp });
                 task.stores[store].restore(input.record.key.unwrap_or_default(), row);
                 if let Some((_, Some(text))) =
@@ -237,10 +257,14 @@ impl<E: Env> Worker<E> {
                 {
                     feed.definition = Some(String::from_utf8_lossy(text).into_owned());
                 }
-                input.offset
+                (input.offset, action)
             })?;
             feed.backlog.pass(offset, length);
-            (task.restored, task.has_unsaved) = (task.restored + 1, true);
+            match action {
+                Action::Apply => (task.restored, task.has_unsaved) = (task.restored + 1, true),
+                Action::Skip => {}
+                Action::Rebuild => return self.empty_store(id, store).await,
+            }
         }
         if feed.end.is_some_and(|end| end <= feed.backlog.position) {
             feed.current_at = self.env.wall().0;

@@ -8,6 +8,7 @@ use super::{
     holding::Holding,
     input::Backlog,
     progress::{Note, Progress},
+    tail::Tail,
 };
 use crate::{
     Result, TaskId, TaskMetrics, TaskState,
@@ -65,6 +66,8 @@ pub(super) struct Feed {
     pub(super) barriers: Vec<Barrier>,
     /// For a store, the definition with which its rows were written, if that is known.
     pub(super) definition: Option<String>,
+    /// For a changelog that was last committed without a transaction, until the task's next commit.
+    pub(super) tail: Option<Tail>,
     pub(super) is_fetching: bool,
     pub(super) retry_at: Mono,
     /// Since when the broker has said that the position is beyond the end.
@@ -87,6 +90,7 @@ impl Feed {
             next: None,
             barriers: Vec::new(),
             definition: None,
+            tail: None,
             is_fetching: false,
             retry_at: Mono(0),
             beyond_since: None,
@@ -111,6 +115,16 @@ impl Feed {
     pub(super) fn seek(&mut self, position: i64) {
         self.backlog.seek(position);
         (self.end, self.next, self.is_fetching) = (None, None, false);
+    }
+
+    /// For a store, the offset from which it lacks the records.
+    pub(super) fn applied(&self) -> i64 {
+        self.tail.as_ref().map_or(self.backlog.position, |tail| tail.applied)
+    }
+
+    /// Whether the next commit has to overwrite stale records in this changelog.
+    pub(super) fn needs_repair(&self) -> bool {
+        self.tail.as_ref().is_some_and(|tail| !tail.stale_keys.is_empty())
     }
 
     pub(super) fn behind(&self) -> u64 {
@@ -138,6 +152,9 @@ pub(super) struct Task {
     /// Whether it has worked since the last commit, and since the last checkpoint.
     pub(super) has_uncommitted: bool,
     pub(super) has_unsaved: bool,
+    /// The number of its last commit, and whether it has made that itself since it last started.
+    pub(super) last_commit: i64,
+    pub(super) has_committed: bool,
     pub(super) is_waiting: bool,
     /// The feed whose next record a format has failed to fetch for, and why.
     pub(super) unreadable: Option<(usize, String)>,
@@ -176,6 +193,8 @@ impl Task {
             alarms: Vec::new(),
             has_uncommitted: false,
             has_unsaved: false,
+            last_commit: 0,
+            has_committed: false,
             is_waiting: false,
             unreadable: None,
             counters: Counters::default(),
@@ -197,6 +216,19 @@ impl Task {
         }
         self.times = times;
         self.holding = Holding::resume(graph, &self.positions(), progress);
+    }
+
+    /// Has its changelogs read from where the stores are, or from the committed ends if the stores may have applied stale records.
+    pub(super) fn resume_changelogs(&mut self, progress: &Progress) {
+        let commit = progress.number(Note::Commit);
+        (self.last_commit, self.has_committed) = (commit.unwrap_or(0), false);
+        for feed in &mut self.feeds[self.inputs..] {
+            let (applied, end) = (feed.applied(), progress.changelog(&feed.backlog.place.0));
+            let checked = end.map(|(_, end)| end).zip(commit);
+            feed.tail = checked.map(|(end, commit)| Tail::new(end, commit, applied));
+            // Only what a fetch from now on says about the end of a changelog counts, so it seeks in any case.
+            feed.seek(checked.map_or(applied, |(end, _)| end.min(applied)));
+        }
     }
 
     /// Each input, with its source and its position.
@@ -239,6 +271,9 @@ impl Task {
         self.stores.iter_mut().for_each(Store::roll_back);
         self.feeds[..self.inputs].iter_mut().for_each(|feed| feed.seek(0));
         for feed in &mut self.feeds {
+            if let Some(tail) = feed.tail.take() {
+                feed.seek(tail.applied);
+            }
             ottla_base::planted!("streams/rollback-keeps-the-restore-target", continue;);
             feed.target = None;
         }

@@ -32,7 +32,7 @@ use crate::{
 
 /// How long all tasks together process before the worker does anything else.
 const TURN: Duration = Duration::from_millis(50);
-/// How often the topics are looked up.
+/// How often the topics are looked up, and the changelogs checked for late writes.
 const TOPICS_EVERY: Duration = Duration::from_secs(10);
 /// How long records are processed with savepoints after the last bad one.
 const CAREFUL_FOR: Duration = Duration::from_secs(60);
@@ -247,6 +247,7 @@ impl<E: Env> Worker<E> {
         if self.commit_at.is_none() && self.topics_at <= now {
             self.topics_at = now + TOPICS_EVERY;
             self.refresh_topics().await?;
+            self.check_changelogs().await?;
         }
         self.close_parked(now).await?;
         if self.reported_at + TICK <= now {

@@ -13,6 +13,7 @@ mod examples;
 mod failures;
 mod floats;
 mod kafka_streams;
+mod late_writes;
 mod partitioning;
 mod patterns;
 mod queries;
