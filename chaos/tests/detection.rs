@@ -116,6 +116,30 @@ fn the_guilty_step_of_an_interleaving_is_named() {
     }
 }
 
+#[test]
+fn the_first_wrong_step_of_a_scenario_is_named() {
+    for (scenario, bug, finding) in [
+        ("connect", "connect/failed-put-counts-as-stored", "which its target has not stored"),
+        ("connect", "connect/keeps-only-the-last-polls-offsets", "without their offset"),
+        ("connect", "connect/reads-stale-offsets", "from another offset than the committed one"),
+        ("link", "link/copies-offsets-beyond-the-end", "beyond the end of the copy"),
+        ("registry", "registry/reuses-deleted-versions", "has overwritten version"),
+        ("registry", "registry/stores-no-highest-id", "for a second schema"),
+        ("security", "acl/removal-hides-other-prefixes", "differs from the one that its snapshot restores"),
+        ("security", "sasl/keeps-the-old-password", "replaying it has no effect"),
+    ] {
+        let _planted = fail::FailScenario::setup();
+        fail::cfg(bug, "return").expect("the name of a bug");
+        let scenario = ottla_chaos_scenarios::find(scenario).expect("it exists");
+        let mut findings = Vec::new();
+        let is_named = (1..=30).any(|seed| {
+            findings.extend(report(&scenario.plan(seed), "").finding);
+            findings.last().is_some_and(|last| last.contains(finding))
+        });
+        assert!(is_named, "{bug}: {findings:#?}");
+    }
+}
+
 /// `SCENARIO=NAME` chooses one.
 #[test]
 fn each_scenario_finds_its_bugs() {
