@@ -234,7 +234,7 @@ impl<E: Env> Broker<E> {
             if known.leader != Some(self.node) {
                 continue;
             }
-            let min = image.min_in_sync(of, known.replicas.len());
+            let min = image.min_in_sync(of, known.replicas.len() - known.adding.len());
             let is_behind = known.in_sync.len() < known.replicas.len();
             led += 1;
             led_behind += u64::from(is_behind);
