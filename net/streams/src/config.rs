@@ -13,8 +13,8 @@ pub enum Guarantee {
     /// Output, state and input offsets are committed in one transaction. Consumers of the output need `read_committed`.
     #[default]
     ExactlyOnce,
-    /// Without transactions. After a failure, the records since the last commit may count twice. The stores of a task are not
-    /// written atomically, so a store behind one that holds back or filters records may miss some.
+    /// Without transactions. After a failure, the records since the last commit may count twice. The guide to stream processing
+    /// lists further limits under "At least once".
     AtLeastOnce,
 }
 

@@ -38,7 +38,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Feature::of(
             "guarantee",
             &["exactly", "exactly", "exactly", "exactly", "exactly", "at_least"],
-            "Exactly once, or at least once. Then only the results without state are compared.",
+            "Exactly once, or at least once. Then only the results that a repeated record does not change are compared.",
         ),
         Feature::of("storage", &["disk", "disk", "mixed", "memory"], "Where the instances have their state"),
         Feature::of("small_cache", EVEN, "The cache is so small that stores read from their files"),
@@ -143,6 +143,15 @@ fn topology(run: &Control) -> Topology {
                 }
             });
             receipts.to("receipts");
+            if plan.word("guarantee") != "exactly" {
+                // A store behind the queue of calls. A customer's receipts ascend, so it can ignore those that are repeated.
+                let number = |(latest, count): &mut (i64, i64), _: &String, receipt: &i64| {
+                    if *latest < *receipt {
+                        (*latest, *count) = (*receipt, *count + 1);
+                    }
+                };
+                receipts.aggregate("numbered", (0i64, 0i64), number).to("numbered");
+            }
         }
         if plan.is_on("joins") {
             let window = JoinWindow::within(millis(PAID_WITHIN)).grace(Duration::from_secs(3_600));
@@ -283,7 +292,15 @@ fn simulation(run: &Control) -> Simulation {
     }
     if plan.is_on("calls") {
         let receipts = payments.iter().map(|(customer, payment, _)| (customer.clone(), receipt(*payment)));
-        all = all.expect_records("receipts", receipts);
+        all = all.expect_records("receipts", receipts.clone());
+        if plan.word("guarantee") != "exactly" {
+            let mut issued = BTreeMap::<String, i64>::new();
+            let numbered = receipts.map(|(customer, receipt)| {
+                let count = *issued.entry(customer.clone()).and_modify(|count| *count += 1).or_insert(1);
+                (customer, (receipt, count))
+            });
+            all = all.expect_records("numbered", numbered);
+        }
     }
     if plan.is_on("joins") {
         all = all.expect_records("paid", paid);
@@ -302,8 +319,9 @@ fn simulation(run: &Control) -> Simulation {
     }
     let (is_exact, has_dead_letters) = (plan.word("guarantee") == "exactly", plan.is_on("bad_records"));
     if !is_exact {
-        all.expectations
-            .retain(|expected| ["copies", "receipts", "refunded", "rejected"].contains(&&*expected.topic));
+        all.expectations.retain(|expected| {
+            ["copies", "receipts", "numbered", "refunded", "rejected"].contains(&&*expected.topic)
+        });
         all.expectations.iter_mut().for_each(|expected| expected.may_repeat = true);
     } else if plan.is_on("queries") {
         all.query = Some(query(run, counts));

@@ -11,7 +11,7 @@ use crate::{
     Data, Error, Partitioner, Result, Topic, Topology,
     engine::{
         Closer, Flow, Graph, Layout, Node, NodeId, Sink, SinkId, StoreId, StoreSpec, Timer, TopicName,
-        encoded,
+        WriteOrder, encoded,
     },
 };
 
@@ -104,6 +104,7 @@ impl Builder {
         self.mistake.into_inner().map_or(Ok(()), Err)?;
         graph.divide();
         graph.flow = Flow::of(&graph);
+        graph.write_orders = graph.subtopologies.iter().map(|part| WriteOrder::of(&graph, part)).collect();
         Ok(Topology(Arc::new(graph)))
     }
 

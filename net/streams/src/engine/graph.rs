@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use super::{AsyncOperator, Buffer, Cx, Flow, Input, KeyGroup, LastRow, Step};
+use super::{AsyncOperator, Buffer, Cx, Flow, Input, KeyGroup, LastRow, Step, WriteOrder};
 use crate::{Partitioner, Result};
 
 pub(crate) type NodeId = usize;
@@ -155,6 +155,8 @@ pub(crate) struct Graph {
     /// Disjoint sets of sources whose topics must have equal partition counts.
     pub(crate) copartitioned: Vec<BTreeSet<usize>>,
     pub(crate) subtopologies: Vec<Subtopology>,
+    /// Indexed by subtopology.
+    pub(crate) write_orders: Vec<WriteOrder>,
     /// The sources and stores of the global tables.
     pub(crate) global: Subtopology,
 }

@@ -15,6 +15,7 @@ pub(crate) mod placement;
 mod port;
 mod rows;
 mod time;
+mod write_order;
 
 use std::pin::Pin;
 
@@ -33,6 +34,7 @@ pub(crate) use placement::KeyGroup;
 pub(crate) use port::Port;
 pub(crate) use rows::{decoded, encoded};
 pub(crate) use time::{LastRow, STREAM_TIME, Times};
+pub(crate) use write_order::WriteOrder;
 
 use crate::{
     BoxError, Result,

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Guarantee, Result, TaskId,
-    engine::{Graph, Outgoing},
+    engine::{Graph, Outgoing, WriteOrder},
     store::Store,
 };
 
@@ -61,12 +61,28 @@ impl Task {
                 || self.has_positions() && (has_moved() || self.feeds.iter().any(Feed::needs_repair)))
     }
 
-    /// Adds the changed rows to the outbox, and the rows that stale records have hidden.
-    fn write_changelogs(&mut self, graph: &Graph, outbox: &mut Outbox, is_exact: bool) -> Result<()> {
-        let commit = if self.has_committed { self.last_commit } else { 0 };
+    fn write_order<'a>(&self, graph: &'a Graph) -> &'a WriteOrder {
+        let TaskId::Of(part, _) = self.id else { unreachable!("the global tables have no changelogs") };
+        &graph.write_orders[part]
+    }
+
+    /// Adds the changed rows to the outbox, and the rows that stale records have hidden. Without a transaction, it does so only for
+    /// the stores of this round.
+    fn write_changelogs(
+        &mut self,
+        graph: &Graph,
+        outbox: &mut Outbox,
+        is_exact: bool,
+        round: usize,
+    ) -> Result<()> {
+        let order = self.write_order(graph);
+        let commit = if self.has_committed && order.unordered.is_empty() { self.last_commit } else { 0 };
         let commit = commit.to_string();
         for feed in &self.feeds {
             let Purpose::Changelog(store) = feed.purpose else { continue };
+            if !is_exact && !order.rounds.get(round).is_some_and(|stores| stores.contains(&store)) {
+                continue;
+            }
             let batches = outbox.changelog(&feed.backlog.place);
             let header = [(definitions::HEADER, Some(graph.stores[store].definition.as_bytes()))];
             let mut headers = &header[..];
@@ -214,6 +230,58 @@ impl<E: Env> Worker<E> {
         self.send().await.map(drop)
     }
 
+    /// Sends the changelogs of these tasks, and the rest of the outbox. Without a transaction, each round of their [`WriteOrder`] is
+    /// acknowledged before the next begins.
+    async fn send_changelogs(
+        &mut self,
+        ids: &[TaskId],
+        is_exact: bool,
+    ) -> Result<BTreeMap<Place, Written>, Setback> {
+        let shared = self.shared.clone();
+        let graph = &shared.topology.0;
+        let longest = ids.iter().map(|id| self.tasks[id].write_order(graph).rounds.len()).fold(1, usize::max);
+        let rounds = if is_exact { 1 } else { longest };
+        let mut written = BTreeMap::new();
+        for round in 0..rounds {
+            for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
+                task.write_changelogs(graph, &mut self.outbox, is_exact, round)?;
+            }
+            written.append(&mut self.send().await?);
+        }
+        Ok(written)
+    }
+
+    /// Before their first commit, checks that tasks with several rounds have restored their changelogs to the end.
+    ///
+    /// An earlier owner may have been writing meanwhile. A task can then have its later round without its earlier one, which this
+    /// commit would make stale.
+    async fn require_restored_rounds(&mut self, ids: &[TaskId]) -> Result<(), Setback> {
+        let mut places: Vec<Place> = Vec::new();
+        for task in ids.iter().map(|id| &self.tasks[id]) {
+            if !task.has_committed && 1 < task.write_order(&self.shared.topology.0).rounds.len() {
+                places.extend(task.feeds[task.inputs..].iter().map(|feed| feed.backlog.place.clone()));
+            }
+        }
+        if places.is_empty() {
+            return Ok(());
+        }
+        places.sort();
+        let timeout = self.env.sleep(self.client.config().request_timeout);
+        let ends = until(timeout, self.client.list_offsets(&places, LATEST)).await;
+        let ends = ends.unwrap_or(Err(ClientError::Timeout));
+        self.require_ends(
+            &ends.map_err(|error| self.judge(error, "the ends of the changelogs cannot be read"))?,
+        )
+    }
+
+    /// Fails if one of these changelogs ends after the position of its task.
+    fn require_ends(&self, ends: &BTreeMap<Place, i64>) -> Result<(), Setback> {
+        let mut feeds = self.tasks.values().flat_map(|task| &task.feeds);
+        let behind =
+            feeds.find(|feed| ends.get(&feed.backlog.place).is_some_and(|end| feed.backlog.position < *end));
+        behind.map_or(Ok(()), |feed| Err(unexpected_records(feed)))
+    }
+
     /// Commits output, state and input offsets together.
     pub(super) async fn commit(&mut self) -> Result<(), Setback> {
         let ids: Vec<TaskId> =
@@ -231,15 +299,13 @@ impl<E: Env> Worker<E> {
         // A store forgets a record whose result was emitted, such as that of a call. Without a transaction, its changelog must not
         // say so before the result is written: the input's offset may be committed already.
         if !is_exact {
+            self.require_restored_rounds(&ids).await?;
             self.flush().await?;
         }
         let shared = self.shared.clone();
         let graph = &shared.topology.0;
-        for task in self.tasks.values_mut().filter(|task| task.needs_commit()) {
-            task.write_changelogs(graph, &mut self.outbox, is_exact)?;
-        }
         let counts = partition_counts(self.client.clone(), self.partitioning.watched_topics(graph));
-        let (written, counts) = join(self.send(), counts).await;
+        let (written, counts) = join(self.send_changelogs(&ids, is_exact), counts).await;
         self.require_same_counts(|topic| counts.get(topic).copied())?;
         let written = written?;
         for feed in ids.iter().flat_map(|id| &self.tasks[id].feeds).filter(|feed| feed.store().is_some()) {
@@ -415,12 +481,7 @@ tracing::warn!("{topic}-{partition} keeps growing, because its processed records
         let ends = until(self.env.sleep(CHECK_TIMEOUT), self.client.list_offsets(&places, LATEST)).await;
         // The next check or the next restoration finds what this one misses.
         let Some(Ok(ends)) = ends else { return Ok(()) };
-        for feed in self.tasks.values().flat_map(|task| &task.feeds) {
-            if ends.get(&feed.backlog.place).is_some_and(|end| feed.backlog.position < *end) {
-                return Err(unexpected_records(feed));
-            }
-        }
-        Ok(())
+        self.require_ends(&ends)
     }
 
     /// Follows changes of the topics. No transaction may be open.

@@ -86,6 +86,17 @@ fn check(topology: &Topology, config: &Config) -> Result<()> {
 
 async fn run<E: Env>(shared: Arc<Shared>, client: Client<E>, directory: Option<Directory<E>>) -> Result<()> {
     let env = client.env().clone();
+    let graph = &shared.topology.0;
+    for order in graph.write_orders.iter().filter(|order| !order.unordered.is_empty()) {
+        if shared.config.guarantee == crate::Guarantee::AtLeastOnce {
+            let names: Vec<&str> =
+                order.unordered.iter().map(|store| graph.stores[*store].name.as_str()).collect();
+            tracing::warn!(
+                "the stores {} have no safe order of writing, so one can miss records if the first commit of a new task fails halfway. Guarantee::ExactlyOnce prevents that",
+                names.join(", ")
+            );
+        }
+    }
     let fresh = Uuid::from_random(|| env.random_u64());
     let id = Str::from(match &directory {
         Some(directory) => directory.identity(&shared.config.application_id, fresh).await?,

@@ -7,6 +7,8 @@
 //!   made none since it last started. So only one writer uses each number.
 //! - The records after the committed end are the *tail*. A batch there is *stale* if its number is below that of the last commit.
 //!   Restoration skips it, and the next commit writes the current rows of its keys after it.
+//! - The other batches in the tail are the first rounds of one commit, in its [order](crate::engine::WriteOrder), so it is safe to
+//!   apply them. A task whose stores have no safe order always writes 0, so that none of a failed commit is applied.
 //! - A task never commits an end beyond a record that it has neither read nor written. It restores again instead.
 //!
 //! The records before a committed end therefore always add up to the committed state, and need no check.
