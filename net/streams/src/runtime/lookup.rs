@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::env::Env;
+use ottla_base::{env::Env, planted};
 use ottla_client::{ClientError, ErrorCode, Str, check};
 
 use super::{
@@ -92,6 +92,12 @@ impl<E: Env> Worker<E> {
             graph.sources_of(store).iter().map(|at| count(&graph.sources[*at].topic)).max().unwrap_or(1)
         };
         shared.standing.lock().widths = (0..graph.stores.len()).map(|store| (store, width(store))).collect();
+        planted!(
+            "streams/rollback-keeps-the-outbox",
+            if 0 < self.outbox.bytes {
+                return Ok(());
+            }
+        );
         self.outbox = Outbox::new(shared.config.codec, &counts);
         self.route_output();
         Ok(())
