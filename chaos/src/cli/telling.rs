@@ -128,7 +128,11 @@ pub(super) fn unlike_the_plan(faults: u64, missed: u64, softened: u64) -> Option
     let told: Vec<String> = told
         .iter()
         .filter(|(count, _)| 0 < *count)
-        .map(|(count, what)| format!("{count} of the {faults} faults {what}"))
+        .map(|(count, what)| match *count <= faults {
+            true => format!("{count} of the {faults} faults {what}"),
+            // A scenario's workload injects faults that the plan does not list.
+            false => format!("{count} faults {what}"),
+        })
         .collect();
     (!told.is_empty()).then(|| told.join("; "))
 }
