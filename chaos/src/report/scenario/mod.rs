@@ -63,7 +63,7 @@ fn first_wrong(scenario: &str, violation: &str, journal: &[Entry]) -> Option<Cau
         "link" | "mirror" => copying::cause(violation, journal),
         "registry" => registry::cause(violation, journal),
         "security" => image::ignored_change_of_access(journal),
-        "streams" if violation.starts_with("STREAMS-") => streams::cause(journal),
+        "streams" => streams::cause(journal),
         _ => None,
     }
 }
