@@ -122,16 +122,17 @@ impl<E: Env> GroupConsumer<E> {
             None => self.ask_to_join().await?,
         };
         self.joined = Some(joined.clone());
-        let mut assignments = Vec::new();
-        if joined.leader == joined.member_id {
+        // The assignment is computed only once, because a poll that was dropped may have sent it already.
+        if joined.leader == joined.member_id && self.shared.is_none() {
             let chosen = joined.protocol_name.as_deref().and_then(Assignor::by_name);
             let shared = share_out(&self.client, chosen.unwrap_or(self.config.assignor), &joined).await;
             let (shares, counts) = shared.inspect_err(|_| self.joined = None)?;
             // A static leader that came back looks for partitions, and leaves what is assigned as it is (KIP-814).
-            assignments = if joined.skip_assignment { Vec::new() } else { shares };
+            let assignments = if joined.skip_assignment { Vec::new() } else { shares };
             let look_at = self.client.env().now() + look_again(&counts);
-            self.shared = Some(Shared { counts, look_at });
+            self.shared = Some(Shared { counts, assignments, look_at });
         }
+        let assignments = self.shared.as_ref().map_or_else(Vec::new, |shared| shared.assignments.clone());
         let synced = self.sync(&joined, assignments).await;
         self.joined = None;
         synced
@@ -277,6 +278,8 @@ type Counts = BTreeMap<String, i32>;
 /// The numbers of partitions that the leader has shared out, and when it asks whether they are still right.
 pub(super) struct Shared {
     counts: Counts,
+    /// What the leader sends in its SyncGroup request.
+    assignments: Vec<SyncGroupRequestAssignment>,
     look_at: Mono,
 }
 
