@@ -35,6 +35,11 @@ impl LeaderEpochs {
         self.0.last().map(|(epoch, _)| *epoch)
     }
 
+    /// The offset at which the first epoch begins.
+    pub(super) fn first_offset(&self) -> Option<Offset> {
+        self.0.first().map(|(_, start)| *start)
+    }
+
     /// Records that `epoch` begins at `start`, replacing any epoch without records. Returns whether the epoch is new.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {
         if self.latest().is_some_and(|latest| epoch <= latest) {

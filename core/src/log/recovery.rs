@@ -263,7 +263,7 @@ impl<D: Disk> Log<D> {
             log.recovery_point = log.log_end;
         }
         // Read epochs and producers from where their checkpoints end, not from the beginning of the log.
-        log.load_epochs(!is_copy)?;
+        log.load_epochs((!is_copy).then_some(known.log_start))?;
         if last_epoch.is_some() && last_epoch < log.epochs.latest() {
             // The epoch file has no checksum. A corrupt epoch above that of the last batch would make this log look
             // like the most up-to-date replica.
@@ -301,7 +301,7 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// A disk operation fails, or a batch is corrupt.
     pub fn rebuild_epochs(&mut self) -> Result<(), OpenError> {
-        self.load_epochs(false)
+        self.load_epochs(None)
     }
 
     #[doc(hidden)]
@@ -310,17 +310,26 @@ impl<D: Disk> Log<D> {
         self.rebuild_epochs()
     }
 
-    fn load_epochs(&mut self, is_trusted: bool) -> Result<(), OpenError> {
+    /// `trusted_from` is the checkpointed start of the local records, or `None` if the epoch file is to be ignored.
+    fn load_epochs(&mut self, trusted_from: Option<Offset>) -> Result<(), OpenError> {
         let path = format!("{}/{EPOCHS_FILE}", self.dir);
         let text = step("reading the leader epochs", read_file(&self.disk, &path))?;
         let stored = text.and_then(|bytes| LeaderEpochs::parse(std::str::from_utf8(&bytes).ok()?));
-        let stored = stored.filter(|_| is_trusted);
+        let stored = stored.filter(|_| trusted_from.is_some());
         let known = stored.is_some();
         self.epochs = stored.unwrap_or_default();
-        let latest = self.epochs.latest();
+        let (first, latest) = (self.epochs.first_offset(), self.epochs.latest());
         // Trust the file only below the recovery point, because later entries may predate a truncation. Without the
         // file, scan every batch.
         self.epochs.truncate_from_end(self.recovery_point);
+        // Retention shortens the file before the new log start is checkpointed, so a crash can bring back records that it lacks.
+        if let Some((start, first)) = trusted_from.zip(first).filter(|(start, first)| start < first) {
+            let mut earlier = LeaderEpochs::default();
+            self.walk_between(start, first, |_, batch| {
+                earlier.assign(batch.leader_epoch, batch.base_offset.max(start));
+            })?;
+            self.epochs.replace_below(first, earlier);
+        }
         let mut from = if known { self.recovery_point } else { self.log_start };
         if self.log_start < self.local_start()
             && let Some(stored) = LocalStart::read(&self.disk, &self.dir)?
@@ -404,17 +413,26 @@ impl<D: Disk> Log<D> {
         Ok(producers)
     }
 
-    fn walk_from(
+    fn walk_from(&self, from: Offset, visit: impl FnMut(&BatchView<'_>, &Placed)) -> Result<(), OpenError> {
+        self.walk_between(from, Offset(i64::MAX), visit)
+    }
+
+    /// Does the same for the batches that begin before `end`.
+    fn walk_between(
         &self,
         from: Offset,
+        end: Offset,
         mut visit: impl FnMut(&BatchView<'_>, &Placed),
     ) -> Result<(), OpenError> {
-        for segment in self.segments.iter().filter(|s| from < s.end) {
+        for segment in self.segments.iter().filter(|s| from < s.end && s.base < end) {
             let was_open = segment.is_open();
             if let Some(first) = step("reading batch headers", segment.find(&self.disk, from))? {
                 let walked = segment.walk(&self.disk, first.position, |view, batch| {
-                    visit(view, batch);
-                    true
+                    let is_within = batch.base_offset < end;
+                    if is_within {
+                        visit(view, batch);
+                    }
+                    is_within
                 });
                 step("reading batch headers", walked)?;
             }

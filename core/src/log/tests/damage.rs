@@ -154,6 +154,26 @@ fn epochs_that_the_page_cache_alone_has_are_written_again() {
     assert_eq!((log.log_end(), log.epochs().latest()), (Offset(2), Some(LeaderEpoch(1))));
 }
 
+/// Regression test: in a tiered log, these records got the last epoch of the remote ones, and then counted as damaged.
+#[test]
+fn records_that_a_crash_brings_back_have_their_epochs() {
+    let disk = MemDisk::default();
+    let mut log = Log::create(disk.clone(), DIR, Arc::new(CONFIG), Offset(0), NOW).unwrap();
+    let mut model = Model::default();
+    for epoch in 0..3 {
+        model.epoch = epoch;
+        log.begin_epoch(LeaderEpoch(epoch));
+        (0..2).for_each(|_| append(&mut log, &mut model, 1, 20, 0));
+    }
+    let (all, set) = (log.epochs().clone(), log.checkpoint_set().unwrap());
+    sync(&mut log, &disk, set);
+    model.recovery_point = 6;
+    // The log start has advanced to offset 3 in this file, but not yet in the directory's checkpoint.
+    let file = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();
+    drop(disk.submit(&file, 0, &mut vec!["0\n2\n1 3\n2 4\n".into()]));
+    assert_eq!(*reopen(&disk, &mut model, false).epochs(), all);
+}
+
 #[test]
 fn what_a_clean_stop_left_goes_on_to_the_end_of_its_file() {
     for (cut_bytes, said) in
