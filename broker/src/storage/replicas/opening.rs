@@ -6,7 +6,7 @@ use ottla_core::{
     config::is_tiered,
     controller::{Image, METADATA_TOPIC, PartitionImage, TopicImage},
     env::{
-        Disk, Env,
+        Disk, Env, File, OpenMode,
         disk::{Trouble, is_dir, read_file},
     },
     limits::DESCRIPTORS_RESERVED,
@@ -412,7 +412,7 @@ impl<E: Env> ReplicaManager<E> {
                 if log_dir.is_copy && !may_lack_end {
                     log.rebuild_epochs()?;
                 }
-                self.mend_id(log_dir, topic, &mut log);
+                self.mend_id(log_dir, topic, &mut log, known.cache_in_doubt);
                 Ok((log, report))
             });
             opened.map_err(|e| {
@@ -437,8 +437,12 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Writes the topic's id again where it is damaged, or a crash came before its first sync. Without the id, a later topic of
     /// the same name would take the log for its own.
-    fn mend_id(&self, log_dir: &LogDir<E>, topic: &TopicImage, log: &mut Log<E::Disk>) {
+    fn mend_id(&self, log_dir: &LogDir<E>, topic: &TopicImage, log: &mut Log<E::Disk>, cache_in_doubt: bool) {
         let path = format!("{}/{PARTITION_FILE}", log.dir());
+        // After a failed sync, the page cache may show an id that no later sync writes to the device.
+        if cache_in_doubt && let Ok(file) = log_dir.disk.open(&path, OpenMode::Existing) {
+            file.forget_clean();
+        }
         let is_lost = read_file(&log_dir.disk, &path)
             .is_ok_and(|file| file.and_then(|file| read_id(&file)) != Some(topic.id));
         if is_lost && let Err(e) = log.write_aux_file(PARTITION_FILE, metadata_file(topic.id).into()) {
