@@ -294,6 +294,30 @@ fn a_member_tells_of_one_missing_topic_among_several() {
     }
 }
 
+/// A static leader restarts without a rebalance, unless its group's assignment lacks partitions.
+#[test]
+fn a_static_leader_assigns_the_partitions_that_were_added_while_it_was_down() {
+    program(76, |world, client| async move {
+        let start = || {
+            let (protocol, instance) = (Protocol::Classic, Some("only".to_owned()));
+            let config = GroupConfig { protocol, instance, ..GroupConfig::new("g", &["t", "later"]) };
+            GroupConsumer::with(client.clone(), config)
+        };
+        let settled = async || {
+            let (mut member, until) = (start(), world.elapsed() + Duration::from_secs(15));
+            while world.elapsed() < until {
+                member.poll().await.expect("it joins");
+            }
+            (member.generation(), member.assignment().len())
+        };
+        let (generation, topics) = settled().await;
+        assert_eq!(topics, 1);
+        assert_eq!(settled().await, (generation, 1));
+        client.create_topic("later", 2, 3, &[]).await.expect("the topic is created");
+        assert_eq!(settled().await, (generation + 1, 2));
+    });
+}
+
 /// The answers of the first two leaders were always there, and the third one's partitions were never read.
 #[test]
 fn a_busy_consumer_gives_each_leader_its_turn() {

@@ -126,10 +126,17 @@ impl<E: Env> GroupConsumer<E> {
         if joined.leader == joined.member_id && self.shared.is_none() {
             let chosen = joined.protocol_name.as_deref().and_then(Assignor::by_name);
             let shared = share_out(&self.client, chosen.unwrap_or(self.config.assignor), &joined).await;
-            let (shares, counts) = shared.inspect_err(|_| self.joined = None)?;
-            // A static leader that came back looks for partitions, and leaves what is assigned as it is (KIP-814).
-            let assignments = if joined.skip_assignment { Vec::new() } else { shares };
-            let look_at = self.client.env().now() + look_again(&counts);
+            let (mut assignments, mut counts) = shared.inspect_err(|_| self.joined = None)?;
+            let mut pause = look_again(&counts);
+            // A static leader that came back leaves the assignment as it is (KIP-814). Partitions may have been added meanwhile.
+            if joined.skip_assignment {
+                assignments.clear();
+                let assigned = assigned_counts(&self.client, &self.config.group, counts.keys()).await;
+                if assigned != counts {
+                    (counts, pause) = (assigned, Duration::ZERO);
+                }
+            }
+            let look_at = self.client.env().now() + pause;
             self.shared = Some(Shared { counts, assignments, look_at });
         }
         let assignments = self.shared.as_ref().map_or_else(Vec::new, |shared| shared.assignments.clone());
@@ -302,6 +309,22 @@ async fn partitions<E: Env>(
         }
     }
     Ok(counts)
+}
+
+/// Counts the partitions of `topics` that a group's members have. None count if the group cannot be described, so it rebalances.
+async fn assigned_counts<E: Env>(
+    client: &Client<E>,
+    group: &str,
+    topics: impl Iterator<Item = &String>,
+) -> Counts {
+    let mut counts: Counts = topics.map(|topic| (topic.clone(), 0)).collect();
+    let members = client.describe_group(group).await.map_or_else(|_| Vec::new(), |group| group.members);
+    for (topic, partitions) in members.iter().flat_map(|member| &member.assigned) {
+        if let Some(count) = counts.get_mut(topic) {
+            *count += partitions.len() as i32;
+        }
+    }
+    counts
 }
 
 /// Does the leader's work: asks which partitions exist, and gives each member its own.
