@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// The gravest comes first.
+/// The most severe comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Effect {

@@ -68,11 +68,11 @@ fn noun(word: &str) -> String {
     word.strip_suffix('s').unwrap_or(&word).to_owned()
 }
 
-/// Removes the words that say who is hit.
+/// Removes the words that name the targets.
 fn take_target(words: &mut Vec<String>) -> Result<Target, String> {
     let is_target = |word: &String| ["rack", "broker", "node", "controller", "all"].contains(&&*noun(word));
     let at =
-        words.iter().position(is_target).ok_or_else(|| format!("it does not say who is hit: {GRAMMAR}"))?;
+        words.iter().position(is_target).ok_or_else(|| format!("it does not name the targets: {GRAMMAR}"))?;
     let word = words.remove(at);
     let has_id = words.get(at).is_some_and(|word| word.starts_with(|c: char| c.is_ascii_digit()));
     match &*noun(&word) {

@@ -42,7 +42,7 @@ struct Case<'a> {
     remedy: Remedy,
 }
 
-/// The effects that are worth a finding: the gravest stop and the gravest loss.
+/// The effects that are worth a finding: the most severe stop and the most severe loss.
 fn reported(effects: &Effects, counts_acks_one: bool) -> impl Iterator<Item = (Effect, usize)> {
     let effects = effects.iter().map(|(effect, plan)| (*effect, *plan));
     let mut effects = effects.filter(move |(effect, _)| counts_acks_one || *effect != Effect::LosesAcksOne);
@@ -50,7 +50,7 @@ fn reported(effects: &Effects, counts_acks_one: bool) -> impl Iterator<Item = (E
     stop.into_iter().chain(effects.find(|(effect, _)| !effect.is_stop()))
 }
 
-/// Returns the findings, the gravest first.
+/// Returns the findings, the most severe first.
 pub(crate) fn find(
     setup: &Setup,
     simulated: &Simulated,

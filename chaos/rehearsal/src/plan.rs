@@ -128,7 +128,7 @@ impl Plan {
     /// Reads the text of a plan.
     ///
     /// # Errors
-    /// The text has a syntax error, or its parts do not fit together.
+    /// The text has a syntax error, or its parts contradict each other.
     pub fn parse(text: &str) -> Result<Plan, String> {
         let plan: Plan = ron::from_str(text).map_err(|e| format!("no plan of a rehearsal: line {e}"))?;
         plan.validate().map(|()| plan)

@@ -75,7 +75,7 @@ impl Supplied {
         self.accepts_hidden_topics = true;
     }
 
-    /// Takes a broker that has not responded to be healthy, as the controller does.
+    /// Assumes that a broker which has not responded is healthy, as the controller does.
     pub fn trust_silent_brokers(&mut self) {
         self.trusts_silent_brokers = true;
     }

@@ -24,7 +24,7 @@ pub(crate) fn moves_clock(fault: &Fault) -> bool {
     matches!(fault, Fault::Jump { .. } | Fault::WrongClock { .. })
 }
 
-/// Only idempotent producers, and only version 2 of the transaction protocol, can tell such a request from a new one.
+/// Only idempotent producers, and only version 2 of the transaction protocol, can distinguish such a request from a new one.
 pub(crate) fn repeats_write(fault: &Fault) -> bool {
     matches!(
         fault,

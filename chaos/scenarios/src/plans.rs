@@ -17,7 +17,7 @@ impl Scenario {
         self.plan_for(seed, None)
     }
 
-    /// The plan of a seed for so many brokers, or else for as many as the seed chooses. It may not be [valid](crate::validate).
+    /// The plan of a seed for this many brokers, or else for as many as the seed chooses. It may not be [valid](crate::validate).
     pub fn plan_for(&self, seed: u64, nodes: Option<usize>) -> Plan {
         let draws = Draws::new(seed);
         let draw = &mut draws.stream("scenario's cluster", 0);
@@ -48,7 +48,7 @@ impl Scenario {
         self.with_faults(plan)
     }
 
-    /// A plan of a few seconds without faults, for at least so many brokers: what faults are added to, one at each event.
+    /// A plan of a few seconds without faults, for at least this many brokers: what faults are added to, one at each event.
     pub fn short_plan(&self, nodes: usize) -> Plan {
         let nodes = nodes.max(self.nodes.iter().copied().min().unwrap_or(1));
         Plan { seconds: 4, events: Vec::new(), ..self.plan_for(1, Some(nodes)) }

@@ -95,7 +95,7 @@ pub(super) fn story(violation: &str, culprit: &Culprit, partition: &str, journal
     Some(Story::new(&format!("node {id} in the cluster"), life, cause))
 }
 
-/// Why a copy has a running broker's place.
+/// Why a process with a clone of a running broker's disk has replaced that broker.
 fn replaced(node: &str, changes: &[(Change, Step)], leaders: &[(i64, Step)], life: &[Step]) -> Option<Cause> {
     let at = changes.iter().rposition(|(change, _)| *change == Change::Replaced)?;
     let registration = &changes[at].1;

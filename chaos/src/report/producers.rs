@@ -60,7 +60,7 @@ impl<'a> Replica<'a> {
         self.log.push(written);
     }
 
-    /// Takes in that a segment has lost its bytes from `len` on.
+    /// Records that a segment has lost its bytes from `len` on.
     fn truncate(&mut self, entry: &Entry, path: &str, len: u64) {
         let Some(at) = self.log.iter().position(|known| known.path == path && len < known.end) else {
             return;

@@ -21,7 +21,7 @@ use crate::{
 
 const OFFSETS_TOPIC: &str = INTERNAL_TOPICS[0];
 
-/// The answer in one word.
+/// The overall result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -142,7 +142,7 @@ impl Report {
         }
     }
 
-    /// The answer in one word.
+    /// The overall result.
     pub fn answer(&self) -> Answer {
         self.answer
     }

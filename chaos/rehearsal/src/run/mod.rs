@@ -1,4 +1,4 @@
-//! Runs the plan of a rehearsal: sets the stage, injects the faults, sees what still works, and then what is lost.
+//! Runs the plan of a rehearsal: prepares the cluster, injects the faults, and checks what still works and what is lost.
 
 mod nodes;
 mod probes;
@@ -186,7 +186,7 @@ impl<'a> Run<'a> {
         at
     }
 
-    /// Blocks the links that the network faults cut, or heals them.
+    /// Blocks or unblocks the links that the network faults affect.
     fn set_links(&self, is_blocked: bool) {
         for fault in self.plan.faults.iter().filter(|fault| matches!(fault.harm, Harm::Isolate | Harm::Cut)) {
             let others = self.plan.nodes.iter().filter(|node| !fault.nodes.contains(&node.id));
@@ -246,7 +246,7 @@ impl<'a> Run<'a> {
             self.nodes.are_serving(|_| true) && self.nodes.image().is_some_and(has_topics)
         };
         let within = 2 * Duration::from_millis(plan.session_ms) + 3 * SETTLE;
-        // A controller that was paused or cut off needs a moment to learn that it was replaced.
+        // A controller that was paused or isolated needs a moment to learn that it was replaced.
         self.nodes.idle(2 * PACE).await;
         if !self.nodes.wait(within, is_back).await {
             self.note(None, Effect::QuorumLost, "");

@@ -133,7 +133,7 @@ impl<'a> Nodes<'a> {
         }
     }
 
-    /// Looks at a node, if it serves.
+    /// Inspects a node, if it is serving.
     pub(super) fn inspect<T>(&self, id: i32, look: impl FnOnce(&Running<SimEnv>) -> T) -> Option<T> {
         match &*self.processes[&id].lock() {
             Process::Serving(running) => Some(look(running)),

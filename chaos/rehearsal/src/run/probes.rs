@@ -1,4 +1,4 @@
-//! The clients of a rehearsal. They keep asking each broker about all partitions that it holds, so they find a new leader at
+//! The clients of a rehearsal. They keep sending each broker requests for all partitions that it holds, so they find a new leader at
 //! once, and stay with a replaced one for as long as it accepts records.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

@@ -1,5 +1,5 @@
 //! Workers write a topic to a simulated bucket with the S3 sink. Workers freeze for longer than their sessions last, the store fails
-//! in every way that it can, and an operator changes how objects are cut.
+//! in every way that it can, and an operator changes how records are divided into objects.
 
 use std::{collections::BTreeMap, time::Duration};
 

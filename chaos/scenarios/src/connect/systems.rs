@@ -37,7 +37,7 @@ impl Progress {
         Progress { next: [0; SHARDS], lacks_bad_ones, may_repeat }
     }
 
-    /// Takes in the next change. One that is repeated, missing or out of order is an error.
+    /// Records the next change. One that is repeated, missing or out of order is an error.
     pub(super) fn add(&mut self, shard: usize, change: i64) -> Result<(), String> {
         let next = &mut self.next[shard];
         if change == *next {

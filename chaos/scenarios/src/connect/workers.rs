@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 #[derive(Clone)]
 pub(super) struct Workers {
     pub(super) run: Control,
-    /// What tells the latest process of each worker to stop.
+    /// The stop signal of each worker's latest process.
     stopping: Arc<Mutex<BTreeMap<usize, CancellationToken>>>,
 }
 

@@ -1,4 +1,4 @@
-//! What a healthy copy without lag promises, judged by what ordinary clients read on both sides.
+//! Checks the guarantees of a healthy copy without lag against what ordinary clients read on both sides.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -32,7 +32,7 @@ pub(super) struct Ledger {
     pub(super) topics: BTreeMap<String, i32>,
     pub(super) records: Vec<Sent>,
     /// The last offsets that were sent for [`GROUP`]. They only rise while there are faults: a copier that has lost a response
-    /// cannot tell its own commit from a group that has got further on the target.
+    /// cannot distinguish its own commit from a group that has got further on the target.
     pub(super) offsets: Offsets,
     /// The source may have deleted the records below these offsets.
     pub(super) deletable: Offsets,
@@ -44,7 +44,7 @@ pub(super) struct Ledger {
     pub(super) deleted_copies: BTreeSet<String>,
     /// The records that only the target ever had.
     pub(super) only_in_target: std::ops::Range<usize>,
-    /// The operator has kept the keys of records below this id, although the source lacks them.
+    /// The operator has retained the keys of records below this id, although the source lacks them.
     pub(super) kept_below: usize,
 }
 

@@ -19,7 +19,7 @@ const SETTINGS_WITHIN_S: u64 = 75;
 
 /// A link or a mirror.
 pub(super) trait Copier {
-    /// The pause between two looks at the status.
+    /// The pause between two polls of the status.
     const LOOK_EVERY: Duration;
     /// How long a healthy status may be out of date.
     const OUTDATED_FOR: Duration;

@@ -200,7 +200,7 @@ impl Pair {
         self.is_quiet() && self.step <= super::STEPS.len() as u64 && self.run.plan().is_on("disturbances")
     }
 
-    /// Lets any fault strike any node within so many milliseconds, and waits for its end.
+    /// Lets any fault strike any node within this many milliseconds, and waits for its end.
     pub(super) async fn disturb(&self, within_ms: u64) {
         self.strike(within_ms, 8).await;
     }
@@ -239,7 +239,7 @@ impl Pair {
         self.sleep_ms(for_ms + 100).await;
     }
 
-    /// Repeats a check until it passes, and returns its last violation after so many seconds.
+    /// Repeats a check until it passes, and returns its last violation after this many seconds.
     pub(super) async fn within<T>(
         &self,
         seconds: u64,

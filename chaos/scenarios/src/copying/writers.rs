@@ -21,7 +21,7 @@ use crate::{cluster::insist, features::Features};
 
 /// Keys that are written and deleted.
 pub(super) const KEYS: Range<u64> = 0..8;
-/// A key that keeps compaction going, and overwrites none that a copy may have kept by mistake.
+/// A key that keeps compaction going, and overwrites none that a copy may have retained by mistake.
 pub(super) const FILLER: Range<u64> = 50..51;
 /// The keys of a forgotten producer.
 pub(super) const LATE_KEYS: Range<u64> = 100..103;
@@ -34,7 +34,7 @@ fn config(pair: &Pair) -> ProducerConfig {
     ProducerConfig { codec, ..Default::default() }
 }
 
-/// It tries for two minutes, so the fate of its records is known.
+/// It tries for two minutes, so the outcome of its records is known.
 fn producer(pair: &Pair, side: &Side) -> Producer<SimEnv> {
     Producer::create(side.client.clone(), config(pair)).expect("the configuration is valid")
 }
@@ -79,7 +79,7 @@ async fn pause(env: &SimEnv, least_ms: u64, most_ms: u64) {
     env.sleep(Duration::from_millis(least_ms + env.random_u64() % (most_ms - least_ms))).await;
 }
 
-/// Writes to all partitions for so many milliseconds.
+/// Writes to all partitions for this many milliseconds.
 pub(super) async fn write(pair: &Pair, keys: Range<u64>, ms: u64) -> Result<(), String> {
     write_to(pair, &pair.places(), keys, ms).await
 }

@@ -18,7 +18,7 @@ pub(super) struct Mover<'a> {
     ledger: &'a Ledger,
     nodes: Nodes<SimEnv>,
     draws: Stream,
-    /// Where each broker has agreed to move a replica. `None` if an unanswered or a second request may have changed that.
+    /// Where each broker has agreed to move a replica. `None` if a request without a response, or a second one, may have changed that.
     targets: BTreeMap<(usize, Place), Option<String>>,
 }
 
@@ -41,7 +41,7 @@ impl<'a> Mover<'a> {
         let place = places[self.draws.below(places.len() as u64) as usize].clone();
         let path = dirs[self.draws.below(dirs.len() as u64) as usize].path.clone();
         if self.draws.below(2) == 0 {
-            // A replica that is away misses the deletion, and may lead before it has heard of it.
+            // A replica that is away misses the deletion, and may lead before it has learned of it.
             self.ledger.trim(&place, place.0 == "single").await;
         }
         let outcomes = log_dirs::move_replicas(&self.nodes, &address, &[(place.clone(), path.clone())]).await;

@@ -17,7 +17,7 @@ use crate::{cluster::eventually, features::Features, logs};
 
 const SUBJECT: &str = "newest";
 const PAUSE: Duration = Duration::from_millis(700);
-/// Compaction is waited for so many pauses at most.
+/// The maximum number of pauses while waiting for compaction.
 const ROUNDS: usize = 15;
 
 /// The key of a record in the topic that has the subject's schema, if one is left.

@@ -28,7 +28,7 @@ use crate::{cluster::insist, features::Features};
 /// Simulated wall clocks differ by up to two seconds, and run at slightly different rates.
 const CLOCK_SLACK: Duration = Duration::from_millis(2_100);
 const DRIFT_SLACK: Duration = Duration::from_millis(10);
-/// The iterations of a user's first password, and of its second. Only they tell a description which of them is in force.
+/// The iterations of a user's first password, and of its second. In a description of the user, only they show which one is in force.
 const ITERATIONS: [u32; 2] = [4_096, 4_097];
 
 /// The ACLs for all that a tenant may do.

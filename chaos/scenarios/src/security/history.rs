@@ -140,7 +140,7 @@ impl Tenant {
             self.run.note(&host, format_args!("responds to {action:?} {id}: {outcome:?}"));
         }
         let why = history.why_forbidden(self.ending, attempt);
-        // Only the end shows whether a late copy of the grant has arrived.
+        // Only the end shows whether a late duplicate of the grant has arrived.
         let is_certain = why != Some(AFTER_REVOCATION) || !history.may_be_granted_again;
         match (why, outcome) {
             (Some(why), Outcome::Done) if is_certain => self.run.fail(self.violation(&history, attempt, why)),

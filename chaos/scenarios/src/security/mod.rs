@@ -84,7 +84,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
     // Nodes that restart must get their ACLs from snapshots often.
     shape: |plan, draw| plan.quorum.snapshot_bytes = faults::pick(draw, &[1_000, 2_000, 2_000, 20_000_000]),
     fits,
-    // A copy would listen at its original's addresses.
+    // A clone of a broker would listen at its original's addresses.
     takes: |_, fault| faults::is_ordinary(fault) && !matches!(fault, Fault::Copy { .. }),
     settings: logins::broker_settings,
     main: |run| Box::pin(main(run)),

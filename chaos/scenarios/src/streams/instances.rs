@@ -24,7 +24,7 @@ const SESSION_MS: u64 = 3_000;
 pub(super) struct Instances {
     run: Control,
     simulation: Arc<Simulation>,
-    /// The latest process of each instance, and what tells it to stop.
+    /// The latest process of each instance, and its stop signal.
     running: Arc<Mutex<BTreeMap<usize, (Streams, CancellationToken)>>>,
 }
 

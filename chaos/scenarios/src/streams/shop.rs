@@ -177,7 +177,7 @@ fn is_bad(refund: i64) -> bool {
     refund % 7 == 3
 }
 
-/// Asks for each customer's count in turn. At one instance it never falls, and never exceeds the customer's orders.
+/// Queries each customer's count in turn. At one instance it never falls, and never exceeds the customer's orders.
 fn query(run: &Control, totals: BTreeMap<String, i64>) -> Query {
     let (run, totals) = (run.clone(), Arc::new(totals));
     let seen = Arc::<Mutex<BTreeMap<(String, String), i64>>>::default();

@@ -115,7 +115,7 @@ fn commit_of_unstored(logs: &Logs<'_>, journal: &[Entry]) -> Option<Cause> {
     })
 }
 
-/// The first record that a sink gets although its target has said that it has it.
+/// The first record that a sink gets although its target has reported it as stored.
 fn ignored_position(logs: &Logs<'_>, journal: &[Entry]) -> Option<Cause> {
     let changes = logs.records.iter().filter(|record| record.topic() == CHANGES && record.is_visible());
     let records: BTreeMap<String, &Record<'_>> = changes.map(|record| (name(record), record)).collect();

@@ -18,10 +18,10 @@ use crate::{
     plan::Plan,
 };
 
-/// So many of the last notes are shown, whatever they are about.
+/// This many of the last notes are shown, whatever they are about.
 const LAST_NOTES: usize = 6;
 
-/// The names in a sentence that tell one thing from its like, such as `orders-1`. Hosts and plain numbers do not.
+/// The names in a sentence that identify a topic, subject or the like, such as `orders-1`. Hosts and plain numbers do not.
 fn names(sentence: &str) -> impl Iterator<Item = &str> {
     let words = sentence.split(|sign: char| !sign.is_alphanumeric() && !"-_".contains(sign));
     words.filter(|word| word.starts_with(char::is_alphabetic) && word.contains(['-', '_']))

@@ -135,7 +135,7 @@ impl Standby {
 
 impl Copier for Standby {
     const LOOK_EVERY: Duration = Duration::from_millis(400);
-    /// A second look rules out a read from a leader that was just replaced.
+    /// A second read rules out a read from a leader that was just replaced.
     const OUTDATED_FOR: Duration = Self::LOOK_EVERY;
 
     async fn interrupt(&self, pair: &Pair, is_interrupted: bool) {
