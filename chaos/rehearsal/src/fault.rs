@@ -72,7 +72,7 @@ fn noun(word: &str) -> String {
 fn take_target(words: &mut Vec<String>) -> Result<Target, String> {
     let is_target = |word: &String| ["rack", "broker", "node", "controller", "all"].contains(&&*noun(word));
     let at =
-        words.iter().position(is_target).ok_or_else(|| format!("it does not name the targets: {GRAMMAR}"))?;
+        words.iter().position(is_target).ok_or_else(|| format!("it does not say who is hit: {GRAMMAR}"))?;
     let word = words.remove(at);
     let has_id = words.get(at).is_some_and(|word| word.starts_with(|c: char| c.is_ascii_digit()));
     match &*noun(&word) {
