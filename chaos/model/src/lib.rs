@@ -71,13 +71,24 @@ pub fn models_for(bug: &str) -> Vec<&'static Model> {
     ALL.iter().filter(|model| names.contains(&model.name)).collect()
 }
 
+/// Does what [`find_in`] does, with all models.
+///
+/// # Errors
+/// The same.
+pub fn find(is_over: &mut dyn FnMut() -> bool) -> Result<Option<Counterexample>, String> {
+    find_in(&Vec::from_iter(ALL), is_over)
+}
+
 /// Tries `models` in turn until one finds a violation or `is_over` returns true.
 ///
 /// Each round runs more random schedules than the one before, and searches twice as many states exhaustively.
 ///
 /// # Errors
 /// The present rules do not let a model reach its initial state.
-pub fn find(models: &[&Model], is_over: &mut dyn FnMut() -> bool) -> Result<Option<Counterexample>, String> {
+pub fn find_in(
+    models: &[&Model],
+    is_over: &mut dyn FnMut() -> bool,
+) -> Result<Option<Counterexample>, String> {
     let (mut seeds, mut states, mut unfinished) = (1..=50, 2_000, models.to_vec());
     while !models.is_empty() && !is_over() {
         for model in models {

@@ -1,6 +1,6 @@
 //! The models pass on the production code, and find injected bugs. Failpoints are global, so each test holds their lock.
 
-use ottla_chaos_model::{ALL, End, Report, SCHEDULE_STEPS, find, models_for, named, replay};
+use ottla_chaos_model::{ALL, End, Report, SCHEDULE_STEPS, find_in, models_for, named, replay};
 
 /// Each bug with the model and the bounds that find it, and the property that it violates first.
 const BUGS: &[(&str, &str, &str, &str)] = &[
@@ -91,7 +91,7 @@ fn the_name_of_a_bug_selects_its_models() {
     for (bug, model, ..) in BUGS {
         assert!(models_for(bug).iter().any(|selected| selected.name == *model), "{bug} needs {model}");
     }
-    assert_eq!(find(&models_for("journal/replays-nothing"), &mut || false), Ok(None));
+    assert_eq!(find_in(&models_for("journal/replays-nothing"), &mut || false), Ok(None));
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_bug_is_found_without_bounds_and_shrunk() {
     fail::cfg("raft/elects-shorter-logs", "return").unwrap();
     let (models, mut checks) = (models_for("raft/elects-shorter-logs"), 0..2_000);
     let found =
-        find(&models, &mut || checks.next().is_none()).unwrap().expect("random schedules of Raft find it");
+        find_in(&models, &mut || checks.next().is_none()).unwrap().expect("random schedules of Raft find it");
     assert!(found.property().starts_with("RAFT") && found.steps.len() < 80, "{found}");
     let End::Violation(again) = replay(&found.to_string()).unwrap().end else { panic!("it passes: {found}") };
     assert_eq!((again.steps, again.violation), (found.steps, found.violation));

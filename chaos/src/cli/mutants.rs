@@ -233,7 +233,7 @@ fn search_and_check_models(time: Duration, bug: Bug) -> Result<Found, String> {
         return Ok(searched);
     }
     // The last simulated run may end late, which must not shorten the models' time.
-    let found = ottla_chaos_model::find(&models, &mut is_over_after(Some(for_models)))?;
+    let found = ottla_chaos_model::find_in(&models, &mut is_over_after(Some(for_models)))?;
     let by_model = found.map(|found| (found.model.to_owned(), found.property().to_owned()));
     Ok(Found { seconds: began.elapsed().as_secs_f64(), by_model, ..searched })
 }
