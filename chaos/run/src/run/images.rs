@@ -76,12 +76,19 @@ impl Run<'_> {
         world.crash(IMAGE, Crash::Process).await;
         let recovered = recovered.ok_or("it is not recovered within ten seconds")??;
         let is_durable = self.plan.flush == Flush::Each;
-        kept.iter().try_for_each(|kept| is_kept(kept, recovered.get(&kept.partition), is_durable))
+        let ends_tiering = self.plan.tiering().is_some_and(|tiering| 0 < tiering.off_at_ms);
+        kept.iter()
+            .try_for_each(|kept| is_kept(kept, recovered.get(&kept.partition), is_durable, ends_tiering))
     }
 }
 
 /// Whether what was kept of a log is in what was recovered.
-fn is_kept(kept: &Kept, log: Option<&RecoveredLog>, is_durable: bool) -> Result<(), String> {
+fn is_kept(
+    kept: &Kept,
+    log: Option<&RecoveredLog>,
+    is_durable: bool,
+    ends_tiering: bool,
+) -> Result<(), String> {
     let (topic, index) = &kept.partition;
     let Some(log) = log else {
         let has_any = is_durable && kept.units.iter().any(|unit| unit.end <= kept.end);
@@ -96,7 +103,9 @@ fn is_kept(kept: &Kept, log: Option<&RecoveredLog>, is_durable: bool) -> Result<
     // Where each begins is on disk later than it is known.
     let local_start =
         log.batches.first().and_then(|bytes| BatchView::new(bytes)).map(|batch| batch.base_offset());
-    let start = local_start.filter(|_| kept.is_tiered).map_or(log.start, |local| local.max(log.start));
+    // When tiering is turned off, the log start advances to the local start. Until that is checkpointed, recovery finds the old one.
+    let is_remote_below = |local: &Offset| kept.is_tiered || ends_tiering && *local <= kept.start;
+    let start = local_start.filter(is_remote_below).map_or(log.start, |local| local.max(log.start));
     let mut known = kept.units.iter().skip_while(|unit| unit.end <= start);
     let first = kept.units.first().map_or(Offset(0), |unit| unit.base);
     let found = log.batches.iter().flat_map(|bytes| units(bytes, kept.is_compacted));
