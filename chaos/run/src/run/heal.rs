@@ -87,10 +87,11 @@ impl Run<'_> {
         loop {
             self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
             let mut missing = self.missing(&marks);
-            if missing.is_empty() {
+            // A node whose sync still hangs seems healthy until it gives up its leadership.
+            if missing.is_empty() && self.outages.slow_syncs_end <= self.world.elapsed() {
                 return Ok(());
             }
-            if until < self.world.elapsed() {
+            if !missing.is_empty() && until < self.world.elapsed() {
                 if TOLD_REASONS + 1 < missing.len() {
                     let more = missing.split_off(TOLD_REASONS).len();
                     missing.push(format!("and {more} more"));

@@ -215,6 +215,7 @@ impl Run<'_> {
             Action::SlowSyncs(node, for_ms) => {
                 let until = world.elapsed() + Duration::from_millis(for_ms);
                 let faults = DiskFaults { syncs_from_ns: until.as_nanos() as u64, ..DiskFaults::default() };
+                self.outages.slow_syncs_end = self.outages.slow_syncs_end.max(until);
                 self.set_disk_faults(node, faults);
             }
             Action::Rot { node, partition, is_readable } => self.rot(node, partition, is_readable),

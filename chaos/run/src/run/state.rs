@@ -61,6 +61,8 @@ pub(super) struct Outages {
     /// Nodes of which a copy was started.
     pub(super) copied: BTreeSet<usize>,
     pub(super) split: Option<Split>,
+    /// When the last `SlowSyncs` fault ends. Healing does not complete the syncs that have begun.
+    pub(super) slow_syncs_end: Duration,
 }
 
 /// A byte that differs from what was written, or cannot be read.
