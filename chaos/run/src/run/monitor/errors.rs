@@ -59,6 +59,8 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("has not completed a sync", Excuse::Own(&[HungDisk, FullDisk])),
     ("is damaged", Excuse::Own(&[Corruption])),
     ("was damaged or truncated", Excuse::Own(&[Corruption])),
+    ("has an unexpected offset", Excuse::Own(&[Corruption])),
+    ("has no batch at", Excuse::Own(&[Corruption])),
     ("rebuilding this replica", Excuse::Own(&[Corruption, DiskErrors])),
     ("is offline", Excuse::Own(&[Corruption, DiskErrors])),
     ("has left the quorum", Excuse::Own(&[Corruption, DiskErrors])),
