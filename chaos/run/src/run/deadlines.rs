@@ -157,8 +157,10 @@ impl Run<'_> {
 
     /// Whether nothing that `from` sends can reach `to`.
     fn is_silent(&self, from: usize, to: usize) -> bool {
+        let was_held = |incarnation: &u64| *incarnation == self.nodes[from].incarnation;
         !self.world.is_up(&name(from))
             || self.outages.held.contains(&from)
+                && self.outages.held_incarnations.get(&from).is_some_and(was_held)
             || self.outages.blocks.get(&(name(from), name(to))).is_some_and(|count| 0 < *count)
     }
 

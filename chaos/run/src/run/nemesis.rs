@@ -136,7 +136,11 @@ impl Run<'_> {
                 }
             }
             Action::Hold(node) => {
-                if !world.is_up(&name(node)) {
+                if world.is_up(&name(node)) {
+                    self.outages
+                        .held_incarnations
+                        .extend(self.nodes.get(node).map(|state| (node, state.incarnation)));
+                } else {
                     self.miss();
                 }
                 self.outages.held.push(node);

@@ -58,6 +58,8 @@ pub(super) struct Outages {
     pub(super) member_downs: Vec<u32>,
     /// Nodes that are paused, once for each pause.
     pub(super) held: Vec<usize>,
+    /// The last process of each node that was paused. One that boots during the pause is not affected.
+    pub(super) held_incarnations: BTreeMap<usize, u64>,
     /// Nodes of which a copy was started.
     pub(super) copied: BTreeSet<usize>,
     pub(super) split: Option<Split>,
