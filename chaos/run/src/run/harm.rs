@@ -168,6 +168,13 @@ impl Run<'_> {
         let is_due = if is_begin { nodes.iter().all(is_marked) } else { self.losses.swapped.remove(&nodes) };
         if is_due {
             self.world.swap_disks(&name(nodes[0]), &name(nodes[1]));
+            // The plan gives faults to a node, so they must not move with its disk.
+            for node in nodes {
+                self.world.set_disk_faults(
+                    &name(node),
+                    self.losses.failing.get(&node).copied().unwrap_or_default(),
+                );
+            }
         }
         if is_begin && is_due {
             self.losses.swapped.insert(nodes);
