@@ -8,7 +8,7 @@ use ottla_base::{
 use super::{
     definitions,
     fetching::lost,
-    progress::hash,
+    progress::{Note, hash},
     tail::Action,
     task::{Phase, Purpose, Task},
     worker::Worker,
@@ -225,6 +225,16 @@ impl<E: Env> Worker<E> {
             // A task that writes without transactions has to know every record before its own, also markers.
             let is_exact = progress.is_exact && self.shared.config.guarantee == Guarantee::ExactlyOnce;
             let applied = feed.tail.as_ref().map_or(0, |tail| tail.applied);
+            let is_at_least_once = self.shared.config.guarantee == Guarantee::AtLeastOnce
+                || progress.number(Note::Commit).is_some();
+            // The marker of a transaction always follows its committed end.
+            let has_tail = id != TaskId::Global && !progress.is_exact && committed < end;
+            if is_at_least_once && has_tail && feed.target.is_none() {
+                let (topic, partition) = &feed.backlog.place;
+                tracing::warn!(
+                    "{topic}-{partition} has records from offset {committed} on that no commit covers, so its store may count records twice or lack rows. Guarantee::ExactlyOnce prevents that"
+                );
+            }
             let target = *feed.target.get_or_insert(if is_exact {
                 committed
             } else {

@@ -14,6 +14,7 @@ mod failures;
 mod floats;
 mod kafka_streams;
 mod late_writes;
+mod logs;
 mod partial_commits;
 mod partitioning;
 mod patterns;

@@ -7,7 +7,10 @@ use ottla_streams::{
     Builder, Context, Guarantee, KeyValueStore, Processor, Result, StoreHandle, Streams, Topology,
 };
 
-use crate::site::{Site, assert_says, while_running};
+use crate::{
+    logs,
+    site::{Site, assert_says, await_tasks, while_running},
+};
 
 /// Writes the first record of each key to its stores, and passes it on.
 struct First {
@@ -92,4 +95,37 @@ fn a_store_misses_nothing_behind_another_operator() {
 #[test]
 fn the_stores_of_one_processor_stay_in_step() {
     the_refused_row_is_written_after_a_restart(true);
+}
+
+#[test]
+fn a_commit_that_fails_between_the_batches_of_a_store_is_reported() {
+    logs::capture();
+    let site = Site::start(&[]);
+    site.create("in", 1);
+    let start = |big_bytes: usize| {
+        let builder = Builder::new();
+        let stores = vec![builder.key_value_store::<String, String>("torn")];
+        let with_small_row = |key: &String, value: &String| {
+            [format!("before-{key}"), key.clone()].map(|key| (key, value.clone()))
+        };
+        builder.stream::<String, String>("in").flat_map(with_small_row).process(First { stores, big_bytes });
+        let mut config = site.config("only");
+        (config.guarantee, config.codec) = (Guarantee::AtLeastOnce, Codec::None);
+        site.instance(&builder.build().unwrap(), config)
+    };
+    let first = start(1);
+    site.write("in", "small=v");
+    while_running(&first, "a commit", || (0 < first.metrics().commits).then_some(()));
+    site.stop(first);
+
+    let second = start(2 << 20);
+    // Restoration would skip the records of a task's first commit, and applies those of a later one.
+    site.write("in", "other=v");
+    while_running(&second, "a commit", || (0 < second.metrics().commits).then_some(()));
+    assert_eq!(logs::warnings_about("app-torn-changelog-0"), "", "a clean restart is not reported");
+    site.write("in", "big=v");
+    assert_says(site.failure(second), &["app-torn-changelog-0 cannot be written"]);
+
+    await_tasks(&start(1), 1);
+    assert_says(logs::warnings_about("app-torn-changelog-0"), &["from offset 4 on that no commit covers"]);
 }
