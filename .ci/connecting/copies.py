@@ -66,7 +66,18 @@ class Copy:
         return [(events.operation(event), event["key"]["id"]) for event in found]
 
     def wait_for_rows(self, query: str, wanted: Sequence[tuple[Any, ...]]) -> None:
-        self.processes.eventually(lambda: assert_rows(self.target, query, wanted))
+        try:
+            self.processes.eventually(lambda: assert_rows(self.target, query, wanted))
+        except AssertionError as error:
+            raise AssertionError(f"{error}\nthe tasks are {self.task_statuses()}") from None
+
+    def task_statuses(self) -> object:
+        """For the report of a failure, which a worker that does not respond must not replace."""
+        try:
+            found = self.worker.ask("GET", "/connectors?expand=status")
+        except AssertionError as error:
+            return f"unknown: {error}"
+        return {name: found[name]["status"]["tasks"] for name in (self.source, self.sink) if name in found}
 
     def wait_until_equal(self, table: str = "items") -> None:
         """Compares PostgreSQL's text for the rows, which shows any rounding."""
@@ -108,8 +119,9 @@ def run_cases(cases: Mapping[str, Callable[[], None]]) -> None:
     def attempt(name: str) -> str:
         try:
             cases[name]()
-        except AssertionError:
-            return f"the case {name} fails\n{traceback.format_exc(limit=-6)}"
+        except AssertionError as error:
+            # The cause comes first, because a long log may be truncated.
+            return f"the case {name} fails: {error}\n{''.join(traceback.format_tb(error.__traceback__))}"
         return ""
 
     with ThreadPoolExecutor(AT_ONCE) as pool:
