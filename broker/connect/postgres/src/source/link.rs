@@ -2,13 +2,18 @@
 
 use std::time::Duration;
 
+use ottla_base::env::Env;
 use ottla_connect::{Context, Error, Result};
 use pgwire_replication::Lsn;
 
-use super::pgoutput::{Cell, parse_row};
+use super::{
+    pgoutput::{Cell, parse_row},
+    settings,
+    view::LOG_END,
+};
 use crate::{
     quoted,
-    replication::{Message, Replication},
+    replication::{Message, Replication, Wire},
 };
 
 pub(super) struct Link {
@@ -20,7 +25,10 @@ pub(super) struct Link {
 pub(super) struct Identity {
     pub(super) system_id: String,
     pub(super) timeline: u32,
+    /// The log up to here belongs to the timeline or to its ancestors. On a standby, it is what has been replayed.
     pub(super) log_end: u64,
+    /// Only then can the timeline change while a connection is open.
+    pub(super) is_standby: bool,
 }
 
 fn field<T>(rows: &[Vec<Cell>], at: usize, parse: impl Fn(&str) -> Option<T>) -> Result<T> {
@@ -33,6 +41,11 @@ fn lsn(text: &str) -> Option<u64> {
 }
 
 impl Link {
+    pub(super) async fn connect<E: Env>(env: &E, context: &Context) -> Result<Link> {
+        let wire = Wire::connect(env, &settings::server(&context.config)?, true).await?;
+        Ok(Link { wire: Box::new(wire), context: context.clone() })
+    }
+
     fn slot(&self) -> String {
         quoted(self.context.config.text("slot.name"))
     }
@@ -54,11 +67,15 @@ impl Link {
     }
 
     pub(super) async fn identify(&mut self) -> Result<Identity> {
-        let rows = self.query("IDENTIFY_SYSTEM", "the server does not identify itself").await?;
+        let waiting = "the server does not identify itself";
+        // The timeline is read last, so that the result is also right if the server is promoted in between.
+        let state = self.query(&format!("SELECT pg_is_in_recovery(), {LOG_END}"), waiting).await?;
+        let rows = self.query("IDENTIFY_SYSTEM", waiting).await?;
         Ok(Identity {
             system_id: field(&rows, 0, |text| Some(text.into()))?,
             timeline: field(&rows, 1, |text| text.parse().ok())?,
-            log_end: field(&rows, 2, lsn)?,
+            log_end: field(&state, 1, |text| text.parse().ok())?,
+            is_standby: field(&state, 0, |text| Some(text == "t"))?,
         })
     }
 

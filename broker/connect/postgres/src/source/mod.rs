@@ -17,6 +17,7 @@ mod request;
 mod settings;
 mod slot;
 mod snapshot;
+mod standby;
 mod start;
 mod state;
 mod stream;
@@ -39,6 +40,7 @@ use self::{
     link::Link,
     position::{Checkpoint, Stored},
     snapshot::{Connect, Pace, Parts, Snapshots},
+    standby::Standby,
     state::{Request, TableState},
     stream::Stream,
     tracker::{Stage, Tracker},
@@ -106,6 +108,8 @@ struct PostgresSource<E> {
     unstored: Option<Vec<(Json, Json)>>,
     capture: Capture,
     stream: Option<Stream>,
+    /// `None` if the server is a primary.
+    standby: Option<Standby>,
     connect: Connect,
     pace: Pace,
     inventory_at: Mono,
@@ -154,7 +158,13 @@ impl<E: Env> PostgresSource<E> {
             || self.unstored.is_some()
             || self.checkpoint.loss.is_some();
         self.checkpoint.newest_oid = capture.tracker.newest_oid;
-        Ok(stream.offer(is_needed, now).map(|position| self.checkpoint.position = position).is_some())
+        let Some(position) = stream.offer(is_needed, now) else { return Ok(false) };
+        self.checkpoint.position = position;
+        if let Some(standby) = &mut self.standby {
+            self.checkpoint.timeline = Some(Box::pin(standby.timeline_of(&self.env, position)).await?);
+        }
+        self.standby.take_if(|standby| standby.is_promoted());
+        Ok(true)
     }
 }
 

@@ -23,6 +23,11 @@ impl Position {
     pub(super) fn at(lsn: u64) -> Position {
         Position { lsn, partial: None, last: Some((0, 0)) }
     }
+
+    /// How much of the log a server needs to have for all changes that were sent.
+    pub(super) fn reached(&self) -> u64 {
+        self.partial.map_or(self.lsn, |(commit, _)| commit + 1)
+    }
 }
 
 /// Why changes may be lost.

@@ -87,7 +87,7 @@ async fn other_history(link: &mut Link, server: &Identity, stored: &Checkpoint) 
     let Some(timeline) = stored.timeline.filter(|timeline| *timeline != server.timeline) else {
         return Ok(None);
     };
-    let reached = stored.position.partial.map_or(stored.position.lsn, |(commit, _)| commit + 1);
+    let reached = stored.position.reached();
     Ok(match link.fork(server.timeline, timeline).await? {
         Some(fork) if reached <= fork => None,
         Some(fork) => Some(format!(
@@ -101,6 +101,27 @@ async fn other_history(link: &mut Link, server: &Identity, stored: &Checkpoint) 
             server.timeline
         )),
     })
+}
+
+/// Fails while a standby has not yet replayed all that the source has read, as after its restart. That is no loss so far.
+///
+/// If the standby goes on with another history, a later task notices that by the offset's timeline or by its last transaction. An
+/// offset that lacks those is left to [`find_loss`].
+pub(super) fn require_replayed(server: &Identity, stored: &Stored, connector: &str) -> Result<()> {
+    let Stored::Own(own) = stored else { return Ok(()) };
+    let may_catch_up = server.is_standby
+        && own.loss.is_none()
+        && own.position.last.is_some()
+        && own.system_id.as_ref() == Some(&server.system_id)
+        && own.timeline.is_some_and(|timeline| server.timeline <= timeline);
+    if may_catch_up && server.log_end < own.position.reached() {
+        return Err(Error::task(format_args!(
+            "the standby has replayed its log up to {}, before the offset {}. The source continues when the standby has caught up. If it never will, changes may be lost: run `ottla connect snapshot {connector} --truncate`",
+            Lsn(server.log_end),
+            Lsn(own.position.reached())
+        )));
+    }
+    Ok(())
 }
 
 pub(super) async fn find_loss(

@@ -15,8 +15,9 @@ use super::{
     link::Link,
     position::{Checkpoint, Loss, Position, Stored},
     request, settings,
-    slot::{Finding, Slot, find_loss},
+    slot::{Finding, Slot, find_loss, require_replayed},
     snapshot::{Connect, Pace, Snapshots},
+    standby::Standby,
     state::{Notice, Request},
     stream::Stream,
     tracker::{Stage, Tracker},
@@ -26,7 +27,7 @@ use crate::replication::{Replication, Wire};
 async fn open<E: Env>(env: E, context: &Context) -> Result<PostgresSource<E>> {
     let (config, catalog) = (&context.config, Catalog::connect(&env, context).await?);
     let (server, for_snapshots) = (settings::server(config)?, env.clone());
-    let link = Link { wire: Box::new(Wire::connect(&env, &server, true).await?), context: context.clone() };
+    let link = Link::connect(&env, context).await?;
     let connect: Connect = Box::new(move || {
         let (env, server) = (for_snapshots.clone(), server.clone());
         async move { Ok(Box::new(Wire::connect(&env, &server, false).await?) as Box<dyn Replication + Sync>) }
@@ -46,6 +47,7 @@ async fn open<E: Env>(env: E, context: &Context) -> Result<PostgresSource<E>> {
             may_publish: false,
         },
         stream: None,
+        standby: None,
         connect,
         pace: Pace::Busy,
         inventory_at: env.now() + INVENTORY_EVERY,
@@ -121,6 +123,9 @@ pub(super) async fn start<E: Env>(env: E, context: Context) -> Result<PostgresSo
         .iter()
         .any(|(_, Request { topics, dismiss, .. })| !dismiss && (topics.is_empty() || is_all(topics)));
     let is_automatic = config.is("snapshot.mode", "when_needed");
+    if !is_requested {
+        require_replayed(&server, &stored, &context.name)?;
+    }
     let loss = match finding {
         Some(Finding { loss, is_stored, .. }) if is_requested || is_automatic && is_stored => Some(loss),
         // The offset has to say so first. A new slot, or a longer log, would hide the loss from a later task.
@@ -143,7 +148,10 @@ pub(super) async fn start<E: Env>(env: E, context: Context) -> Result<PostgresSo
         // Another publication sends other transactions.
         (position.last, position.partial) = (None, None);
     }
-    (checkpoint.system_id, checkpoint.timeline) = (Some(server.system_id), Some(server.timeline));
+    (checkpoint.system_id, checkpoint.timeline) = (Some(server.system_id.clone()), Some(server.timeline));
+    if server.is_standby {
+        source.standby = Some(Standby::connect(&source.env, &context, server).await?);
+    }
     (checkpoint.publication, checkpoint.loss) = (publication, None);
     for (id, request) in &requests {
         if !request.dismiss {
