@@ -518,6 +518,7 @@ impl<E: Env> Broker<E> {
             tracing::warn!("{count} replicas are suspect and may be missing records");
             self.register(&identity).await?;
         }
+        self.replicas.dirs.iter().for_each(|dir| dir.flusher.release_evidence());
         self.activate_secondaries(owners).await?;
         let online = || self.replicas.dirs.iter().filter(|dir| dir.is_online());
         // What earlier processes left unsynced stays listed until its logs have been opened and synced.

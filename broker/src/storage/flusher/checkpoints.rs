@@ -35,6 +35,7 @@ impl<E: Env> Flusher<E> {
     /// Removes the lines of these partitions from the checkpoints of earlier processes: new partitions get their names. Says
     /// whether that is durable.
     pub(crate) async fn forget(&self, gone: &[(String, PartitionIndex)]) -> bool {
+        self.evidence.forget(gone);
         let mut is_named = false;
         for offsets in self.inherited.lock().expect(NO_PANIC).values_mut() {
             for partition in gone {
@@ -249,7 +250,11 @@ impl<E: Env> Flusher<E> {
     }
 
     pub(super) async fn write_high_watermarks(&self) -> io::Result<()> {
-        self.write_checkpoint(checkpoint::HIGH_WATERMARK_FILE, Partition::durable_high_watermark).await
+        let offset = |partition: &Partition<E>| {
+            let held = self.evidence.high_watermark(partition.topic.as_str(), partition.index);
+            partition.durable_high_watermark().max(held)
+        };
+        self.write_checkpoint(checkpoint::HIGH_WATERMARK_FILE, offset).await
     }
 
     async fn write_checkpoint(

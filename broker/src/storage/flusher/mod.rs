@@ -2,6 +2,7 @@
 //! through the [`journal`].
 
 mod checkpoints;
+mod evidence;
 mod journal;
 mod local_start;
 
@@ -25,7 +26,7 @@ use ottla_core::{
     errors::ErrorCode,
     log::{
         SyncSet,
-        checkpoint::Offsets,
+        checkpoint::{HIGH_WATERMARK_FILE, Offsets},
         unsynced::{UNSYNCED_FILE, Unsynced, cache_id},
     },
     planted,
@@ -33,7 +34,7 @@ use ottla_core::{
 };
 use tokio_util::sync::CancellationToken;
 
-use self::journal::Journal;
+use self::{evidence::Evidence, journal::Journal};
 use crate::{
     common::NO_PANIC,
     storage::{
@@ -74,6 +75,7 @@ pub(crate) struct Flusher<E: Env> {
     /// The marks of compactions that the directory has; `None` before they are first written.
     compacted: Mutex<Option<Offsets>>,
     unsynced: tokio::sync::Mutex<Noted>,
+    evidence: Evidence,
     pending: PendingSyncs<E>,
     journal: Journal<E>,
     /// A sync has failed: no later sync proves anything until the process starts again.
@@ -120,6 +122,7 @@ impl<E: Env> Flusher<E> {
             inherited: Mutex::default(),
             compacted: Mutex::default(),
             unsynced: tokio::sync::Mutex::default(),
+            evidence: Evidence::default(),
             failed: CancellationToken::new(),
         })
     }
@@ -132,6 +135,7 @@ impl<E: Env> Flusher<E> {
         unsynced: Unsynced,
         all: impl Fn() -> Option<Vec<Arc<Partition<E>>>> + Send + Sync + 'static,
     ) {
+        self.evidence.hold(inherited.get(HIGH_WATERMARK_FILE).cloned().unwrap_or_default());
         *self.inherited.lock().expect(NO_PANIC) = inherited;
         let noted = self.unsynced.try_lock();
         *noted.expect("it does not run yet") = Noted { written: unsynced.clone(), inherited: unsynced };
@@ -175,6 +179,11 @@ impl<E: Env> Flusher<E> {
         self.sync_state.sync(files, dirs).await.inspect_err(|e| self.sync_failed(&[], e))
     }
 
+    /// Lets checkpoints replace the [`evidence`] of lost records. The controller must know the suspect replicas by now.
+    pub(crate) fn release_evidence(&self) {
+        self.evidence.release();
+    }
+
     /// The controller knows which partitions are in doubt: what was noted by earlier processes says nothing more.
     pub(crate) async fn settled_doubts(&self) {
         self.unsynced.lock().await.inherited = Unsynced::default();
@@ -182,6 +191,9 @@ impl<E: Env> Flusher<E> {
 
     /// Notes, durably, which partitions acknowledge what no sync has covered; from then on they may.
     async fn note_unsynced(&self) {
+        if self.evidence.is_held() {
+            return;
+        }
         let mut noted = self.unsynced.lock().await;
         let Some(all) = self.all() else { return };
         let (mut unsynced, mut others) = (noted.inherited.clone(), Vec::new());

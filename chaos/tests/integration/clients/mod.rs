@@ -19,6 +19,7 @@ mod share_consumer;
 mod share_groups;
 mod slow;
 mod surveys;
+mod suspects;
 mod topic_reader;
 mod transactions;
 mod uploads;

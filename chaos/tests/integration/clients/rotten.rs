@@ -10,7 +10,7 @@ use crate::simulate;
 
 const JOINS: (&str, &str) = ("controller.quorum.auto.join.enable", "true");
 /// Each change gets a snapshot, and the log starts behind an earlier one.
-const SNAPSHOTS: [(&str, &str); 2] =
+pub(super) const SNAPSHOTS: [(&str, &str); 2] =
     [("metadata.log.max.record.bytes.between.snapshots", "1"), ("metadata.max.retention.bytes", "1")];
 const WITHIN: Duration = Duration::from_secs(30);
 

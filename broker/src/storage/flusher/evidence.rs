@@ -1,0 +1,49 @@
+//! Preserves the evidence that a replica has lost records, until the controller knows of it.
+//!
+//! A start finds such a replica by the boot id in `.ottla-unsynced`, or by a checkpointed high watermark beyond the end of its log.
+//! A snapshot of the metadata can cause a checkpoint before the broker has reported that. If the checkpoint replaced the evidence
+//! and the process then ended, the next start would trust the replica.
+
+use std::sync::Mutex;
+
+use ottla_core::{
+    log::checkpoint::Offsets,
+    types::{METADATA_TOPIC, Offset, PartitionIndex},
+};
+
+use crate::common::NO_PANIC;
+
+/// The high watermarks that the earlier process has checkpointed, or `None` after the report.
+#[derive(Default)]
+pub(super) struct Evidence(Mutex<Option<Offsets>>);
+
+impl Evidence {
+    pub(super) fn hold(&self, mut high_watermarks: Offsets) {
+        // The quorum is responsible for its own log.
+        high_watermarks.retain(|(topic, _), _| topic != METADATA_TOPIC);
+        *self.0.lock().expect(NO_PANIC) = Some(high_watermarks);
+    }
+
+    pub(super) fn is_held(&self) -> bool {
+        self.0.lock().expect(NO_PANIC).is_some()
+    }
+
+    pub(super) fn release(&self) {
+        *self.0.lock().expect(NO_PANIC) = None;
+    }
+
+    /// Drops the high watermarks of partitions whose names may belong to newer topics.
+    pub(super) fn forget(&self, gone: &[(String, PartitionIndex)]) {
+        if let Some(held) = &mut *self.0.lock().expect(NO_PANIC) {
+            for partition in gone {
+                held.remove(partition);
+            }
+        }
+    }
+
+    /// The lowest high watermark that a checkpoint may have for a partition.
+    pub(super) fn high_watermark(&self, topic: &str, index: PartitionIndex) -> Offset {
+        let held = self.0.lock().expect(NO_PANIC);
+        held.as_ref().and_then(|held| held.get(&(topic.to_owned(), index)).copied()).unwrap_or(Offset(0))
+    }
+}
