@@ -35,9 +35,8 @@ fn a_large_segment_is_uploaded_read_back_and_deleted() {
     // Local retention closes the active segment, which is larger than a part.
     ottla(at, &["topic", "alter", "t", "--yes", "-c", "local.retention.bytes=0"], "");
     wait_for("an empty local log", || {
-        (segment_sizes(&dir.path().join("t-0")).len() == 1
-            && dir.path().join(format!("t-0/{:020}.log", 200)).exists())
-        .then_some(())
+        let has_rolled = dir.path().join(format!("t-0/{:020}.log", 200)).exists();
+        (has_rolled && segment_sizes(&dir.path().join("t-0")) == [0]).then_some(())
     });
     let uploaded = segment_sizes(bucket.path());
     assert!(matches!(uploaded[..], [(20_000_000..)]), "{uploaded:?}");
