@@ -3,12 +3,13 @@
 use ottla_core::{
     env::Env,
     limits::LOOKUP_VAIN_MAX_BYTES,
+    log::leader_epochs::LeaderEpochs,
     planted,
     share::{
         Refusal,
         config::OffsetReset,
         partition::SharePartition,
-        state::{StateWrite, StoredState},
+        state::{EpochHistory, StateWrite, StoredState},
     },
     types::Offset,
 };
@@ -18,13 +19,34 @@ use super::{
     refusals::{self, NO_STATE, RESET},
 };
 
+/// The leader's log at the time of the load.
+struct LeaderLog {
+    epochs: LeaderEpochs,
+    start: Offset,
+    end: Offset,
+}
+
+impl LeaderLog {
+    fn of<E: Env>(queue: &Queue<E>) -> Result<LeaderLog, Refusal> {
+        let (epochs, end) = queue.log.leader_epochs().map_err(refusals::of_log)?;
+        // This fails if the queue's epoch has ended meanwhile.
+        let start = queue.positions()?.log_start;
+        Ok(LeaderLog { epochs, start, end })
+    }
+
+    fn history(&self) -> EpochHistory {
+        self.epochs.entries().iter().copied().collect()
+    }
+}
+
 pub(super) async fn load<E: Env>(queue: &Queue<E>) -> Result<(), Refusal> {
     let (check, _) = queue.next_check();
     let read = queue.context.states.read(&queue.key, queue.epoch).await;
-    let mut stored = read.map_err(|code| refusals::of_coordinator(code, NO_STATE))?;
+    let (mut stored, history) = read.map_err(|code| refusals::of_coordinator(code, NO_STATE))?;
+    let log = LeaderLog::of(queue)?;
     let start = match stored.start {
         Some(start) => {
-            fit_to_log(queue, &mut stored, start).await?;
+            fit_to_log(queue, &log, &mut stored, &history, start).await?;
             start
         }
         None => {
@@ -39,7 +61,7 @@ pub(super) async fn load<E: Env>(queue: &Queue<E>) -> Result<(), Refusal> {
         ));
     }
     let log_start = queue.positions()?.log_start;
-    queue.activate(stored.state_epoch, |config| {
+    queue.activate(stored.state_epoch, log.history(), |config| {
         // A start that is chosen only now has not lost the records that were deleted meanwhile.
         let mut machine = SharePartition::load(config, queue.epoch, &stored, start.max(log_start));
         machine.advance_log_start(log_start);
@@ -53,31 +75,36 @@ pub(super) async fn load<E: Env>(queue: &Queue<E>) -> Result<(), Refusal> {
 /// at those offsets would count as finished.
 async fn fit_to_log<E: Env>(
     queue: &Queue<E>,
+    log: &LeaderLog,
     stored: &mut StoredState,
+    history: &EpochHistory,
     start: Offset,
 ) -> Result<(), Refusal> {
-    let (log_end, _) = queue.log.ends().map_err(refusals::of_log)?;
-    let common_end = match stored.writer_epoch {
+    let (common_end, is_certain) = match stored.writer_epoch {
         Some(writer) if queue.epoch <= writer => return Ok(()),
-        // Records of a later epoch were not in the writer's log. A consumer finds a truncation the same way (KIP-320).
         Some(writer) => {
-            queue.log.end_of_epoch(writer).map_err(refusals::of_log)?.map_or(log_end, |(_, end)| end)
+            let common = history.common_prefix(writer, &log.epochs, log.end);
+            (common.end, common.is_certain || stored.end().min(Some(common.end)) <= Some(log.start))
         }
-        None if log_end < start => {
+        None if log.end < start => {
             queue.context.warn(&format!(
                 "{queue} starts at offset {start}, beyond the log's end, and gets no record below that: \
                  reset its offsets if this is not intended"
             ));
             return Ok(());
         }
-        None => log_end,
+        None => (log.end, true),
     };
-    // The offsets above are those of the queue's epoch only if that has not ended meanwhile.
-    queue.positions()?;
+    if !is_certain {
+        tracing::warn!(
+            "{queue} cannot verify its position after a change of leader: if that election was unclean, \
+             reset the group's offsets, or it may skip records below offset {common_end}"
+        );
+    }
     let lost_end = stored.end().filter(|end| common_end < *end);
     planted!("share/keeps-state-of-lost-records": lost_end = None);
     // A state that no leader has written is written now, so that later leaders know which log its start refers to.
-    if lost_end.is_none() && stored.writer_epoch.is_some() {
+    if lost_end.is_none() && is_certain && stored.writer_epoch.is_some() {
         return Ok(());
     }
     let write = StateWrite {
@@ -88,7 +115,7 @@ async fn fit_to_log<E: Env>(
         skipped: stored.skipped,
         truncate_to: lost_end.map(|_| common_end),
     };
-    let written = queue.context.states.write(&queue.key, write).await;
+    let written = queue.context.states.write(&queue.key, write, log.history()).await;
     written.map_err(|code| refusals::of_coordinator(code, RESET))?;
     if let Some(lost_end) = lost_end {
         tracing::warn!(

@@ -18,7 +18,7 @@ use ottla_core::{
         Refusal,
         config::{BackoffMode, ShareGroupConfig},
         partition::{Acknowledgement, SharePartition, Time, WriteId},
-        state::ShareKey,
+        state::{EpochHistory, ShareKey},
     },
     types::{LeaderEpoch, Mono, Offset},
 };
@@ -85,6 +85,8 @@ pub(crate) struct Check(u64);
 pub(super) struct Active {
     pub(super) machine: SharePartition,
     pub(super) state_epoch: i32,
+    /// The epochs of the log, until the first write takes them.
+    history: EpochHistory,
     pub(super) counts: Arc<GroupCounts>,
     /// When the queue's task wakes by itself; 0 while it is busy, because it then looks for work afterwards.
     pub(super) armed: Mono,
@@ -187,6 +189,7 @@ impl<E: Env> Queue<E> {
     pub(super) fn activate(
         &self,
         state_epoch: i32,
+        history: EpochHistory,
         load: impl FnOnce(Arc<ShareGroupConfig>) -> SharePartition,
     ) {
         let mut state = self.lock();
@@ -199,6 +202,7 @@ impl<E: Env> Queue<E> {
         state.phase = Phase::Active(Box::new(Active {
             machine: load(source.config()),
             state_epoch,
+            history,
             counts: self.context.counts.of(&self.key.group),
             armed: Mono(0),
             is_writing: false,
@@ -484,10 +488,13 @@ impl<E: Env> Queue<E> {
             let (check, _) = self.next_check();
             let next = self.with(|active, _| {
                 active.is_writing = active.machine.has_write();
-                active.machine.take_write()
+                active
+                    .machine
+                    .take_write()
+                    .map(|(id, write)| (id, write, std::mem::take(&mut active.history)))
             })?;
-            let Some((id, write)) = next else { return Ok(()) };
-            let written = self.context.states.write(&self.key, write).await;
+            let Some((id, write, history)) = next else { return Ok(()) };
+            let written = self.context.states.write(&self.key, write, history).await;
             written.map_err(|code| refusals::of_coordinator(code, RESET))?;
             self.with(|active, _| active.machine.write_stored(id))?;
             self.pass(check);

@@ -4,7 +4,7 @@
 use crate::types::{LeaderEpoch, Offset};
 
 /// Epochs and their start offsets, both ascending.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct LeaderEpochs(Vec<(LeaderEpoch, Offset)>);
 
 impl LeaderEpochs {
@@ -28,6 +28,11 @@ impl LeaderEpochs {
     pub fn print(&self) -> String {
         let lines: String = self.0.iter().map(|(epoch, start)| format!("{epoch} {start}\n")).collect();
         format!("0\n{}\n{lines}", self.0.len())
+    }
+
+    /// The epochs and their start offsets.
+    pub fn entries(&self) -> &[(LeaderEpoch, Offset)] {
+        &self.0
     }
 
     /// The latest epoch.

@@ -68,7 +68,9 @@ pub(super) async fn positions<E: Env>(
     }
     for ((at, first, end), outcome) in trimmed.into_iter().zip(states.ask(reads).await) {
         match (&mut positions[at], outcome) {
-            (Ok(position), Ok(Reply::State(state))) if state.state_epoch == position.summary.state_epoch => {
+            (Ok(position), Ok(Reply::StateWithHistory(state, _)))
+                if state.state_epoch == position.summary.state_epoch =>
+            {
                 position.lag = Some(unfinished(&state, first, end));
             }
             // The coordinator has failed, or the state has changed hands meanwhile. Clients retry at this code.

@@ -4,7 +4,7 @@ use ottla_core::{
     errors::ErrorCode,
     share::{
         Refusal,
-        state::{Reply, ShareKey, StateWrite},
+        state::{EpochHistory, Reply, ShareKey, StateWrite},
     },
     types::{LeaderEpoch, Offset},
 };
@@ -19,7 +19,7 @@ pub(crate) enum Call {
         leader_epoch: Option<LeaderEpoch>,
     },
     Read(LeaderEpoch),
-    Write(StateWrite),
+    Write(StateWrite, EpochHistory),
     /// With `below`, only a state of a lower epoch is deleted.
     Delete {
         below: Option<i32>,

@@ -20,7 +20,7 @@ use ottla_core::{
     share::{
         Refusal,
         config::STATE_TOPIC,
-        state::{Reply, ShareKey, StateWrite, StoredState, Summary},
+        state::{EpochHistory, Reply, ShareKey, StateWrite, StoredState, Summary},
     },
     types::{LeaderEpoch, Mono},
 };
@@ -59,9 +59,9 @@ impl<E: Env> StateClient<E> {
         &self,
         key: &ShareKey,
         leader_epoch: LeaderEpoch,
-    ) -> Result<StoredState, ErrorCode> {
+    ) -> Result<(StoredState, EpochHistory), ErrorCode> {
         match self.ask_one(key, Call::Read(leader_epoch)).await {
-            Ok(Reply::State(state)) => Ok(state),
+            Ok(Reply::StateWithHistory(state, history)) => Ok((state, history)),
             Ok(_) => Err(ErrorCode::UnknownServerError),
             Err(ErrorCode::InvalidRequest) => Err(ErrorCode::GroupIdNotFound),
             Err(code) => Err(code),
@@ -72,8 +72,13 @@ impl<E: Env> StateClient<E> {
     ///
     /// # Errors
     /// `GroupIdNotFound` if the state was deleted, `FencedLeaderEpoch`, `FencedStateEpoch`, or as [`StateClient::ask`].
-    pub(crate) async fn write(&self, key: &ShareKey, write: StateWrite) -> Result<(), ErrorCode> {
-        let written = self.ask_one(key, Call::Write(write)).await.map(drop);
+    pub(crate) async fn write(
+        &self,
+        key: &ShareKey,
+        write: StateWrite,
+        history: EpochHistory,
+    ) -> Result<(), ErrorCode> {
+        let written = self.ask_one(key, Call::Write(write, history)).await.map(drop);
         // Kafka has one code for a missing state and for a malformed write.
         if written == Err(ErrorCode::InvalidRequest) && self.state_epoch(key).await?.is_none() {
             return Err(ErrorCode::GroupIdNotFound);
@@ -159,7 +164,7 @@ impl<E: Env> StateClient<E> {
 fn without_topic(call: &Call) -> Outcome {
     match call {
         Call::Summarize => Ok(Reply::Summary(Summary::default())),
-        Call::Read(_) | Call::Write(_) => Err(Refusal {
+        Call::Read(_) | Call::Write(..) => Err(Refusal {
             code: ErrorCode::InvalidRequest,
             message: "The share partition is not initialized.",
         }),

@@ -87,8 +87,8 @@ impl<E: Env> Remote<E> {
                 queue.waiting.push_back((call, sender));
                 continue;
             }
-            if let Call::Write(write) = &call.1 {
-                batches += write.batches.len();
+            if let Call::Write(write, history) = &call.1 {
+                batches += write.batches.len() + history.entries().len();
             }
             taken.push((call, sender));
         }

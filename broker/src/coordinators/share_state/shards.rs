@@ -105,7 +105,7 @@ impl<E: Env> StateShards<E> {
         let (mut drivers, mut unproven) = (Vec::with_capacity(calls.len()), BTreeMap::new());
         for (key, call) in &calls {
             let driver = self.driver(key);
-            if let (Ok(driver), false) = (&driver, matches!(call, Call::Write(_))) {
+            if let (Ok(driver), false) = (&driver, matches!(call, Call::Write(..))) {
                 unproven.insert(driver.partition().index, driver.clone());
             }
             drivers.push(driver);
@@ -157,8 +157,8 @@ impl<E: Env> StateShards<E> {
                 Request::InitializeInLog { key, state_epoch, start, leader_epoch }
             }
             Call::Initialize { state_epoch, start, .. } => Request::Initialize { key, state_epoch, start },
-            Call::Read(epoch) => Request::Read(key, epoch),
-            Call::Write(write) => Request::Write(key, write),
+            Call::Read(epoch) => Request::ReadWithHistory(key, epoch),
+            Call::Write(write, history) => Request::WriteWithHistory(key, write, history),
             // The key was initialized again, so this deletion is late.
             Call::Delete { below: Some(below) } if below <= shard.summary(&key).state_epoch => {
                 Request::Summarize(key)

@@ -3,6 +3,8 @@
 //! Some values of Ottla's own have no field in Kafka's messages, and travel as entries that Kafka never sends:
 //!
 //! - Each of the [`Extras`] is a state batch with a delivery state from 100 on, and its value in both offsets.
+//! - An entry of the epoch history looks like the writer's epoch, with its start as the last offset and a delivery count of 1.
+//!   The entries come before the writer's epoch, so a node that does not know them ends up with the right value.
 //! - The state epoch that limits a deletion is the partition of a last topic entry, whose id is zero.
 //! - The leader epoch of an initialization is the partition of a topic entry behind it, whose id is zero.
 
@@ -14,7 +16,7 @@ use ottla_core::{
     errors::ErrorCode,
     share::{
         Refusal,
-        state::{DeliveryState, Reply, ShareKey, StateBatch, StoredState, Summary},
+        state::{DeliveryState, EpochHistory, Reply, ShareKey, StateBatch, StoredState, Summary},
     },
     types::{LeaderEpoch, NodeId, Offset, Uuid},
 };
@@ -37,21 +39,29 @@ use crate::{common::peers::ConnectionPurpose, controller::Channel};
 const SKIPPED: i8 = 100;
 const WRITER_EPOCH: i8 = 101;
 const TRUNCATE_TO: i8 = 102;
+/// The delivery count that marks an entry of the epoch history.
+const HISTORY_ENTRY: i16 = 1;
 
 /// A state batch as the protocol has it: first offset, last offset, state and delivery count.
 pub(crate) type WireBatch = (i64, i64, i8, i16);
 
 /// The fields of [`StoredState`] and of a write that Kafka's messages lack.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Extras {
     pub(crate) skipped: i64,
     pub(crate) writer_epoch: Option<LeaderEpoch>,
     pub(crate) truncate_to: Option<Offset>,
+    pub(crate) history: EpochHistory,
 }
 
 /// Returns the batches of a message.
 pub(crate) fn encode_batches(batches: &[StateBatch], extras: Extras) -> impl Iterator<Item = WireBatch> {
-    let Extras { skipped, writer_epoch, truncate_to } = extras;
+    let Extras { skipped, writer_epoch, truncate_to, history } = extras;
+    let history: Vec<_> = history
+        .entries()
+        .iter()
+        .map(|(epoch, start)| (i64::from(epoch.0), start.0, WRITER_EPOCH, HISTORY_ENTRY))
+        .collect();
     let own = [
         (SKIPPED, Some(skipped).filter(|count| *count != 0)),
         (WRITER_EPOCH, writer_epoch.map(|epoch| i64::from(epoch.0))),
@@ -61,6 +71,7 @@ pub(crate) fn encode_batches(batches: &[StateBatch], extras: Extras) -> impl Ite
     batches
         .iter()
         .map(|batch| (batch.first.0, batch.last.0, batch.state as i8, batch.delivery_count))
+        .chain(history)
         .chain(own)
 }
 
@@ -71,13 +82,16 @@ pub(crate) fn encode_batches(batches: &[StateBatch], extras: Extras) -> impl Ite
 pub(crate) fn decode_batches(
     wire: impl Iterator<Item = WireBatch>,
 ) -> Result<(Vec<StateBatch>, Extras), Refusal> {
-    let (mut batches, mut extras) = (Vec::new(), Extras::default());
+    let (mut batches, mut history, mut extras) = (Vec::new(), Vec::new(), Extras::default());
     for (first, last, state, delivery_count) in wire {
         match (DeliveryState::of(state), state) {
             (Some(state), _) => {
                 batches.push(StateBatch { first: Offset(first), last: Offset(last), state, delivery_count })
             }
             (None, SKIPPED) => extras.skipped = first,
+            (None, WRITER_EPOCH) if delivery_count == HISTORY_ENTRY => {
+                history.extend(i32::try_from(first).map(|epoch| (LeaderEpoch(epoch), Offset(last))));
+            }
             (None, WRITER_EPOCH) => extras.writer_epoch = i32::try_from(first).ok().map(LeaderEpoch),
             (None, TRUNCATE_TO) => extras.truncate_to = Some(Offset(first)),
             (None, _) => {
@@ -86,6 +100,7 @@ pub(crate) fn decode_batches(
             }
         }
     }
+    extras.history = history.into_iter().collect();
     Ok((batches, extras))
 }
 
@@ -141,7 +156,7 @@ impl<E: Env> Line<'_, E> {
                     self.ask(ApiKey::ReadShareGroupState, &request).await?;
                 outcomes.extend(response.results.iter().flat_map(|topic| &topic.partitions).map(state_of));
             }
-            Call::Write(_) => {
+            Call::Write(..) => {
                 let topics = calls.iter().filter_map(write_entry).collect();
                 let request = write::WriteShareGroupStateRequest { group_id, topics };
                 let response: write::WriteShareGroupStateResponse =
@@ -201,8 +216,13 @@ fn read_entry((key, call): &(ShareKey, Call)) -> Option<read::request::ReadState
 }
 
 fn write_entry((key, call): &(ShareKey, Call)) -> Option<write::request::WriteStateData> {
-    let Call::Write(changes) = call else { return None };
-    let extras = Extras { skipped: changes.skipped, truncate_to: changes.truncate_to, writer_epoch: None };
+    let Call::Write(changes, history) = call else { return None };
+    let extras = Extras {
+        skipped: changes.skipped,
+        truncate_to: changes.truncate_to,
+        writer_epoch: None,
+        history: history.clone(),
+    };
     let batch = |(first_offset, last_offset, delivery_state, delivery_count): WireBatch| {
         write::request::StateBatch { first_offset, last_offset, delivery_state, delivery_count }
     };
@@ -239,9 +259,10 @@ fn state_of(result: &read::response::PartitionResult) -> Outcome {
         .state_batches
         .iter()
         .map(|b| (b.first_offset, b.last_offset, b.delivery_state, b.delivery_count));
-    let (batches, Extras { skipped, writer_epoch, .. }) = decode_batches(wire)?;
+    let (batches, Extras { skipped, writer_epoch, history, .. }) = decode_batches(wire)?;
     let start = decode_start(result.start_offset);
-    Ok(Reply::State(StoredState { state_epoch: result.state_epoch, start, batches, skipped, writer_epoch }))
+    let state = StoredState { state_epoch: result.state_epoch, start, batches, skipped, writer_epoch };
+    Ok(Reply::StateWithHistory(state, history))
 }
 
 /// The count of skipped offsets is not part of this response.

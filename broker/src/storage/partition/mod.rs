@@ -51,6 +51,7 @@ use ottla_core::{
     log::{
         Log, LogConfig,
         aborted::Aborted,
+        leader_epochs::LeaderEpochs,
         lookup::{Candidate, FoundRecord, LookupError, Searched, Slice},
         producer_state::Verdict,
     },
@@ -717,6 +718,17 @@ impl<E: Env> Partition<E> {
         inner.leader_positions()?;
         let log = inner.log.as_ref().expect("it has positions");
         Ok(log.epochs().end_of(epoch, log.log_end()))
+    }
+
+    /// Returns the log's leader epochs and its end offset.
+    ///
+    /// # Errors
+    /// The log is offline, or another broker leads.
+    pub(crate) fn leader_epochs(&self) -> Result<(LeaderEpochs, Offset), ErrorCode> {
+        let inner = self.lock();
+        inner.leader_positions()?;
+        let log = inner.log.as_ref().expect("it has positions");
+        Ok((log.epochs().clone(), log.log_end()))
     }
 
     /// Stops appends permanently, so that the next checkpoint is the final one.

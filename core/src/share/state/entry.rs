@@ -1,6 +1,7 @@
 //! The state of one share partition in the share coordinator, and the records that change it.
 
 use super::{
+    history::EpochHistory,
     messages::{StateWrite, StoredState, Summary},
     ranges::StateRanges,
     records::{Snapshot, Update},
@@ -19,6 +20,7 @@ pub(super) struct Entry {
     pub(super) state_epoch: i32,
     pub(super) leader_epoch: Option<LeaderEpoch>,
     pub(super) writer_epoch: Option<LeaderEpoch>,
+    pub(super) history: EpochHistory,
     pub(super) initial_start: Option<Offset>,
     pub(super) skipped: i64,
     pub(super) ranges: StateRanges,
@@ -38,6 +40,7 @@ impl Entry {
             state_epoch: snapshot.state.state_epoch,
             leader_epoch: snapshot.leader_epoch,
             writer_epoch: snapshot.state.writer_epoch,
+            history: snapshot.history.clone(),
             initial_start: snapshot.initial_start,
             skipped: snapshot.state.skipped,
             ranges,
@@ -119,6 +122,7 @@ impl Entry {
             snapshot_epoch: self.snapshot_epoch.wrapping_add(1),
             leader_epoch: self.leader_epoch,
             state,
+            history: self.history.clone(),
             initial_start: self.initial_start,
             created: self.created,
             written: now,

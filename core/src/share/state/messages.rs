@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use super::ranges::StateBatch;
+use super::{history::EpochHistory, ranges::StateBatch};
 use crate::{
     share::Refusal,
     types::{LeaderEpoch, Offset, PartitionId},
@@ -128,6 +128,10 @@ pub enum Request {
     Prune,
     /// Applies [`ShareStates::fitted_to`](super::ShareStates::fitted_to) with these log ends. Answered with [`Reply::Done`].
     FitToLogs(BTreeMap<PartitionId, Offset>),
+    /// As [`Request::Read`], but answered with [`Reply::StateWithHistory`].
+    ReadWithHistory(ShareKey, LeaderEpoch),
+    /// As [`Request::Write`], with the epochs of the leader's log. Only its first write needs them.
+    WriteWithHistory(ShareKey, StateWrite, EpochHistory),
 }
 
 /// A reply of the share coordinator.
@@ -144,4 +148,6 @@ pub enum Reply {
     Pruned(Offset),
     /// The request was refused.
     Refused(Refusal),
+    /// The stored state, and the epochs of its writer's log.
+    StateWithHistory(StoredState, EpochHistory),
 }

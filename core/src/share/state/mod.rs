@@ -7,6 +7,7 @@
 //! that offset. Only writes make pruning necessary, so an idle shard has no timer.
 
 mod entry;
+mod history;
 mod messages;
 mod ranges;
 mod records;
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 use self::entry::Entry;
 pub(crate) use self::ranges::StateRanges;
 pub use self::{
+    history::{CommonPrefix, EpochHistory},
     messages::{Reply, Request, ShareKey, StateWrite, StoredState, Summary},
     ranges::{DeliveryState, StateBatch},
     records::{Record, Snapshot, Update},
@@ -130,6 +132,7 @@ impl ShareStates {
             snapshot_epoch: old.map_or(0, |old| old.snapshot_epoch.wrapping_add(1)),
             leader_epoch: old.and_then(|old| old.leader_epoch).max(writer_epoch),
             state: StoredState { state_epoch, start, batches: Vec::new(), skipped, writer_epoch },
+            history: EpochHistory::default(),
             initial_start: start,
             created: now,
             written: now,
@@ -143,15 +146,21 @@ impl ShareStates {
         key: ShareKey,
         leader_epoch: LeaderEpoch,
         records: &mut Vec<Record>,
-    ) -> Result<StoredState, Refusal> {
+    ) -> Result<&Entry, Refusal> {
         let entry = self.initialized(&key)?;
         if let Some(update) = entry.read(leader_epoch)? {
             records.push(self.record(now, key, entry, update)?);
         }
-        Ok(entry.state())
+        Ok(entry)
     }
 
-    fn write(&self, now: Timestamp, key: ShareKey, write: StateWrite) -> Result<Record, Refusal> {
+    fn write(
+        &self,
+        now: Timestamp,
+        key: ShareKey,
+        write: StateWrite,
+        history: EpochHistory,
+    ) -> Result<Record, Refusal> {
         let StateWrite { leader_epoch, start, truncate_to, .. } = write;
         let is_valid = write.batches.iter().all(StateBatch::is_valid)
             && start.into_iter().chain(truncate_to).all(|offset| 0 <= offset.0);
@@ -160,7 +169,11 @@ impl ShareStates {
         require(write.batches.len() <= STORED_RANGES_MAX, ErrorCode::InvalidRequest, TOO_MANY_RANGES)?;
         let entry = self.initialized(&key)?;
         let update = entry.write(write)?;
-        if Some(leader_epoch) <= entry.writer_epoch {
+        let is_first = entry.writer_epoch < Some(leader_epoch);
+        // An initialization names a writer without its history.
+        let adds_history =
+            entry.writer_epoch == Some(leader_epoch) && entry.history.is_empty() && !history.is_empty();
+        if !is_first && !adds_history {
             return self.record(now, key, entry, update);
         }
         // A leader's first write is a snapshot, because an update has neither the writer's epoch nor a way back.
@@ -169,7 +182,8 @@ impl ShareStates {
         require(changed.ranges.len() <= STORED_RANGES_MAX, ErrorCode::InvalidRequest, TOO_MANY_RANGES)?;
         let mut snapshot = changed.snapshot(now);
         snapshot.state.writer_epoch = Some(leader_epoch);
-        if let Some(end) = truncate_to {
+        snapshot.history = history;
+        if let Some(end) = truncate_to.filter(|_| is_first) {
             snapshot.state.truncate(end);
         }
         Ok(Record::Snapshot(key, Some(snapshot)))
@@ -230,10 +244,13 @@ impl Shard for ShareStates {
     fn only_reads(&self, request: &Request) -> bool {
         match request {
             Request::Summarize(_) => true,
-            Request::Read(key, epoch) => self.entry(key).is_none_or(|e| Some(*epoch) <= e.leader_epoch),
+            Request::Read(key, epoch) | Request::ReadWithHistory(key, epoch) => {
+                self.entry(key).is_none_or(|e| Some(*epoch) <= e.leader_epoch)
+            }
             Request::Initialize { .. }
             | Request::InitializeInLog { .. }
             | Request::Write(..)
+            | Request::WriteWithHistory(..)
             | Request::Delete(_)
             | Request::Prune
             | Request::FitToLogs(_) => false,
@@ -257,11 +274,26 @@ impl Shard for ShareStates {
                     Reply::Done
                 })
             }
-            Request::Read(key, epoch) => self.read(now.wall, key, epoch, records).map(Reply::State),
-            Request::Write(key, write) => self.write(now.wall, key, write).map(|record| {
-                records.push(record);
-                Reply::Done
-            }),
+            Request::Read(key, epoch) => {
+                self.read(now.wall, key, epoch, records).map(|entry| Reply::State(entry.state()))
+            }
+            Request::ReadWithHistory(key, epoch) => self
+                .read(now.wall, key, epoch, records)
+                .map(|entry| Reply::StateWithHistory(entry.state(), entry.history.clone())),
+            Request::Write(key, write) => {
+                return self.handle(
+                    now,
+                    ticket,
+                    Request::WriteWithHistory(key, write, EpochHistory::default()),
+                    out,
+                );
+            }
+            Request::WriteWithHistory(key, write, history) => {
+                self.write(now.wall, key, write, history).map(|record| {
+                    records.push(record);
+                    Reply::Done
+                })
+            }
             Request::Delete(key) => {
                 if self.entries.contains_key(&key) {
                     records.push(Record::Snapshot(key, None));

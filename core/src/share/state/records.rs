@@ -1,6 +1,7 @@
 //! The records of `__share_group_state`, in Kafka's format (KIP-932). Ottla's additions are tagged fields.
 
 use super::{
+    history::EpochHistory,
     messages::{ShareKey, StoredState},
     ranges::{DeliveryState, StateBatch},
 };
@@ -20,6 +21,7 @@ const FINISHED: u64 = 0;
 const SKIPPED: u64 = 10_000;
 const INITIAL_START: u64 = 10_001;
 const WRITER_EPOCH: u64 = 10_002;
+const EPOCH_HISTORY: u64 = 10_003;
 
 /// A record of `__share_group_state`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +43,8 @@ pub struct Snapshot {
     pub leader_epoch: Option<LeaderEpoch>,
     /// The state.
     pub state: StoredState,
+    /// The epochs of the log that the state refers to.
+    pub history: EpochHistory,
     /// The start that this state epoch was initialized with.
     pub initial_start: Option<Offset>,
     /// When this state epoch was initialized.
@@ -97,7 +101,7 @@ impl LogRecord for Record {
 }
 
 fn encode_snapshot(snapshot: &Snapshot) -> Vec<u8> {
-    let Snapshot { snapshot_epoch, leader_epoch, state, initial_start, created, written } = snapshot;
+    let Snapshot { snapshot_epoch, leader_epoch, state, history, initial_start, created, written } = snapshot;
     let StoredState { state_epoch, start, batches, skipped, writer_epoch } = state;
     let mut out = Vec::with_capacity(80 + 20 * batches.len());
     put_i16(&mut out, VALUE_VERSION);
@@ -112,13 +116,28 @@ fn encode_snapshot(snapshot: &Snapshot) -> Vec<u8> {
     let skipped = (*skipped != 0).then(|| skipped.to_be_bytes());
     let initial_start = initial_start.map(|start| start.0.to_be_bytes());
     let writer_epoch = writer_epoch.map(|epoch| epoch.0.to_be_bytes());
-    let are_present =
-        [finished.is_some(), skipped.is_some(), initial_start.is_some(), writer_epoch.is_some()];
+    let history = (!history.is_empty()).then(|| encode_history(history));
+    let are_present = [
+        finished.is_some(),
+        skipped.is_some(),
+        initial_start.is_some(),
+        writer_epoch.is_some(),
+        history.is_some(),
+    ];
     out.push(are_present.into_iter().map(u8::from).sum());
     put_tag(&mut out, FINISHED, finished);
     put_tag(&mut out, SKIPPED, skipped);
     put_tag(&mut out, INITIAL_START, initial_start);
     put_tag(&mut out, WRITER_EPOCH, writer_epoch);
+    put_tag(&mut out, EPOCH_HISTORY, history);
+    out
+}
+
+fn encode_history(history: &EpochHistory) -> Vec<u8> {
+    let mut out = Vec::new();
+    for (epoch, start) in history.entries() {
+        put_position(&mut out, Some(*epoch), Some(*start));
+    }
     out
 }
 
@@ -152,11 +171,11 @@ fn put_batches(out: &mut Vec<u8>, batches: &[StateBatch]) {
     }
 }
 
-fn put_tag<const N: usize>(out: &mut Vec<u8>, tag: u64, value: Option<[u8; N]>) {
+fn put_tag(out: &mut Vec<u8>, tag: u64, value: Option<impl AsRef<[u8]>>) {
     if let Some(value) = value {
         varint::write_unsigned(out, tag);
-        varint::write_unsigned(out, N as u64);
-        out.extend(value);
+        varint::write_unsigned(out, value.as_ref().len() as u64);
+        out.extend(value.as_ref());
     }
 }
 
@@ -172,9 +191,9 @@ fn decode_snapshot(value: &[u8]) -> Option<Snapshot> {
     let (leader_epoch, start) = decode_position(&mut fields)?;
     let (created, written) = (Timestamp(fields.i64()?), Timestamp(fields.i64()?));
     let batches = decode_batches(&mut fields)?;
-    let (skipped, initial_start, writer_epoch) = decode_tags(&mut fields)?;
+    let (skipped, initial_start, writer_epoch, history) = decode_tags(&mut fields)?;
     let state = StoredState { state_epoch, start, batches, skipped, writer_epoch };
-    Some(Snapshot { snapshot_epoch, leader_epoch, state, initial_start, created, written })
+    Some(Snapshot { snapshot_epoch, leader_epoch, state, history, initial_start, created, written })
 }
 
 fn decode_update(value: &[u8]) -> Option<Update> {
@@ -202,16 +221,26 @@ fn decode_batches(fields: &mut Fields<'_>) -> Option<Vec<StateBatch>> {
     (0..count).map(decode).collect()
 }
 
-/// Returns the count of skipped offsets, the initial start and the writer's epoch.
-fn decode_tags(fields: &mut Fields<'_>) -> Option<(i64, Option<Offset>, Option<LeaderEpoch>)> {
+fn decode_history(bytes: &[u8]) -> Option<EpochHistory> {
+    let decode = |rest| {
+        let mut fields = Fields { rest, is_flexible: false };
+        Some((LeaderEpoch(fields.i32()?), Offset(fields.i64()?)))
+    };
+    bytes.chunks(size_of::<i32>() + size_of::<i64>()).map(decode).collect()
+}
+
+/// Returns the count of skipped offsets, the initial start, and the writer's epoch and history.
+fn decode_tags(fields: &mut Fields<'_>) -> Option<(i64, Option<Offset>, Option<LeaderEpoch>, EpochHistory)> {
     let (mut skipped, mut initial_start, mut writer_epoch) = (0, None, None);
+    let mut history = EpochHistory::default();
     for (tag, bytes) in fields.tags()? {
         match tag {
             SKIPPED => skipped = i64::from_be_bytes(bytes.try_into().ok()?),
             INITIAL_START => initial_start = Some(Offset(i64::from_be_bytes(bytes.try_into().ok()?))),
             WRITER_EPOCH => writer_epoch = Some(LeaderEpoch(i32::from_be_bytes(bytes.try_into().ok()?))),
+            EPOCH_HISTORY => history = decode_history(bytes)?,
             _ => {}
         }
     }
-    Some((skipped, initial_start, writer_epoch))
+    Some((skipped, initial_start, writer_epoch, history))
 }

@@ -2,6 +2,7 @@
 
 use super::{
     entry::Entry,
+    history::EpochHistory,
     messages::ShareKey,
     records::{Record, Snapshot},
 };
@@ -12,7 +13,8 @@ use crate::types::{Offset, Timestamp};
 /// What the state says about later offsets would make the group skip the records that get those offsets next. The leader epochs
 /// are dropped, because the restored partition may have a lower one.
 pub(super) fn fitted(key: &ShareKey, entry: &Entry, end: Offset, now: Timestamp) -> Option<Record> {
-    let mut snapshot = Snapshot { leader_epoch: None, ..entry.snapshot(now) };
+    let mut snapshot =
+        Snapshot { leader_epoch: None, history: EpochHistory::default(), ..entry.snapshot(now) };
     let state = &mut snapshot.state;
     state.writer_epoch = None;
     state.truncate(end);

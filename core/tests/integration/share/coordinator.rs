@@ -7,7 +7,7 @@ use ottla_core::{
         limits::{EXACT_RANGES_MAX, STORED_RANGES_MAX},
         state::{
             DeliveryState::{self, Acknowledged, Archived, Archiving, Available},
-            Record, Reply, Request, StateBatch, StateWrite, Summary,
+            EpochHistory, Record, Reply, Request, StateBatch, StateWrite, Summary,
         },
     },
     types::{LeaderEpoch, Offset},
@@ -113,6 +113,27 @@ fn only_a_leaders_first_write_can_truncate() {
     store.reload();
     let state = store.read(key(0), 5);
     assert_eq!((state.end(), state.writer_epoch), (Some(Offset(2)), Some(LeaderEpoch(5))));
+}
+
+#[test]
+fn the_epoch_history_is_stored_until_another_leader_writes() {
+    let stored_history = |store: &mut Store, leader| {
+        store.reload();
+        match store.ask(Request::ReadWithHistory(key(0), LeaderEpoch(leader))) {
+            Reply::StateWithHistory(_, history) => history,
+            other => panic!("the read got {other:?}"),
+        }
+    };
+    let (mut store, leader_epoch) = (Store::new(2), LeaderEpoch(3));
+    store.ask(Request::InitializeInLog { key: key(0), state_epoch: 1, start: Offset(0), leader_epoch });
+    let history = EpochHistory::from_iter([(LeaderEpoch(1), Offset(0)), (leader_epoch, Offset(7))]);
+    store.ask(Request::WriteWithHistory(key(0), changes(1, &[]), history.clone()));
+    for start in 2..8 {
+        assert_eq!(write(&mut store, changes(start, &[])), ErrorCode::None);
+    }
+    assert_eq!(stored_history(&mut store, 4), history);
+    write(&mut store, StateWrite { leader_epoch: LeaderEpoch(4), ..changes(8, &[]) });
+    assert!(stored_history(&mut store, 4).is_empty());
 }
 
 #[test]
