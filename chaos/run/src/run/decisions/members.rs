@@ -42,6 +42,8 @@ struct Member {
     /// In the consumer protocol: its last assignment, and whether it has yet to report a revocation.
     assigned: BTreeSet<PartitionId>,
     is_revoking: bool,
+    /// A heartbeat from before this time is outdated: a later one was answered, or the member has left or joined since.
+    outdated_before: Duration,
     /// The partitions that it reports as its own, each since when.
     owned: BTreeMap<PartitionId, Duration>,
 }
@@ -94,6 +96,29 @@ fn reported(request: &ConsumerGroupHeartbeatRequest) -> Option<BTreeSet<Partitio
 }
 
 impl Member {
+    /// Records a successful heartbeat of the consumer protocol, and returns false if it is outdated. Heartbeats on different
+    /// connections overtake each other, so an outdated one can begin a revocation, but cannot end one.
+    fn follow_assignment(
+        &mut self,
+        exchange: Exchange<'_>,
+        request: &ConsumerGroupHeartbeatRequest,
+        response: &ConsumerGroupHeartbeatResponse,
+    ) -> bool {
+        let is_latest = self.outdated_before <= exchange.requested_at;
+        self.outdated_before = self.outdated_before.max(exchange.requested_at);
+        if let Some(assigned) = assignment(response) {
+            self.is_revoking |= !self.assigned.is_subset(&assigned);
+            self.assigned = if is_latest { assigned } else { &self.assigned & &assigned };
+        }
+        if let Some(reported) = reported(request).filter(|_| is_latest) {
+            self.is_revoking = !reported.is_subset(&self.assigned);
+        }
+        if request.member_epoch < 0 || self.is_revoking && !is_latest {
+            (self.lease, self.earlier_lease) = (None, None);
+        }
+        is_latest
+    }
+
     /// Checks the error code of a heartbeat.
     fn check_not_evicted(&self, exchange: Exchange<'_>, code: i16) -> Result<(), String> {
         match self.earlier_lease {
@@ -222,7 +247,8 @@ impl Members {
         self.converted.insert(request.group_id.to_string());
         let member = self.member(&request.group_id, &request.member_id);
         if request.member_epoch <= 0 {
-            *member = Member { last_request_at: now, is_revoking: true, ..Member::default() };
+            *member =
+                Member { last_request_at: now, outdated_before: now, is_revoking: true, ..Member::default() };
         } else if let Some(reported) = reported(request) {
             member.owned.retain(|partition, _| reported.contains(partition));
             // A coordinator may take a partition back at once if the member has not reported it yet.
@@ -246,17 +272,13 @@ impl Members {
             member.is_revoking = true;
             return member.check_not_evicted(exchange, response.error_code);
         }
-        if let Some(assigned) = assignment(response) {
-            member.is_revoking |= !member.assigned.is_subset(&assigned);
-            member.assigned = assigned;
-        }
-        if let Some(reported) = reported(request) {
-            member.is_revoking = !reported.is_subset(&member.assigned);
-        }
+        let is_latest = member.follow_assignment(exchange, request, response);
         let Some(coordinator) = exchange.coordinator.filter(|_| 0 < request.member_epoch) else {
             return Ok(());
         };
-        member.lease = (!member.is_revoking).then_some((coordinator, until));
+        if is_latest {
+            member.lease = (!member.is_revoking).then_some((coordinator, until));
+        }
         for (partition, since) in
             member.owned.clone().into_iter().filter(|(_, since)| *since <= exchange.requested_at)
         {
@@ -328,6 +350,34 @@ mod tests {
         assert_eq!(violation_id(at(5), ErrorCode::UnknownMemberId, false).as_deref(), Some("EVICTED"));
         assert_eq!(violation_id(at(12), ErrorCode::UnknownMemberId, false), None);
         assert_eq!(violation_id(successor, ErrorCode::UnknownMemberId, false), None);
+    }
+
+    #[test]
+    fn a_late_response_gives_no_lease_to_a_member_that_has_left() {
+        let request = |member_epoch| ConsumerGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "m".into(),
+            member_epoch,
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        let response = |code: ErrorCode| ConsumerGroupHeartbeatResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
+        for has_left in [false, true] {
+            let mut members = Members::new(Duration::from_secs(10));
+            members.on_consumer_heartbeat(at(1).now, &request(1));
+            if has_left {
+                members.on_consumer_heartbeat(at(2).now, &request(-1));
+            }
+            let late = Exchange { now: at(3).now, ..at(1) };
+            members.on_consumer_response(late, &request(1), &response(ErrorCode::None)).unwrap();
+            members.on_consumer_heartbeat(at(4).now, &request(1));
+            let verdict =
+                members.on_consumer_response(at(4), &request(1), &response(ErrorCode::UnknownMemberId));
+            assert_eq!(verdict.is_ok(), has_left);
+        }
     }
 
     #[test]
