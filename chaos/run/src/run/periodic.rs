@@ -103,7 +103,9 @@ impl Run<'_> {
             .iter_mut()
             .try_for_each(|tiering| tiering.check(&mut context, self.models.has_wrong_clocks))?;
         self.models.check(&mut context, &mut self.notebook.notes())?;
-        self.queue.iter_mut().for_each(|queue| queue.classify(world, &self.models, &mut watch.share_state));
+        self.queue
+            .iter_mut()
+            .for_each(|queue| queue.classify(world, &look, &self.models, &mut watch.share_state));
         watch.errors.unexpected.take().map_or(Ok(()), Err)
     }
 }

@@ -60,7 +60,13 @@ impl QueueRun {
     }
 
     /// Looks up the offsets that were written as finished in the committed log, before retention and compaction go on.
-    pub(super) fn classify(&mut self, world: &World, models: &Models, writes: &mut StateWrites) {
+    pub(super) fn classify(
+        &mut self,
+        world: &World,
+        look: &Look<'_>,
+        models: &Models,
+        writes: &mut StateWrites,
+    ) {
         let clock = models.clock(world);
         writes.finished.retain(|place| {
             let partition = models.partitions.get(TOPIC).and_then(|topic| topic.get(&place.partition));
@@ -68,7 +74,11 @@ impl QueueRun {
             // A model that is behind may lack the record that has replaced this one.
             let may_be_replaced =
                 self.is_compacted && partition.is_some_and(|partition| !partition.is_current);
-            if log.end() <= place.offset || log.has_pending_marker() || may_be_replaced {
+            // A leader may have moved its log start and crashed since the last check.
+            let has_leader = look.replicas.iter().any(|(_, state)| {
+                state.leads && state.topic.as_str() == TOPIC && state.index.0 == place.partition
+            });
+            if log.end() <= place.offset || log.has_pending_marker() || may_be_replaced || !has_leader {
                 return true;
             }
             let list = match place.offset < log.start() {
