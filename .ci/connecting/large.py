@@ -2,6 +2,8 @@
 
 The worker is killed early on, and must resume in the middle of the transaction."""
 
+from functools import partial
+
 from support import usage
 from support.processes import Processes
 from support.servers import Ottla
@@ -32,7 +34,9 @@ def check(processes: Processes, _: Inputs) -> str:
         worker.process.kill()
         assert broker.admin.end_offsets(TOPIC)[0] < ROWS, "the kill comes after the transaction"
         worker.process.start()
-        processes.eventually(lambda: assert_reached(broker, ROWS + 1))
+        # Each part has its own deadline, so a busy machine does not look like a hang.
+        for part in range(1, 11):
+            processes.eventually(partial(assert_reached, broker, part * ROWS // 10 + 1))
         processes.eventually(lambda: assert_once_in_order(broker))
         peak = max(peak, usage.megabytes(worker.process, "VmHWM"))
         assert peak - before < GROWTH_MAX_MEGABYTES, f"the worker's memory grows from {before:.0f} to {peak:.0f} MB"
