@@ -57,6 +57,7 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("checkpoints cannot be written", Excuse::Own(&[DiskErrors, FullDisk])),
     ("the disk of log.dirs is full", Excuse::Own(&[FullDisk])),
     ("has not completed a sync", Excuse::Own(&[HungDisk, FullDisk])),
+    (".checkpoint is damaged, or cannot be read", Excuse::Own(&[Corruption, DiskErrors])),
     ("is damaged", Excuse::Own(&[Corruption])),
     ("was damaged or truncated", Excuse::Own(&[Corruption])),
     ("has an unexpected offset", Excuse::Own(&[Corruption])),
