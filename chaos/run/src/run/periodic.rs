@@ -42,7 +42,10 @@ impl Run<'_> {
             self.serve_scenario().await;
             self.tiering.iter_mut().for_each(|tiering| tiering.advance(self.world));
             if let Some(queue) = &mut self.queue {
-                queue.supervisor.supervise().await;
+                let is_cut_off = |node: &str| {
+                    self.outages.blocks.iter().any(|((from, _), count)| from == node && 0 < *count)
+                };
+                queue.supervisor.supervise(is_cut_off).await;
             }
         }
         Ok(())

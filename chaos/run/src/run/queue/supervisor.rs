@@ -64,7 +64,7 @@ impl Supervisor {
     }
 
     /// Crashes and restarts the workers whose time has come.
-    pub(in crate::run) async fn supervise(&mut self) {
+    pub(in crate::run) async fn supervise(&mut self, is_cut_off: impl Fn(&str) -> bool) {
         let has_long_locks = self.queue.plan.has_long_locks();
         if !self.is_draining && self.queue.board().is_draining {
             self.is_draining = true;
@@ -72,7 +72,11 @@ impl Supervisor {
         }
         for number in 0..self.crashes.len() {
             if self.crashes[number] <= self.world.elapsed() {
-                // After a power loss the connections stay silent, so only the end of their locks frees the worker's records.
+                // After a power loss, or behind a blocked link, the connections stay silent. Only the end of their locks then
+                // frees the worker's records.
+                if has_long_locks && is_cut_off(&name(number)) {
+                    continue;
+                }
                 let how =
                     if !has_long_locks && self.draws.below(2) == 0 { Crash::Power } else { Crash::Process };
                 self.world.crash(&name(number), how).await;
