@@ -37,6 +37,15 @@ fn quotes_at_length(request: &Value) -> bool {
     found
 }
 
+/// Whether a fetch has a byte limit that two batches would exceed.
+fn has_small_limit(request: &Value) -> bool {
+    let mut found = false;
+    for field in ["max_bytes", "partition_max_bytes"] {
+        request.walk(&mut |v| found |= matches!(v.get(field).and_then(Value::int), Some(1..=100)));
+    }
+    found
+}
+
 fn mentions(value: &Value, wanted: &Value) -> bool {
     let mut found = false;
     value.walk(&mut |v| found |= v == wanted);
@@ -125,6 +134,20 @@ pub const MEANT: &[Meant] = &[
                     "Metadata",
                 ]
                 .contains(&d.api.as_str())
+        },
+    },
+    Meant {
+        id: "batch-does-not-fit",
+        kafka: "returns null as the aborted transactions of a partition whose next batch does not fit into a `read_committed` fetch",
+        ottla: "returns an empty list, as both do at the end of a log",
+        why: "the partition's response has no records to filter",
+        matches: |d| {
+            asks(d, "Fetch")
+                && d.path.ends_with("aborted_transactions")
+                && d.reference == "null"
+                && d.other == "[]"
+                && d.request.get("isolation_level").and_then(Value::int) == Some(1)
+                && has_small_limit(&d.request)
         },
     },
     Meant {
