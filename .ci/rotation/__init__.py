@@ -1,1 +1,0 @@
-"""Chooses the suites of a CI run, and runs them side by side."""
