@@ -17,7 +17,7 @@ QUIET = ["--disable-quic", "--no-first-run", "--disable-background-networking", 
 class Browser:
     def __init__(self, playwright: Playwright, axe: Path, screenshots: Path | None) -> None:
         program = shutil.which("chromium")
-        assert program, "chromium is not on the PATH: run .ci/install"
+        assert program, "chromium is not on the PATH: run .ci/support/install-programs"
         chromium = playwright.chromium.launch(executable_path=program, args=QUIET)
         # The secured cluster has an authority of its own.
         context = chromium.new_context(viewport=WINDOW, ignore_https_errors=True)

@@ -138,7 +138,7 @@ def programs_of(version: int, folder: Path) -> Path:
     if version == 18:
         return install.postgres_18(folder / "programs")
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
-    assert found, "PostgreSQL is missing: run .ci/install"
+    assert found, "PostgreSQL is missing: run .ci/support/install-programs"
     return found[-1].parent
 
 

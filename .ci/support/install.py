@@ -1,7 +1,7 @@
 """Downloads and compiles what the suites run, into the cache.
 
 Packages must be given with exact versions, because an entry is never updated. What is compiled is keyed by the content of
-its sources. The programs that do the work come from .ci/install."""
+its sources. The programs that do the work come from .ci/support/install-programs."""
 
 from __future__ import annotations
 
