@@ -1,4 +1,4 @@
-//! Who may use the console, and what it refuses. `.ci/console` drives its pages in a browser.
+//! Who may use the console, and what it refuses. `.ci/suites/console` drives its pages in a browser.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},

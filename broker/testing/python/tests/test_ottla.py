@@ -1,4 +1,4 @@
-"""The Python package as the wheel installs it. `.ci/packages` runs these tests in an environment that is not activated."""
+"""The Python package as the wheel installs it. `.ci/suites/packages` runs these tests in an environment that is not activated."""
 
 import os
 import signal

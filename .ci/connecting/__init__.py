@@ -1,1 +1,0 @@
-"""The checks of `ottla connect` with PostgreSQL, and the benchmark's parts."""

@@ -1,1 +1,0 @@
-"""The checks of .ci/streams, and the measurements of .ci/streams-benchmark."""

@@ -1,0 +1,1 @@
+"""The checks of links and mirrors, and their clients."""

@@ -1,0 +1,40 @@
+"""Links and mirrors between real clusters, with Apache Kafka, MirrorMaker 2, the Java client and confluent-kafka.
+
+    migration     Kafka moves to Ottla under load by a link, and back by the mirror
+    aggregation   two regions are mirrored into a third cluster while mirrors and brokers are killed
+    takeover      Ottla's mirror takes over from a running MirrorMaker
+    formats       RemoteClusterUtils reads the mirror's heartbeats and checkpoints
+
+Needs Java and Maven. The logs of each check are in run/ of the work directory."""
+
+import argparse
+import importlib
+import sys
+from pathlib import Path
+
+from support import checks, options
+from support.ports import Ports
+from support.processes import Processes
+
+from suites.clusters import install
+
+CHECKS = ("migration", "aggregation", "takeover", "formats")
+
+
+def main(given: argparse.Namespace, folder: Path) -> bool:
+    def check(name: str, processes: Processes) -> str:
+        # The checks import confluent-kafka, which is only there after the installation.
+        return importlib.import_module(f"suites.clusters.{name}").check(processes, given.seed)
+
+    names = checks.select(CHECKS, given.only)
+    return checks.IsolatedChecks(folder, install.programs(given.ottla), Ports.of("clusters"), given.seed).run(names, check)
+
+
+ask = options.parser(__doc__)
+options.add_ottla(ask)
+options.add_only(ask, "takeover|formats")
+ask.add_argument("--seed", type=int, default=1, help="draws who is killed, and for how long (%(default)s)")
+options.add_work(ask)
+arguments = ask.parse_args()
+with options.run_directory(arguments.work) as directory:
+    sys.exit(0 if main(arguments, directory) else 1)

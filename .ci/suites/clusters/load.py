@@ -1,0 +1,70 @@
+"""Starts and stops the producers and consumers that keep a cluster busy.
+
+Each takes the arguments BOOTSTRAP TOPIC NAME JOURNAL STOP, and ends cleanly when the file STOP exists. NAME is a consumer's
+group, or the start of a producer's values. The journal gets a line with partition, offset, timestamp and value for each
+record that was acknowledged and committed, or consumed."""
+
+from support import records
+from support.processes import Processes
+from support.records import Record
+from support.servers import Server
+
+from suites.clusters.install import HERE
+
+# The producers write to so many.
+PARTITIONS = 3
+
+
+class Client:
+    def __init__(self, server: Server, program: str, topic: str, name: str) -> None:
+        """`program` is a Python file or a Java class of this directory."""
+        self.processes: Processes = server.processes
+        self.label = f"{name}-on-{server.name}"
+        self.journal = self.processes.folder / f"{self.label}.journal"
+        self.stop_file = self.processes.folder / f"{self.label}.stop"
+        self.journal.touch()
+        is_python = program.endswith(".py")
+        command = [self.processes.programs.python, HERE / program] if is_python else self.processes.java(program)
+        self.process = self.processes.start(self.label, [*command, server.bootstrap, topic, name, self.journal, self.stop_file])
+
+    def records(self) -> list[Record]:
+        # The last line is empty, or still being written.
+        rows = (line.split() for line in self.journal.read_text().split("\n")[:-1])
+        return [Record(int(partition), int(offset), int(timestamp), value) for partition, offset, timestamp, value in rows]
+
+    def count(self) -> int:
+        return self.journal.read_text().count("\n")
+
+    def wait_for(self, count: int) -> None:
+        self.processes.wait(f"{self.label} does not reach {count} records", lambda: self.count() >= count)
+
+    def wait_for_ends(self, stored: list[Record]) -> None:
+        last = records.last_values(stored)
+        self.processes.wait(f"{self.label} does not reach {last}", lambda: last <= {record.value for record in self.records()})
+
+
+def advance(count: int, *clients: Client) -> None:
+    """Waits until each client has handled so many more records."""
+    for client, goal in [(client, client.count() + count) for client in clients]:
+        client.wait_for(goal)
+
+
+def stop(*clients: Client) -> None:
+    for client in clients:
+        client.stop_file.touch()
+    for client in clients:
+        assert client.process.join() == 0, f"{client.label} has failed"
+
+
+def assert_stored(server: Server, topic: str, producers: list[Client]) -> list[Record]:
+    """Returns a topic's records. In the producers' partitions, they must be exactly those that were acknowledged."""
+    acknowledged = sorted(record for producer in producers for record in producer.records())
+    records.assert_in_order_of_writing(f"{topic} on {server.name}", acknowledged)
+
+    def check() -> None:
+        stored = [record for record in server.admin.read(topic) if record.partition < PARTITIONS]
+        records.assert_same(f"{topic} on {server.name}", records.journalled(stored), acknowledged)
+
+    # The markers of the last transaction are written after its commit has returned.
+    server.processes.eventually(check)
+    return server.admin.read(topic)

@@ -1,0 +1,86 @@
+"""Cases in which a copy cannot stay equal by itself, so a status has to name the table."""
+
+from __future__ import annotations
+
+from suites.connect.copies import ITEMS, Copy
+
+PARTITIONED = """create table items (id int primary key, v text) partition by range (id);
+    create table low partition of items for values from (0) to (10); insert into items values (1, 'one'), (2, 'two')"""
+
+
+def added_topic_partitions(copy: Copy) -> None:
+    """The events of one key are then in two partitions."""
+    copy.start()
+
+    def is_recorded() -> None:
+        counts = [offset.get("topic") for partition, offset in copy.worker.offsets(copy.source) if "topic" in partition]
+        assert counts and counts[0], "the source has not stored the topic's partitions"
+
+    copy.processes.eventually(is_recorded)
+    ottla = copy.processes.programs.ottla
+    copy.processes.output(ottla, "topic", "alter", copy.topic(), "--partitions", 3, "-b", copy.broker.bootstrap)
+
+    def is_reported() -> None:
+        copy.origin.run("update items set v = v")
+        trace = copy.worker.task(copy.source, "RUNNING").get("trace", "")
+        assert "public.items: the topic has gained partitions" in trace, f"the status says: {trace}"
+
+    copy.processes.eventually(is_reported)
+
+
+def reattached_partition(copy: Copy) -> None:
+    """The server sends nothing for a table while it is detached."""
+    copy.start(PARTITIONED, {"table.include.list": "public.items", "publication.autocreate.mode": "filtered"})
+    copy.wait_until_equal()
+    copy.origin.run(
+        """alter table items detach partition low; delete from low where id = 2; update low set v = 'new';
+        alter table items attach partition low for values from (0) to (10)"""
+    )
+    copy.wait_for_rows("select v from items where id = 1", [("new",)])
+    copy.worker.wait_for_trace(copy.source, "RUNNING", r"public\.items: copies may keep rows")
+
+
+def unpublished_deletes(copy: Copy) -> None:
+    copy.start()
+    copy.origin.run(f"alter publication {copy.source} set (publish = 'insert, update')")
+    copy.worker.wait_for_trace(copy.source, "RUNNING", "does not send these operations.*delete")
+    copy.origin.run(f"alter publication {copy.source} set (publish = 'insert, update, delete, truncate')")
+    copy.worker.wait_for_trace(copy.source, "RUNNING", r"public\.items: copies may keep rows")
+
+
+def large_value_without_row(copy: Copy) -> None:
+    copy.origin.run(
+        """create table items (id int primary key, n int, v text); alter table items alter v set storage external;
+        insert into items values (1, 0, repeat('v', 9000))"""
+    )
+    copy.put_source({"snapshot.mode": "no_data"})
+    copy.worker.task(copy.source, "RUNNING")
+    copy.origin.run("update items set n = 1")
+    copy.wait_for_topic()
+    copy.put_sink()
+    copy.worker.wait_for_trace(copy.sink, "RUNNING", "inserted without a large value.*items")
+
+
+def shared_target(copy: Copy) -> None:
+    copy.origin.run(f"{ITEMS}; create schema other; create table other.items (like items including all)")
+    copy.origin.run("insert into other.items values (1, 'other')")
+    copy.put_source()
+    copy.put_sink({"topics": f"{copy.topic()},{copy.source}.other.items"})
+    copy.worker.wait_for_trace(copy.sink, "RUNNING", "several topics write.*items")
+
+
+def ignored_truncate(copy: Copy) -> None:
+    """The request would clear the source's warnings, and leave the copy as it is."""
+    copy.start()
+    done = copy.processes.attempt(*copy.worker.tool("snapshot", copy.source, "items", "--truncate"))
+    assert done.returncode and "truncate.enabled" in done.stderr, f"the command says: {done.stdout}{done.stderr}"
+
+
+CASES = (
+    added_topic_partitions,
+    reattached_partition,
+    unpublished_deletes,
+    large_value_without_row,
+    shared_target,
+    ignored_truncate,
+)

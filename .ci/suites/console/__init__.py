@@ -1,0 +1,1 @@
+"""The checks of the console in a real browser."""

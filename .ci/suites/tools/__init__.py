@@ -1,0 +1,1 @@
+"""The check of Apache Kafka's command-line tools."""

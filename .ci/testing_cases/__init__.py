@@ -1,1 +1,0 @@
-"""The checks of .ci/testing, and the measurements of .ci/testing-benchmark."""

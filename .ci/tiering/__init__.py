@@ -1,1 +1,0 @@
-"""The checks of .ci/tiered, and the measurements of .ci/tiered-benchmark."""
