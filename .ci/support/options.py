@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import os
 import shutil
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 from support.paths import OTTLA
+from support.skips import SKIPPED_STATUS
 
 
 def parser(description: str | None) -> argparse.ArgumentParser:
@@ -38,9 +41,24 @@ def add_work(parser: argparse.ArgumentParser) -> None:
 
 @contextlib.contextmanager
 def work_directory(given: Path | None) -> Iterator[Path]:
-    """Yields the given directory, or else a temporary one."""
-    with tempfile.TemporaryDirectory() as temporary:
-        yield Path(given or temporary).resolve()
+    """Yields the given directory, or else a temporary one.
+
+    With CI_KEEP_FAILED=1, the temporary one stays if the block fails. So a script must call `sys.exit` inside the block."""
+    if given:
+        yield given.resolve()
+        return
+    temporary, has_failed = Path(tempfile.mkdtemp()).resolve(), True
+    try:
+        yield temporary
+        has_failed = False
+    except SystemExit as end:
+        has_failed = end.code not in (None, 0, SKIPPED_STATUS)
+        raise
+    finally:
+        if has_failed and os.environ.get("CI_KEEP_FAILED") == "1":
+            print(f"the data and logs are kept in {temporary}", file=sys.stderr)
+        else:
+            shutil.rmtree(temporary, ignore_errors=True)
 
 
 @contextlib.contextmanager

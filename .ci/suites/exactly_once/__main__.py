@@ -251,4 +251,4 @@ with options.work_directory(given.work) as work, supervised(work, Programs(OTTLA
     finally:
         over.set()
         chores.shutdown()
-sys.exit(code)
+    sys.exit(code)

@@ -1,8 +1,8 @@
 """A cluster whose nodes are hosts of their own: each in a network namespace with its own address. They find each other by
 controller.quorum.bootstrap.servers; one is cut off, and refuses what it could lose; one more joins, and votes.
 
-hosts.py WORK: WORK has venv/ with confluent-kafka. Needs the right to make network namespaces: where there is none, it says so
-and ends well."""
+hosts.py WORK: WORK has venv/ with confluent-kafka. Needs the right to make network namespaces: where there is none, it reports
+the check as skipped."""
 
 import json
 import os
@@ -14,6 +14,7 @@ from support import servers
 from support.paths import OTTLA
 from support.ports import Ports
 from support.processes import Programs, supervised
+from support.skips import skip_check
 from support.waiting import wait
 
 work = pathlib.Path(sys.argv[1])
@@ -170,7 +171,7 @@ def main():
 
 if not up():
     down()
-    print("hosts: this machine does not let network namespaces be made: not run")
+    skip_check("hosts in network namespaces", "this machine does not let this user create them")
     sys.exit(0)
 try:
     with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from support import waiting
+from support.skips import skip_check
 
 PERIOD_MICROSECONDS = 100_000
 
@@ -66,5 +67,5 @@ def temporary(name: str) -> Iterator[None]:
             cleanup.callback(parent.child(name).remove)
             parent.child(name).create()
         else:
-            print("this machine has no writable cgroups of version 1, so the pods' CPU and memory are not limited", flush=True)
+            skip_check("the pods' CPU and memory limits", "this machine has no writable cgroups of version 1")
         yield

@@ -39,8 +39,8 @@ def start_store(processes: Processes) -> str:
         "s3.config": "/tmp/s3.json",
         "s3.port.iceberg": 0,
     }
-    # It leaves sockets in /tmp, so it gets one of its own.
-    script = 'mount -t tmpfs tmpfs /tmp && cd /tmp && printf %s "$0" > s3.json && exec "$@"'
+    # It leaves sockets in /tmp, so it gets one of its own. That hides a TMPDIR below /tmp.
+    script = 'mount -t tmpfs tmpfs /tmp && cd /tmp && unset TMPDIR && printf %s "$0" > s3.json && exec "$@"'
     command = [install.seaweedfs(), "server", *(f"-{name}={value}" for name, value in options.items())]
     processes.start("seaweedfs", ["unshare", "--mount", "sh", "-c", script, json.dumps({"identities": [identity]}), *command])
 

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from support.paths import ROOT
+from support.skips import skip_suite
 
 from suites.kubernetes import cgroups
 
@@ -36,7 +37,7 @@ def cgroup() -> cgroups.Cgroup | None:
 def require_namespaces() -> None:
     done = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True, check=False)
     if os.geteuid() != 0 or done.returncode != 0:
-        sys.exit(f"this suite needs root, to create namespaces and to run pods as other users. {done.stderr}".strip())
+        skip_suite(f"this suite needs root, to create namespaces and to run pods as other users. {done.stderr}".strip())
 
 
 def run_again(folder: Path, programs: Path) -> int:

@@ -1,8 +1,8 @@
 """The schema registry with confluent-kafka, @confluentinc/schemaregistry, franz-go's sr and Ottla's own commands.
 
 Each client writes flights in Avro, Protobuf and JSON Schema, and all four must read every value back. They evolve the
-schema three times, and are refused a breaking change. Needs what .ci/support/install-programs brings. The logs of the server and the
-clients are in run/ of the work directory."""
+schema three times, and are refused a breaking change. Needs what .ci/support/install-programs brings. The logs of the
+server and the clients are in run/ of the work directory."""
 
 import argparse
 import sys

@@ -1,7 +1,8 @@
 """TLS, SASL, ACLs and quotas with the Java client, confluent-kafka, franz-go, kafkajs, kafka-acls and kafka-configs.
 
 One node serves suites/security/server.properties. With --kafka it is Apache Kafka, which shows that the expectations are Kafka's.
-Needs openssl and what .ci/support/install-programs brings. Each job and its answer are in the client's log, in run/ of the work directory."""
+Needs openssl and what .ci/support/install-programs brings. Each job and its answer are in the client's log, in run/ of
+the work directory."""
 
 import argparse
 import re

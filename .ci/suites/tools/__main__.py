@@ -339,4 +339,4 @@ with options.work_directory(given.work) as work, supervised(work, Programs(OTTLA
     BROKERS = f"--bootstrap-server {cluster.bootstrap}"
     CONTROLLERS = f"--bootstrap-controller {','.join(cluster.controllers.values())}"
     held = [checks.passes(f"kafka-{name}", CHECKS[name]) for name in given.only]
-sys.exit(0 if checks.conclude(held) else 1)
+    sys.exit(0 if checks.conclude(held) else 1)
