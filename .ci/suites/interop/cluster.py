@@ -2,8 +2,8 @@
 cleanly, round after round, while clients that nobody here wrote produce and a group of them consumes. In the end every
 acknowledged record is there once, in the order of its partition, and was delivered to the group.
 
-cluster.py ROUNDS WORK JARS SEED: WORK has venv/ with confluent-kafka; JARS is Java's class path for Kafka's tools, or empty
-where there is no Java."""
+Arguments: ROUNDS WORK JARS [SEED [--short]]. WORK has venv/ with confluent-kafka; JARS is Java's class path for Kafka's tools,
+or empty where there is no Java. With --short the load is lighter, and the faults take turns, so that three rounds have each."""
 
 import contextlib
 import json
@@ -20,11 +20,14 @@ from support.paths import OTTLA
 from support.ports import Ports
 from support.processes import Programs, supervised
 from support.servers import Ottla
+from support.skips import skip_check
 from support.waiting import wait
 
 rounds, work, jars = int(sys.argv[1]), pathlib.Path(sys.argv[2]), sys.argv[3]
 seed = int(sys.argv[4]) if len(sys.argv) > 4 else int(time.time())
+is_short = sys.argv[5:] == ["--short"]
 draw = random.Random(seed)
+FAULTS = ["kill -9", "SIGSTOP", "clean restart"]
 PARTITIONS = 6
 clients: list[subprocess.Popen] = []
 
@@ -43,6 +46,7 @@ while not stop:
     for partition in range(int(sys.argv[3])):
         p.produce("chaos", f"python-{n}".encode(), partition=partition, on_delivery=told)
         n += 1
+    time.sleep(float(sys.argv[4]))
     p.poll(0.004)
 left = p.flush(120)
 out.close()
@@ -131,7 +135,7 @@ with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes, contex
         ),
     )
     wait("the topic is not whole", is_whole)
-    producers = [quiet("produce.py", str(work / "told.txt"), str(PARTITIONS))]
+    producers = [quiet("produce.py", str(work / "told.txt"), str(PARTITIONS), "0.1" if is_short else "0")]
     if jars:
         java = [
             *JAVA,
@@ -145,18 +149,21 @@ with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes, contex
             "--acks",
             "-1",
             "--throughput",
-            "300",
+            "20" if is_short else "300",
             "--value-prefix",
             "7",
         ]
         with open(work / "java.txt", "w") as out:
             producers.append(processes.launch("java", java, stdout=out))
+    else:
+        skip_check("a Java producer under faults", "no class path is given")
     members = [quiet("consume.py", str(work / f"read-{n}.txt")) for n in range(2)]
     clients = producers + members
     windows = []
     for round in range(rounds):
         time.sleep(1)
-        kind, n = draw.choice(["kill -9", "SIGSTOP", "clean restart"]), draw.choice(list(cluster.brokers))
+        kind = FAULTS[round % len(FAULTS)] if is_short else draw.choice(FAULTS)
+        n = draw.choice(list(cluster.brokers))
         begin = time.time()
         inflict(kind, n)
         windows.append((kind, begin, time.time()))
@@ -207,7 +214,7 @@ with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes, contex
         f"{rounds} rounds (seed {seed}): {len(told)} records of Python and {java_told} of Java acknowledged, none lost, all delivered; "
         f"those of Python are there once and in order"
     )
-    for kind in ("kill -9", "SIGSTOP", "clean restart"):
+    for kind in FAULTS:
         gaps = [gap(told, begin, until) * 1000 for k, begin, until in windows if k == kind]
         if gaps:
             print(

@@ -1,8 +1,8 @@
 """Groups of both protocols whose members are clients that nobody here wrote: three share twelve partitions, one is killed, another
 joins; every record is delivered, nothing is skipped behind a committed offset, and lag ends at 0.
 
-groups.py ADDRESS WORK JARS: WORK has venv/ with confluent-kafka and node_modules/ with kafkajs; JARS is Java's class
-path for Kafka's tools, or empty where there is no Java."""
+Arguments: ADDRESS WORK JARS [--short]. WORK has venv/ with confluent-kafka and node_modules/ with kafkajs; JARS is Java's class
+path for Kafka's tools, or empty where there is no Java. --short writes fewer records."""
 
 import json
 import os
@@ -15,10 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 from support import install
 from support.java import JAVA
 from support.paths import OTTLA
+from support.skips import skip_check
 from support.waiting import wait
 
 address, work, jars = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
-PARTITIONS, PHASE = 12, 20000
+is_short = sys.argv[4:] == ["--short"]
+PARTITIONS, PHASE = 12, 1000 if is_short else 20000
 KILLED = 0
 
 PYTHON = """
@@ -117,8 +119,9 @@ def described(group):
 
 
 def produce(topic, first):
-    lines = "".join(f"{n}\n" for n in range(first, first + PHASE))
-    ottla("produce", topic, input=lines)
+    # Without keys, the few records of a short run would all go to one partition.
+    line, options = ("{0}={0}\n", ["--key-separator", "="]) if is_short else ("{0}\n", [])
+    ottla("produce", topic, *options, input="".join(map(line.format, range(first, first + PHASE))))
 
 
 def shared_by(group, count):
@@ -178,6 +181,10 @@ kinds = (
     + (["kafkajs"] if (work / "node_modules/kafkajs").exists() else [])
     + (["java", "java-consumer"] if jars else [])
 )
+if "kafkajs" not in kinds:
+    skip_check("groups with KafkaJS", f"it is not in {work}/node_modules")
+if not jars:
+    skip_check("groups with Java, and kafka-consumer-groups", "no class path is given")
 # Each kind has its own topic and group, and mostly waits for rebalances and for the killed member's session to expire.
 with ThreadPoolExecutor(3) as pool:
     topic, group = list(pool.map(run, kinds))[-1]
