@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
+use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::{Operation::*, ResourceType::*, *};
 use crate::{
@@ -44,8 +44,6 @@ fn model(acls: &[Acl], is_open: bool, operation: Operation, name: &str) -> bool 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn decisions_equal_a_linear_scan(all in vec(acl(), 0..80), names in vec("[aéè ]{0,4}", 20), is_open: bool) {
         let (acls, mut requester) = (Acls::from_iter(&all), Requester::new("User:a", "10.0.0.1"));

@@ -19,10 +19,7 @@ use ottla_core::{
     },
     types::{LeaderEpoch, Mono, Offset, PartitionId, PartitionIndex, ProducerId, Timestamp, Uuid},
 };
-use proptest::{
-    prelude::*,
-    test_runner::{Config, RngSeed},
-};
+use proptest::{prelude::*, test_runner::Config};
 
 const PARTITION: PartitionId = PartitionId { topic: Uuid([7; 16]), index: PartitionIndex(3) };
 const FENCE: Fence = Fence { generation: 1, epoch: LeaderEpoch(9) };
@@ -30,7 +27,7 @@ const TODAY: i64 = 1_780_000_000_000;
 const BACKUP_RETENTION_MS: i64 = 10;
 
 fn config() -> Config {
-    Config { cases: 128, rng_seed: RngSeed::Fixed(74), failure_persistence: None, ..Config::default() }
+    Config { cases: 128, failure_persistence: None, ..Config::default() }
 }
 
 fn batch(start: i64, records: i64, epoch: i32, timestamp: i64) -> Vec<u8> {

@@ -45,8 +45,6 @@ fn data() -> impl Strategy<Value = Data> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(57), ..Default::default() })]
-
     #[test]
     fn data_is_read_as_it_was_written(data in data(), decimals in 0..3usize, has_latin1_bytes: bool) {
         let decimals = [Decimals::Base64, Decimals::Number, Decimals::Text][decimals];

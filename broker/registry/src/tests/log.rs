@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_harness::mutation::Mutator;
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
 use super::Memory;
 
@@ -116,8 +116,6 @@ fn request() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn compaction_changes_no_response_and_no_id_is_given_twice(requests in prop::collection::vec(request(), 80)) {
         const ALL: &str = "GET /schemas?subjectPrefix=:*:&deleted=true";

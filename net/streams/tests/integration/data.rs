@@ -9,7 +9,7 @@ use std::{
 };
 
 use ottla_streams::{Data, Windowed};
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
 fn bytes(value: &impl Data) -> Vec<u8> {
     // An encoding appends, so it must not depend on what is there.
@@ -24,7 +24,7 @@ fn assert_round_trip<T: Data + Debug + PartialEq>(value: T) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(70), cases: 64, ..Default::default() })]
+    #![proptest_config(ProptestConfig { cases: 64, ..Default::default() })]
 
     #[test]
     fn scalars_come_back(

@@ -187,8 +187,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(57), ..Default::default() })]
-
         #[test]
         fn a_truncated_relation_is_an_error(length in 0..23usize) {
             let whole = Bytes::from_static(b"R\0\0\0\x07s\0t\0d\0\x01\x01c\0\0\0\0\x17\xff\xff\xff\xff");

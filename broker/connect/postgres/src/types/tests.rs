@@ -143,8 +143,6 @@ fn copies_are_compared_by_value() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(57), ..Default::default() })]
-
     #[test]
     fn any_text_survives_an_array(items in prop::collection::vec(prop::option::of(r#"[a{},"\\ NUL']{0,6}"#), 0..5)) {
         let (mapping, value) = (mapping("text[]", -1), Value::Array(items.into_iter().map(|item| item.map_or(Value::Null, Value::text)).collect()));
