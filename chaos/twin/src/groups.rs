@@ -28,6 +28,10 @@ pub const APIS: &[&str] = &[
     "ConsumerGroupDescribe",
 ];
 
+/// Longer than the requests of a whole case take, so that it expires only while a JoinGroup waits for it. Otherwise one broker
+/// could respond just before the timeout and the other just after it.
+const REBALANCE_TIMEOUT_MS: i64 = 1_500;
+
 /// A consumer's subscription to a topic `t`, version 1 without data and partitions.
 const SUBSCRIPTION: &str = "x\"00010000000100017400000000 00000000\"";
 
@@ -38,7 +42,7 @@ fn parse(text: &str) -> Value {
 fn join(group: &str, fields: &str, version: i16, take: &str) -> String {
     let metadata = SUBSCRIPTION.replace(' ', "");
     format!(
-        "s JoinGroup {version} {{group_id: \"{group}\", session_timeout_ms: 60000, rebalance_timeout_ms: 250, {fields}protocol_type: \"consumer\", protocols: [{{name: \"range\", metadata: {metadata}}}]}}\n  {take}member = member_id\n  {take}generation = generation_id"
+        "s JoinGroup {version} {{group_id: \"{group}\", session_timeout_ms: 60000, rebalance_timeout_ms: {REBALANCE_TIMEOUT_MS}, {fields}protocol_type: \"consumer\", protocols: [{{name: \"range\", metadata: {metadata}}}]}}\n  {take}member = member_id\n  {take}generation = generation_id"
     )
 }
 
@@ -141,7 +145,7 @@ pub fn primitive(draw: &mut Draw, api: &str, field: &str) -> Option<Value> {
             "7",
         ])),
         (_, "session_timeout_ms") => int(draw, &[60_000, 60_000, 60_000, 60_000, 5_999, 1_800_001]),
-        (_, "rebalance_timeout_ms") => Value::Int(250),
+        (_, "rebalance_timeout_ms") => Value::Int(REBALANCE_TIMEOUT_MS),
         (_, "protocol_type") => texts(draw, &["consumer", "consumer", "consumer", "consumer", "connect", ""]),
         ("JoinGroup", "name") => texts(draw, &["range", "range", "range", "roundrobin", ""]),
         (_, "protocol_name") => texts(draw, &["range", "range", "range", "other"]),

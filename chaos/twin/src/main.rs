@@ -27,6 +27,9 @@ struct Arguments {
     /// Compare Ottla with this running broker instead of starting Kafka.
     #[arg(long, value_name = "HOST:PORT")]
     against: Option<String>,
+    /// The `ottla` program to test. Defaults to the one beside this program.
+    #[arg(long, value_name = "PROGRAM")]
+    ottla: Option<PathBuf>,
     /// Test only this API. Repeatable.
     #[arg(long)]
     api: Vec<String>,
@@ -80,30 +83,25 @@ fn compare(arguments: Arguments) -> Result<bool, String> {
     let own = std::env::current_exe().map_err(|e| e.to_string())?;
     let folder = own.parent().unwrap_or(&own).to_owned();
     // Run by cargo, it compares what the sources say.
-    if let Ok(cargo) = std::env::var("CARGO") {
+    if let (Ok(cargo), None) = (std::env::var("CARGO"), &arguments.ottla) {
         let profile = folder.file_name().and_then(|n| n.to_str()).filter(|n| *n != "debug").unwrap_or("dev");
         let arguments = ["build", "--quiet", "-p", "ottla", "--profile", profile];
         if !Command::new(cargo).args(arguments).status().is_ok_and(|s| s.success()) {
             return Err("the broker cannot be built".into());
         }
     }
+    let program = arguments.ottla.unwrap_or_else(|| folder.join("ottla"));
     let fresh = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| u64::from(d.subsec_nanos()));
     let seed = arguments.seed.unwrap_or_else(fresh);
     println!("seed {seed}");
     if arguments.authorization {
-        return authorization::compare(
-            &folder.join("ottla"),
-            &apis,
-            &arguments.api,
-            seed,
-            arguments.requests,
-        );
+        return authorization::compare(&program, &apis, &arguments.api, seed, arguments.requests);
     }
     let reference = match &arguments.against {
         Some(address) => Target::new(address, &apis)?,
         None => Target::of(Broker::kafka()?, &apis)?,
     };
-    let ottla = Target::of(Broker::ottla(&folder.join("ottla"))?, &apis)?;
+    let ottla = Target::of(Broker::ottla(&program)?, &apis)?;
     let options = Options {
         apis: arguments.api,
         seed,

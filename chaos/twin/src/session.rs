@@ -15,10 +15,9 @@ use crate::{
     compare::{Difference, compare, error_codes},
     connection::Answer,
     differences::explain,
-    dump, generate, groups,
+    dump, generate,
     report::Report,
     run::{Apis, Pace, Target, apis},
-    shares::is_share_api,
     shrink::shrink,
     value::Value,
 };
@@ -172,29 +171,6 @@ impl<'a> Session<'a> {
         Ok(Asked { reference, ottla, differences })
     }
 
-    /// A classic group drops a member that has not synced within the rebalance timeout. If that expires while a step is under
-    /// way, one broker may respond before it and the other after it. So differences that begin in a group's response after a
-    /// JoinGroup count only if a second run has one too. The same holds for share groups, whose locks and writes have timeouts.
-    fn ask_despite_timers(&mut self, case: &Case) -> Result<Asked, String> {
-        let first_unexplained = |asked: &Asked| {
-            asked.differences.iter().filter(|d| explain(d).is_none()).min_by_key(|d| d.step).cloned()
-        };
-        let asked = self.ask(case)?;
-        let Some(first) = first_unexplained(&asked) else { return Ok(asked) };
-        let has_joined = case.steps[..first.step]
-            .iter()
-            .any(|step| matches!(&step.action, Action::Ask { api, .. } if api == "JoinGroup"));
-        let has_timers = has_joined && groups::APIS.contains(&&*first.api) || is_share_api(&first.api);
-        if case.is_kept || !has_timers || self.dead(&asked).is_some() {
-            return Ok(asked);
-        }
-        let again = self.ask(case)?;
-        if first_unexplained(&again).is_none() {
-            eprintln!("NOT REPEATED in a second run: {}", signature(&first));
-        }
-        Ok(again)
-    }
-
     /// Lets a program with `ottla-client` use both, and compares what it sees.
     ///
     /// # Errors
@@ -296,7 +272,7 @@ impl<'a> Session<'a> {
         report: &mut Report,
         known: &mut BTreeSet<String>,
     ) -> Result<u64, String> {
-        let asked = self.ask_despite_timers(case).and_then(|asked| match self.dead(&asked) {
+        let asked = self.ask(case).and_then(|asked| match self.dead(&asked) {
             Some(who) => Err(format!("{who} has died")),
             None => Ok(asked),
         });
