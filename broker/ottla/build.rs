@@ -4,7 +4,7 @@ use std::process::Command;
 
 /// What the program is built from, relative to the repository's root. A commit that changes nothing here, such as one to the
 /// manual, does not link the program again, which takes minutes in a release.
-const SOURCES: [&str; 23] = [
+const SOURCES: &[&str] = &[
     "Cargo.lock",
     "Cargo.toml",
     "broker/check/src",
@@ -12,6 +12,8 @@ const SOURCES: [&str; 23] = [
     "broker/console",
     "broker/mirror",
     "broker/ottla/Cargo.toml",
+    "broker/ottla/common",
+    "broker/ottla/records",
     "broker/ottla/src",
     "broker/registry",
     "broker/src",
@@ -25,6 +27,7 @@ const SOURCES: [&str; 23] = [
     "net/client/src",
     "net/http",
     "net/input",
+    "net/objects/src",
     "net/security/src",
     "net/serde",
     "net/src",

@@ -92,6 +92,16 @@ def version(program: Path) -> str:
     return said(program, "--version").decode().split()[1]
 
 
+def debian_version(program: Path) -> str:
+    """A tilde sorts before the end of the text, so that 0.3.0 is an upgrade from 0.3.0~dev."""
+    return version(program).replace("-", "~")
+
+
+def python_version(program: Path) -> str:
+    """The version in the form of PEP 440, which has no hyphen."""
+    return version(program).replace("-dev", ".dev0")
+
+
 def put(path: Path, content: bytes, mode: int = 0o644) -> None:
     """Writes a file with its directories."""
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -102,7 +112,7 @@ def put(path: Path, content: bytes, mode: int = 0o644) -> None:
 def deb(program: Path, simulator: Path | None, out: Path) -> Path:
     """A package for Debian and Ubuntu: the program, its service, settings, manual and completions."""
     architecture = ARCHITECTURES[platform.machine()]
-    package = out / f"ottla_{version(program)}_{architecture}.deb"
+    package = out / f"ottla_{debian_version(program)}_{architecture}.deb"
     with tempfile.TemporaryDirectory() as name:
         root = Path(name)
         put(root / "usr/bin/ottla", program.read_bytes(), 0o755)
@@ -130,7 +140,7 @@ def deb(program: Path, simulator: Path | None, out: Path) -> Path:
         for script, text in SCRIPTS.items():
             put(root / "DEBIAN" / script, text.encode(), 0o755)
         control = (
-            f"Package: ottla\nVersion: {version(program)}\nArchitecture: {architecture}\n"
+            f"Package: ottla\nVersion: {debian_version(program)}\nArchitecture: {architecture}\n"
             "Maintainer: The Ottla developers <ottla@localhost>\nSection: net\nPriority: optional\n"
             f"Depends: libc6 (>= {libc(program, simulator)}), libgcc-s1, adduser\nDescription: {SUMMARY}\n"
             " Every client and tool of Apache Kafka works with it unmodified.\n"
@@ -150,7 +160,7 @@ def libc(*programs: Path | None) -> str:
 
 def wheel(program: Path, simulator: Path | None, out: Path) -> Path:
     """A package for pip: the program, and the Python package that starts it for tests."""
-    name = f"ottla-{version(program)}"
+    name = f"ottla-{python_version(program)}"
     tag = f"py3-none-manylinux_{libc(program, simulator).replace('.', '_')}_{platform.machine()}"
     package = out / f"{name}-{tag}.whl"
     info = f"{name}.dist-info"
@@ -164,7 +174,7 @@ def wheel(program: Path, simulator: Path | None, out: Path) -> Path:
         files[f"{info}/entry_points.txt"] = (b"[pytest11]\nottla = ottla.pytest_plugin\n", 0o644)
     files |= {
         f"{info}/METADATA": (
-            f"Metadata-Version: 2.1\nName: ottla\nVersion: {version(program)}\nSummary: {SUMMARY}\n"
+            f"Metadata-Version: 2.1\nName: ottla\nVersion: {python_version(program)}\nSummary: {SUMMARY}\n"
             "License: Apache-2.0\nRequires-Python: >=3.9\nClassifier: Framework :: Pytest\n"
             f"Description-Content-Type: text/markdown\n\n{MANUAL.read_text()}".encode(),
             0o644,

@@ -12,6 +12,9 @@ mod event;
 mod file;
 mod history;
 mod judge;
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 mod report;
 mod run;
 

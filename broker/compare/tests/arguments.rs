@@ -1,5 +1,5 @@
 //! The comparison refuses bad arguments before it downloads or starts anything. This test also makes `cargo test` build the
-//! program, which `.ci/run` then runs.
+//! program, which the deep run then starts.
 
 use std::process::Command;
 

@@ -20,6 +20,9 @@ pub mod data;
 mod error;
 pub mod json;
 mod plugins;
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 mod rest;
 mod secrets;
 mod settings;

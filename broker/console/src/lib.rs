@@ -22,6 +22,9 @@ mod monitor;
 mod pages;
 mod params;
 mod patience;
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 mod records;
 mod router;
 mod services;

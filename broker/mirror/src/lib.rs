@@ -20,6 +20,9 @@ mod lane;
 mod loops;
 mod membership;
 mod mirror;
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 mod report;
 mod selection;
 mod settings_sync;

@@ -17,6 +17,9 @@ mod gate;
 mod metrics;
 mod model;
 mod operations;
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 mod registry;
 mod responses;
 mod rest;

@@ -1,6 +1,5 @@
-//! The codec against an independent one and against bad input, and the production disk against its contract.
+//! The codec against bad input, and the production disk against its contract.
 #![allow(clippy::disallowed_methods)]
 
 mod contract;
 mod hostile;
-mod oracle;

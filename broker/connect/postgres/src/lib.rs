@@ -9,6 +9,9 @@
 mod connection;
 mod headers;
 mod io;
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 mod replication;
 mod sink;
 mod source;

@@ -9,6 +9,9 @@ mod converter;
 mod json_schema;
 mod names;
 mod protobuf;
+#[cfg(feature = "real")]
+#[doc(hidden)]
+pub mod real;
 
 use ottla_client::Env;
 use ottla_connect::Plugins;

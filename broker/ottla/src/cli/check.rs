@@ -160,7 +160,7 @@ async fn check_cluster(
         };
         until(hung_up, interruptions).await;
     };
-    let checked = until(signals, ottla_check::run(&client, &config, criteria, &operator, file)).await;
+    let checked = until(signals, ottla_check::real::run(&client, &config, criteria, &operator, file)).await;
     Ok(checked.expect("the wait for interruptions never ends")?)
 }
 

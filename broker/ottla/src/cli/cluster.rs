@@ -29,7 +29,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    Connect, Failure, Output, console, private_file, profile, registry, secure,
+    CLUSTER_DIR, Connect, Failure, Output, console, private_file, profiles, registry, secure,
     status::{self, StatusArguments},
     topic::{changes, note_settings, settings},
 };
@@ -90,7 +90,7 @@ enum ClusterCommand {
         /// The node id.
         node: u16,
         /// The local cluster's data directory.
-        #[arg(long, default_value = DIR)]
+        #[arg(long, default_value = CLUSTER_DIR)]
         dir: PathBuf,
     },
     /// Makes exactly the given brokers hold the replicas: new ones get their share, and the others are drained and unregistered.
@@ -132,8 +132,6 @@ impl ClusterArguments {
     }
 }
 
-/// Where a local cluster keeps its data, if nobody says otherwise.
-pub(super) const DIR: &str = "./ottla-cluster";
 /// How long a running cluster has to take notice of a node that is to start.
 const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 /// A cluster that takes longer to serve says where to look.
@@ -168,7 +166,7 @@ struct Local {
     #[arg(long, default_value_t = 9092)]
     port: u16,
     /// The data directory, with one subdirectory per node.
-    #[arg(long, default_value = DIR)]
+    #[arg(long, default_value = CLUSTER_DIR)]
     dir: PathBuf,
     /// A setting for every node, as name=value.
     #[arg(long = "set", value_name = "NAME=VALUE")]
@@ -409,7 +407,7 @@ impl Local {
         let own = Some(dir.join(super::secure::SERVICES_FILE)).filter(|file| file.exists());
         let login = private_file::read_properties(&own.unwrap_or(dir.join(super::secure::ADMIN_FILE)))
             .map_err(|why| format!("{why}: {ADVICE}"))?;
-        let servers = login.get(profile::SERVERS).map_or("", String::as_str).split(',');
+        let servers = login.get(profiles::SERVERS).map_or("", String::as_str).split(',');
         let ports: Option<Vec<u16>> =
             servers.map(|server| server.strip_prefix("127.0.0.1:")?.parse().ok()).collect();
         let ports = ports

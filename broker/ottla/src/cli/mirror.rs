@@ -3,14 +3,13 @@
 use std::{
     io::{Write, stdout},
     path::PathBuf,
-    sync::Arc,
 };
 
 use clap::Args;
 use ottla_client::TokioEnv;
 use ottla_core::env::{Env, Network};
 use ottla_http::server::Server;
-use ottla_mirror::{Config, FlowStatus, Mirror};
+use ottla_mirror::{Config, FlowStatus, real::RealMirror};
 use ottla_net::env::read_config_file;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
@@ -98,7 +97,7 @@ fn show(flows: &[FlowStatus], output: Output) -> Result<(), Failure> {
 async fn serve_http(
     env: &TokioEnv,
     given: Option<&str>,
-    mirror: &Arc<Mirror<TokioEnv>>,
+    mirror: &RealMirror,
     stopping: &CancellationToken,
 ) -> Result<(), Failure> {
     let address = given.unwrap_or(DEFAULT_HTTP);
@@ -108,10 +107,7 @@ async fn serve_http(
     match (env.network().listen(address).await, given) {
         (Ok(listener), _) => {
             let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
-            env.spawn(
-                "mirror-http",
-                Server::new(host).run(env.clone(), listener, mirror.clone(), stopping.clone()),
-            );
+            mirror.serve_http(env, Server::new(host), listener, stopping.clone());
         }
         (Err(e), None) => tracing::warn!("no metrics on {address} ({e}): choose another address with --http"),
         (Err(e), Some(_)) => return Err(format!("--http {address}: {e}").into()),
@@ -125,7 +121,7 @@ pub(super) async fn main(
     output: Output,
     log_format: Output,
 ) -> Result<(), Failure> {
-    let mirror = Arc::new(Mirror::new(&env, arguments.config()?, &arguments.clusters)?);
+    let mirror = RealMirror::new(&env, arguments.config()?, &arguments.clusters)?;
     let names: Vec<String> = mirror.own_status().into_iter().map(|status| status.flow).collect();
     if arguments.check {
         return Ok(match output {

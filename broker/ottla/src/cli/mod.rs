@@ -3,19 +3,15 @@
 mod acl;
 mod apply;
 mod audit_file;
-mod bench;
 mod can_stop;
 mod cgroup;
 mod chaos;
 mod check;
 mod child;
 mod cluster;
-mod complete;
 mod configuration;
-mod connect;
 mod connectors;
 mod console;
-mod consume;
 mod doctor;
 mod elect;
 mod finalize;
@@ -27,8 +23,6 @@ mod log;
 mod mirror;
 mod offsets_file;
 mod owner;
-mod private_file;
-mod produce;
 mod profile;
 mod quorum;
 mod quota;
@@ -45,7 +39,6 @@ mod status;
 mod stored_passwords;
 mod supervisor;
 mod table;
-mod terminal;
 mod test;
 mod topic;
 mod traces;
@@ -56,11 +49,10 @@ use std::{
     env,
     io::{self, Write, stderr, stdin},
     process::ExitCode,
-    time::Duration,
 };
 
 use clap::{
-    CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum,
+    CommandFactory, FromArgMatches, Parser, Subcommand,
     error::{ContextKind, ErrorKind},
     parser::ValueSource,
 };
@@ -69,11 +61,14 @@ use ottla_admin::{
     sizes,
     words::{counted, partitions_that},
 };
-use ottla_client::{Client, ClientError};
+use ottla_cli_common::{
+    CLUSTER_DIR, Connect, Failure, Output, complete, locate, private_file, profiles,
+    terminal::{self, printable},
+    topics::{LEADER_WITHIN, check_partition, missing, offset_at},
+};
+use ottla_cli_records::{BenchArguments, ConsumeArguments, ProduceArguments};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
-
-use self::connect::{Connect, name_unreachable};
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM_COMMIT"), ")");
 
@@ -94,7 +89,7 @@ struct Arguments {
     #[arg(long, short = 'b')]
     bootstrap: Option<String>,
     /// The profile of the cluster to connect to; see `ottla profile`.
-    #[arg(long, global = true, value_name = "NAME", add = profile::completions())]
+    #[arg(long, global = true, value_name = "NAME", add = profiles::completions())]
     profile: Option<String>,
     /// A Kafka client properties file with TLS and SASL settings [env: OTTLA_COMMAND_CONFIG].
     #[arg(long, global = true, value_name = "FILE", alias = "client-config", conflicts_with = "profile")]
@@ -112,9 +107,9 @@ enum Command {
     /// Lists, describes and aborts transactions, and finds hanging ones.
     Txn(txn::TxnArguments),
     /// Writes lines, CSV or JSON Lines as records: `ottla produce flights flights.csv --key-field carrier`.
-    Produce(Box<produce::ProduceArguments>),
+    Produce(Box<ProduceArguments>),
     /// Prints, searches or exports records.
-    Consume(consume::ConsumeArguments),
+    Consume(ConsumeArguments),
     /// Lists, registers, checks, compares, deletes, exports and imports schemas.
     Schema(schema::SchemaArguments),
     /// Runs the schema registry alone, against any Kafka cluster.
@@ -143,7 +138,7 @@ enum Command {
     /// Prints files for other programs: Prometheus, Grafana, systemd, shells and man.
     Generate(generate::GenerateArguments),
     /// Measures a broker's throughput or latency.
-    Bench(bench::BenchArguments),
+    Bench(BenchArguments),
     /// Runs the deterministic simulator: `ottla chaos run --seed 7`.
     Chaos(chaos::ChaosArguments),
     /// Checks cluster health. If there is a problem, says what to do and exits with an error.
@@ -223,43 +218,8 @@ impl Command {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Output {
-    Text,
-    Json,
-}
-
-/// Whether a topic has a partition: a client would wait for one that may come.
-fn check_partition(topic: &str, partition: i32, count: usize) -> Result<(), Failure> {
-    match usize::try_from(partition) {
-        Ok(partition) if partition < count => Ok(()),
-        _ => {
-            Err(format!("{topic} has no partition {partition}: use 0 to {}", count.saturating_sub(1)).into())
-        }
-    }
-}
-
-/// The time after which a command that waits says why.
-const SAID_AFTER: Duration = Duration::from_secs(5);
-
 /// The usage or the settings are wrong.
 const EXIT_USAGE: u8 = 2;
-
-/// Why a command failed, as a sentence.
-type Failure = Box<dyn std::error::Error>;
-
-/// How long a command waits for a new leader to know where its log ends.
-const LEADER_WITHIN: Duration = Duration::from_secs(30);
-
-/// The offset of a timestamp, or of an end as [`Client::list_offset`] takes it.
-async fn offset_at(
-    client: &Client<TokioEnv>,
-    topic: &str,
-    partition: i32,
-    timestamp: i64,
-) -> Result<i64, ClientError> {
-    client.retry_for(LEADER_WITHIN, || client.list_offset(topic, partition, timestamp)).await
-}
 
 /// Reports a failure on standard error, in the form that results have.
 fn report(output: Output, why: &str) {
@@ -342,12 +302,8 @@ pub(crate) fn main() -> ExitCode {
         Command::Topic(arguments) => TokioEnv::run(1, async |env| topic::main(env, arguments, output).await),
         Command::Group(arguments) => TokioEnv::run(1, async |env| group::main(env, arguments, output).await),
         Command::Txn(arguments) => TokioEnv::run(1, async |env| txn::main(env, arguments, output).await),
-        Command::Produce(arguments) => {
-            TokioEnv::run(1, async |env| produce::main(env, *arguments, output).await)
-        }
-        Command::Consume(arguments) => {
-            TokioEnv::run(1, async |env| consume::main(env, arguments, output).await)
-        }
+        Command::Produce(arguments) => ottla_cli_records::produce(*arguments, output),
+        Command::Consume(arguments) => ottla_cli_records::consume(arguments, output),
         Command::Cluster(arguments) => {
             TokioEnv::run(1, async |env| cluster::main(env, arguments, output).await)
         }
@@ -385,13 +341,13 @@ pub(crate) fn main() -> ExitCode {
         Command::Generate(arguments) => {
             generate::text(&arguments).and_then(|text| Ok(io::stdout().write_all(&text)?))
         }
-        Command::Bench(arguments) => TokioEnv::run(1, async |env| bench::main(env, arguments, output).await),
+        Command::Bench(arguments) => ottla_cli_records::bench(arguments, output),
         Command::Health(arguments) => {
             TokioEnv::run(1, async |env| status::health::main(&env, &arguments, output).await)
         }
         Command::Doctor(arguments) => TokioEnv::run(1, async |env| doctor::main(&env, &arguments, output)),
     };
-    match result.map_err(schema::locate::with_advice) {
+    match result.map_err(locate::with_advice) {
         Ok(()) => ExitCode::SUCCESS,
         // The reader of a pipe has seen enough.
         Err(e) if e.downcast_ref().is_some_and(|e: &io::Error| e.kind() == io::ErrorKind::BrokenPipe) => {
@@ -413,9 +369,4 @@ fn confirm(what: &str, question: &str, otherwise: &str) -> Result<(), Failure> {
         "y" | "yes" => Ok(()),
         _ => Err(otherwise.into()),
     }
-}
-
-/// A name that a client chose, for a line of a terminal: control characters are escaped.
-fn printable(name: &str) -> String {
-    name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.into() }).collect()
 }

@@ -12,7 +12,7 @@ use ottla_client::{
 use ottla_security::sasl::Jaas;
 
 use super::{
-    Connect, private_file, profile,
+    Connect, private_file, profiles,
     registry::embedded::CLIENT_CONFIG,
     secure::{ADMIN_FILE, SERVICES_FILE},
 };
@@ -52,8 +52,8 @@ impl Change<'_> {
         let mut notes = Vec::new();
         // Tunnels give different clusters the same address, so a profile must also have the old password.
         if let Some(old) = Login::of(&self.connect.properties).filter(|own| own.user == self.user) {
-            for name in profile::names() {
-                let Ok(path) = profile::path(&name) else { continue };
+            for name in profiles::names() {
+                let Ok(path) = profiles::path(&name) else { continue };
                 if self.login_in(&path).is_some_and(|login| login.password == old.password) {
                     notes.push(self.update(&path, &format!("the profile {name}")));
                 }
@@ -80,7 +80,7 @@ impl Change<'_> {
     /// The login in a file, if this change has made it invalid.
     fn login_in(&self, path: &Path) -> Option<Login> {
         let properties = private_file::read_properties(path).ok()?;
-        let [theirs, ours] = [properties.get(profile::SERVERS)?, &self.connect.bootstrap]
+        let [theirs, ours] = [properties.get(profiles::SERVERS)?, &self.connect.bootstrap]
             .map(|servers| ClientConfig::new(servers).bootstrap);
         Login::of(&properties).filter(|login| {
             login.user == self.user

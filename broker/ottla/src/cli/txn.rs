@@ -8,7 +8,7 @@ use ottla_core::{errors::ErrorCode, types::Timestamp};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, printable, topic};
+use super::{Connect, Failure, Output, printable};
 
 #[derive(Args)]
 pub(super) struct TxnArguments {
@@ -174,7 +174,7 @@ async fn find_hanging(client: &Client<TokioEnv>, topic: Option<&str>, output: Ou
     let mut found: Vec<Hanging> = Vec::new();
     for topic in &metadata.topics {
         let name = topic.name.as_deref().unwrap_or_default();
-        ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| topic::missing(name, e))?;
+        ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| super::missing(name, e))?;
         for partition in &topic.partitions {
             found.extend(client.hanging_transactions(name, partition.partition_index).await?);
         }

@@ -16,7 +16,7 @@ use ottla_security::sasl::{ITERATIONS, Jaas, random_text};
 use serde_json::{Value, json};
 
 use super::{
-    Connect, Failure, Output, counted, printable, private_file, profile,
+    Connect, Failure, Output, counted, printable, private_file, profiles,
     stored_passwords::{Change, Login},
     table, terminal,
 };
@@ -187,7 +187,7 @@ impl NewPassword {
             .unwrap_or("SASL_SSL");
         let login = Jaas::scram_login(&self.name, password);
         let added = [
-            (profile::SERVERS, &*connect.bootstrap),
+            (profiles::SERVERS, &*connect.bootstrap),
             ("security.protocol", protocol),
             ("sasl.mechanism", scram.name()),
             ("sasl.jaas.config", login.expose()),

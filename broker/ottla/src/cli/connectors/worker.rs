@@ -6,7 +6,10 @@ use std::{
 };
 
 use ottla_client::TokioEnv;
-use ottla_connect::{Plugins, Worker, WorkerConfig};
+use ottla_connect::{
+    WorkerConfig,
+    real::{RealWorker, standard_plugins},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::ConnectArguments;
@@ -53,12 +56,11 @@ async fn run(
     if let Some(root) = config.file_roots().iter().find(|root| !root.is_dir()) {
         return Err(format!("ottla.connect.file.roots: {} is not a directory", root.display()).into());
     }
-    let mut plugins = Plugins::standard(env, &config);
-    plugins.add_connector(ottla_connect_postgres::source(env));
-    plugins.add_connector(ottla_connect_postgres::sink(env));
-    ottla_connect_postgres::jdbc_sinks(env).into_iter().for_each(|sink| plugins.add_connector(sink));
-    ottla_connect_schemas::register(&mut plugins, env);
-    let (worker, stopping) = (Worker::new(env, config, plugins), CancellationToken::new());
+    let mut plugins = standard_plugins(env, &config);
+    ottla_connect_postgres::real::register(&mut plugins, env);
+    ottla_connect_schemas::real::register(&mut plugins, env);
+    let worker = RealWorker::new(env, config, plugins);
+    let stopping = CancellationToken::new();
     worker.check()?;
     if arguments.check {
         return Ok(writeln!(stdout(), "the settings are valid")?);

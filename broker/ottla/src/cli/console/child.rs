@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, process::ExitCode, sync::Arc};
 
 use ottla_client::{ClientConfig, TokioEnv};
-use ottla_console::{Access, Console, ConsoleConfig, ServiceUrl};
+use ottla_console::{Access, ConsoleConfig, ServiceUrl, real::RealConsole};
 use ottla_http::{Parts, Peer, Request, Response, StatusCode, server::Service, text};
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +94,7 @@ impl Service for ChildConsole {
 }
 
 fn create(env: &TokioEnv, config: Config) -> Result<Handler, String> {
-    let console = Arc::new(Console::new(env, config.restore()?)?);
+    let console = Arc::new(RealConsole::new(env, config.restore()?)?);
     Ok(Box::new(move |request, peer, _| {
         let console = console.clone();
         Box::pin(async move { console.handle(request, peer).await })

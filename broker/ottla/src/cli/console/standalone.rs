@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use clap::Args;
 use ottla_client::TokioEnv;
-use ottla_console::{Access, Console, ConsoleConfig};
+use ottla_console::{Access, ConsoleConfig, real::RealConsole};
 use ottla_core::env::net::is_loopback;
 use ottla_net::env::read_config_file;
 use ottla_security::tls::{Role, Tls};
@@ -101,12 +101,11 @@ pub(in crate::cli) async fn main(
     (config.access, config.is_read_only) = (access, arguments.read_only);
     config.hosts = arguments.hosts.iter().cloned().chain([host.clone(), host_name()]).collect();
     locate_services(&mut config, &host, [arguments.registry.as_deref(), arguments.connect_url.as_deref()]);
-    let runner =
-        Runner::start(config, (host, port), tls, None, Console::new).await.map_err(|why| {
-            match why.starts_with("cannot listen") {
-                true => format!("{why}: choose another address with --listen"),
-                false => why,
-            }
-        })?;
+    let runner = Runner::start(config, (host, port), tls, None, RealConsole::new).await.map_err(|why| {
+        match why.starts_with("cannot listen") {
+            true => format!("{why}: choose another address with --listen"),
+            false => why,
+        }
+    })?;
     foreground.wait(format!("ottla serves the console of {} at {}", connect.bootstrap, runner.url)).await
 }

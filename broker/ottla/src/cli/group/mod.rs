@@ -19,8 +19,7 @@ use ottla_net::env::TokioEnv;
 use serde_json::json;
 
 use super::{
-    Connect, Failure, LEADER_WITHIN, Output, check_partition, complete, printable, terminal::note,
-    topic::missing,
+    Connect, Failure, LEADER_WITHIN, Output, check_partition, complete, missing, printable, terminal::note,
 };
 
 /// How long a partition may take to have a leader that tells its end.

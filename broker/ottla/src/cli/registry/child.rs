@@ -7,7 +7,7 @@ use ottla_client::{Client, ClientConfig, Security, TokioEnv};
 use ottla_core::config::BrokerConfig;
 use ottla_http::{Parts, Peer, Request, Response, StatusCode, header::HeaderValue, server::Service};
 use ottla_net::env::read_config_file;
-use ottla_registry::{Gate, Level, Registry, RegistryConfig, access::User};
+use ottla_registry::{Gate, Level, RegistryConfig, access::User, real::RealRegistry};
 use ottla_security::tls::Reloader;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -122,7 +122,8 @@ fn create(env: &TokioEnv, given: Config) -> Result<Handler, String> {
     Reloader::default().watch("the schema registry", security.tls()).spawn(env);
     let mut config = RegistryConfig::default();
     (config.topic, config.group, config.level) = (given.topic, given.group, given.level);
-    let registry = Registry::new(&Client::secured(env.clone(), given.client, security), config, None);
+    let registry =
+        Arc::new(RealRegistry::new(&Client::secured(env.clone(), given.client, security), config, None));
     Ok(Box::new(move |request, _, user| {
         let parse = |value: &HeaderValue| {
             let (status, count) = value.to_str().ok()?.split_once('=')?;

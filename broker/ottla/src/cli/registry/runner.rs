@@ -6,8 +6,9 @@ use ottla_client::{Client, ClientConfig, Security, TokioEnv};
 use ottla_core::env::Env;
 use ottla_http::server::Service;
 use ottla_registry::{
-    Gate, Registry, RegistryConfig,
+    Gate, RegistryConfig,
     access::{ClusterUsers, Users},
+    real::RealRegistry,
 };
 use ottla_security::tls::{Reloader, Tls};
 use tokio::sync::oneshot;
@@ -77,7 +78,7 @@ async fn serve(env: TokioEnv, listeners: Listeners, plan: Plan, stopping: &Cance
         let registry = ChildRegistry::new(&env, plan.config, plan.client, Gate::new(users), isolation);
         accept(&env, listeners, plan.tls, &Arc::new(registry), stopping);
     } else {
-        let registry = Registry::new(&client(), plan.config, users);
+        let registry = Arc::new(RealRegistry::new(&client(), plan.config, users));
         accept(&env, listeners, plan.tls, &registry, stopping);
         // The registry logs a failure, and tries again with the next request.
         let _ = registry.load().await;

@@ -2,7 +2,6 @@
 
 mod change;
 mod imports;
-pub(super) mod locate;
 mod register;
 mod show;
 mod source;
@@ -18,8 +17,8 @@ use ottla_client::TokioEnv;
 use ottla_serde::RegistryClient;
 use serde_json::Value;
 
-use self::{locate::Locate, source::Source};
-use super::{Connect, Failure, Output, printable};
+use self::source::Source;
+use super::{Connect, Failure, Output, locate::Locate, printable};
 
 #[derive(Args)]
 pub(super) struct SchemaArguments {

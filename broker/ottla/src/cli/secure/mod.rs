@@ -28,7 +28,7 @@ use self::{
     replace::{Options, ReplaceArguments},
     report::Report,
 };
-use super::{Failure, Output, private_file, profile, registry::embedded::CLIENT_CONFIG};
+use super::{Failure, Output, private_file, profiles, registry::embedded::CLIENT_CONFIG};
 
 pub(super) const DIR: &str = "ottla-secure";
 /// The client properties of the user `admin`.
@@ -221,7 +221,7 @@ fn initial_user(env: &TokioEnv, name: &str, password: &Secret) -> Vec<String> {
 fn client_properties(nodes: &[Node], dir: &Path, name: &str, password: &Secret) -> BTreeMap<String, String> {
     let servers: Vec<String> = nodes.iter().filter_map(|node| node.client_address.clone()).collect();
     [
-        (profile::SERVERS, &*servers.join(",")),
+        (profiles::SERVERS, &*servers.join(",")),
         ("security.protocol", "SASL_SSL"),
         ("ssl.truststore.type", "PEM"),
         ("ssl.truststore.location", &dir.join(TRUSTED).to_string_lossy()),
@@ -281,7 +281,7 @@ impl Issuer {
         self.files.insert(TRUSTED.into(), self.authority.certificate.pem().into());
         self.files.insert(KEY.into(), self.authority.key.clone());
         self.check_new()?;
-        if profile::exists(&init.name)? {
+        if profiles::exists(&init.name)? {
             return Err(format!(
                 "the profile {0} exists: use another --name, or run `ottla profile delete {0}`",
                 init.name
@@ -295,11 +295,11 @@ impl Issuer {
             .and_then(|()| private_file::sync_parent(&self.dir))
             .map_err(|e| format!("--dir {}: {e}", self.dir.display()))?;
         self.write()?;
-        profile::save(&init.name, &client)?;
+        profiles::save(&init.name, &client)?;
         // An existing cluster does not speak TLS yet.
-        let is_default = init.files.is_empty() && profile::current().is_none();
+        let is_default = init.files.is_empty() && profiles::current().is_none();
         if is_default {
-            profile::make_current(&init.name)?;
+            profiles::make_current(&init.name)?;
         }
         let dir = shown_dir.display();
         Ok(vec![

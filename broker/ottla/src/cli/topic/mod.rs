@@ -20,7 +20,7 @@ use ottla_net::env::TokioEnv;
 
 use self::propagation::await_brokers;
 use super::{
-    Connect, Failure, Output, complete, configuration, confirm,
+    Connect, Failure, Output, complete, configuration, confirm, missing,
     reassign::{self, Pace},
     terminal::done,
 };
@@ -325,24 +325,4 @@ pub(super) fn note_settings(
         }
     }
     Ok(())
-}
-
-/// Names a topic that does not exist, or cannot.
-pub(super) fn missing(name: &str, e: ClientError) -> String {
-    match e {
-        ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
-            format!("there is no topic {name}: see `ottla topic list`")
-        }
-        ClientError::Broker(ErrorCode::InvalidTopicException, _) => {
-            format!(
-                "'{name}' is not a valid topic name: use letters, digits, '.', '_' and '-', at most \
-                 249 characters"
-            )
-        }
-        ClientError::Broker(ErrorCode::CorruptMessage, _) => format!(
-            "{e}: {name} has damaged data. If another replica is in sync, the broker rebuilds this one \
-             from it: try again in a few minutes. Otherwise see the broker's log"
-        ),
-        e => e.to_string(),
-    }
 }

@@ -25,7 +25,7 @@ use self::{
     range::RangeReader,
 };
 use crate::cli::{
-    Failure, LEADER_WITHIN, Output, complete, counted, offset_at, printable, terminal::note, topic::missing,
+    Failure, LEADER_WITHIN, Output, complete, counted, missing, offset_at, printable, terminal::note,
 };
 
 const TOPIC_SETTING: &str = "errors.deadletterqueue.topic.name";

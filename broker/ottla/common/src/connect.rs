@@ -13,7 +13,7 @@ use ottla_client::{Client, ClientConfig, ClientError, ErrorCode, Security};
 use ottla_core::env::{Env, until};
 use ottla_net::{env::TokioEnv, messages::ApiKey};
 
-use super::{Failure, SAID_AFTER, cluster, private_file, profile};
+use super::{CLUSTER_DIR, Failure, SAID_AFTER, private_file, profiles};
 
 const VARIABLE: &str = "OTTLA_BOOTSTRAP";
 const LOCAL: &str = "127.0.0.1:9092";
@@ -25,25 +25,25 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(8);
 
 /// Where the brokers are.
 #[derive(Args, Clone, Default)]
-pub(super) struct Connect {
+pub struct Connect {
     /// Bootstrap broker addresses, comma-separated. The default port is 9092.
     #[arg(long, short = 'b', global = true, env = VARIABLE, default_value = LOCAL)]
-    pub(super) bootstrap: String,
+    pub bootstrap: String,
     /// The contents of the profile or the client properties file.
     #[arg(skip)]
-    pub(super) properties: BTreeMap<String, String>,
+    pub properties: BTreeMap<String, String>,
     /// The command line has `-b`.
     #[arg(skip)]
-    pub(super) has_given_address: bool,
+    pub has_given_address: bool,
     /// The command line names a profile or a file.
     #[arg(skip)]
-    pub(super) has_given_properties: bool,
+    pub has_given_properties: bool,
 }
 
 impl Connect {
     /// Chooses the properties: the `named` profile, a `file`, or the default profile unless addresses are given, so that its
     /// credentials go to no other cluster. `-b` overrides their addresses.
-    pub(super) fn resolve(
+    pub fn resolve(
         &mut self,
         source: Option<ValueSource>,
         named: Option<String>,
@@ -59,15 +59,15 @@ impl Connect {
         });
         if let Some(file) = file {
             self.properties = private_file::resolve_references(&file, private_file::read_properties(&file)?)?;
-        } else if let Some(name) = named.or_else(|| profile::current().filter(|_| !is_given)) {
-            self.properties = profile::read(&name)?;
-            if source != Some(ValueSource::CommandLine) && !self.properties.contains_key(profile::SERVERS) {
-                return Err(format!("the profile {name} has no {}", profile::SERVERS).into());
+        } else if let Some(name) = named.or_else(|| profiles::current().filter(|_| !is_given)) {
+            self.properties = profiles::read(&name)?;
+            if source != Some(ValueSource::CommandLine) && !self.properties.contains_key(profiles::SERVERS) {
+                return Err(format!("the profile {name} has no {}", profiles::SERVERS).into());
             }
         }
         self.read_jaas_file()?;
         if let Some(servers) =
-            self.properties.get(profile::SERVERS).filter(|_| source != Some(ValueSource::CommandLine))
+            self.properties.get(profiles::SERVERS).filter(|_| source != Some(ValueSource::CommandLine))
         {
             self.bootstrap = servers.clone();
         }
@@ -90,7 +90,7 @@ impl Connect {
     }
 
     /// Chooses the properties for a command line that a shell is completing, and that cannot be parsed yet.
-    pub(super) fn of_unfinished_line() -> Result<Connect, Failure> {
+    pub(crate) fn of_unfinished_line() -> Result<Connect, Failure> {
         let words: Vec<String> = env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
         // Bash makes words of the colon in an address and of the equals sign after a flag.
         let line = words.join(" ").replace(" : ", ":").replace('=', " ");
@@ -109,12 +109,12 @@ impl Connect {
     }
 
     /// Whether no other cluster than the local one is named.
-    pub(super) fn is_default(&self) -> bool {
+    pub fn is_default(&self) -> bool {
         self.bootstrap == LOCAL
     }
 
     /// A client that has not tried to reach a broker yet.
-    pub(super) fn unchecked_client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
+    pub fn unchecked_client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
         // A system takes a number for an address: 9092 is 0.0.35.132.
         let is_number = |address: &&str| !address.is_empty() && address.bytes().all(|b| b.is_ascii_digit());
         if let Some(port) = self.bootstrap.split(',').map(str::trim).find(is_number) {
@@ -137,12 +137,12 @@ impl Connect {
     ///
     /// # Errors
     /// No broker can be reached, or brokers take connections and do not answer.
-    pub(super) async fn client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
+    pub async fn client(&self, env: &TokioEnv) -> Result<Client<TokioEnv>, Failure> {
         self.client_of(env, false).await
     }
 
     /// The same for a command that `asks_controllers` at their own port too.
-    pub(super) async fn client_of(
+    pub async fn client_of(
         &self,
         env: &TokioEnv,
         asks_controllers: bool,
@@ -152,7 +152,7 @@ impl Connect {
         match until(env.sleep(ANSWERED_WITHIN), reached).await {
             Some(Err(e @ ClientError::Connect(_))) => {
                 // A plain `ottla` beside a local cluster would begin an empty one on the port of its first node.
-                let start = match std::path::Path::new(cluster::DIR).is_dir() {
+                let start = match std::path::Path::new(CLUSTER_DIR).is_dir() {
                     true => {
                         "the cluster of this directory with `ottla cluster`, or its node 1 with `ottla cluster start 1`"
                     }
@@ -199,7 +199,7 @@ impl Connect {
 }
 
 /// Names, after a while, the brokers that cannot be reached where they say: a client tries them for long before it gives up.
-pub(super) fn name_unreachable(client: &Client<TokioEnv>) {
+pub fn name_unreachable(client: &Client<TokioEnv>) {
     let client = client.clone();
     client.env().clone().spawn("name-unreachable", async move {
         client.env().sleep(SAID_AFTER).await;

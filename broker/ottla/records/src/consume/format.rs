@@ -2,13 +2,16 @@
 
 use std::io::{self, Write};
 
+use ottla_cli_common::{
+    Output,
+    terminal::{printable, unescaped},
+};
 use ottla_client::consumer::ConsumerRecord;
 use ottla_input::{Header, Record, export, time};
 use regex::bytes::Regex;
 
 use super::arguments::{ConsumeArguments, Format};
 use super::decoder::Decoder;
-use crate::cli::{Output, printable, terminal::unescaped};
 
 enum Piece {
     Text(String),
@@ -106,7 +109,7 @@ impl Renderer {
         &self,
         out: &mut impl Write,
         record: &ConsumerRecord,
-    ) -> Result<bool, crate::cli::Failure> {
+    ) -> Result<bool, ottla_cli_common::Failure> {
         Ok(match &self.decoder {
             Some(decoder) => self.print(out, &decoder.decode(record).await?)?,
             None => self.print(out, record)?,

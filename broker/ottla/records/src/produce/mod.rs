@@ -10,17 +10,21 @@ use std::{
     time::Duration,
 };
 
+use ottla_admin::words::counted;
+use ottla_cli_common::{
+    Failure, Output, name_unreachable,
+    topics::{check_partition, missing},
+};
 use ottla_client::{Client, ClientError, producer::ProducerConfig};
 use ottla_core::{errors::ErrorCode, record::Codec};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-pub(super) use self::arguments::ProduceArguments;
+pub use self::arguments::ProduceArguments;
 use self::{
     feed::Feed,
     load::{Load, TopicLimits},
 };
-use super::{Failure, Output, check_partition, counted, name_unreachable, topic::missing};
 
 /// How long a record is retried.
 const DELIVERED_WITHIN: Duration = Duration::from_secs(30);

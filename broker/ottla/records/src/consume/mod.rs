@@ -15,18 +15,20 @@ use std::{
     time::Duration,
 };
 
+use ottla_cli_common::{
+    Failure, Output, SAID_AFTER, name_unreachable, terminal::note, topics::LEADER_WITHIN,
+};
 use ottla_client::ClientError;
 use ottla_core::{env::Env, errors::ErrorCode, types::Mono};
 use ottla_net::env::TokioEnv;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-pub(super) use self::arguments::ConsumeArguments;
+pub use self::arguments::ConsumeArguments;
 use self::{
     bounds::{Bounds, Start},
     format::Renderer,
     selection::Selection,
 };
-use super::{Failure, LEADER_WITHIN, Output, SAID_AFTER, name_unreachable, terminal::note};
 
 pub(super) async fn main(env: TokioEnv, arguments: ConsumeArguments, output: Output) -> Result<(), Failure> {
     let (bounds, selection) = (Bounds::of(&arguments, env.wall().0)?, Selection::of(&arguments)?);

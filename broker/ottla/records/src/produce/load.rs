@@ -10,6 +10,12 @@ use std::{
 };
 
 use indicatif::{ProgressBar, ProgressDrawTarget};
+use ottla_admin::words::counted;
+use ottla_cli_common::{
+    Failure, Output, SAID_AFTER,
+    terminal::{interruption, note},
+    topics::check_partition,
+};
 use ottla_client::{
     Client, ClientError,
     producer::{Delivery, Producer, ProducerConfig, ProducerRecord, Receipt},
@@ -27,10 +33,6 @@ use super::{
     DELIVERED_WITHIN, ProduceArguments,
     feed::{Entry, Feed, Origin},
     partitions,
-};
-use crate::cli::{
-    Failure, Output, SAID_AFTER, check_partition, counted,
-    terminal::{interruption, note},
 };
 
 /// Reading pauses while this many records wait for their acknowledgements.

@@ -1,10 +1,9 @@
 //! `ottla consume --schema`: turns keys and values into JSON by the schemas that they name.
 
 use clap::Args;
+use ottla_cli_common::{Connect, Failure, locate::Locate};
 use ottla_client::{TokioEnv, consumer::ConsumerRecord};
 use ottla_serde::{Deserializer, Error, Part};
-
-use crate::cli::{Connect, Failure, schema::locate::Locate};
 
 #[derive(Args)]
 pub(super) struct DecoderArguments {

@@ -9,12 +9,12 @@ use ottla_http::Uri;
 use ottla_security::{Properties, Protocol, sasl::Jaas};
 use ottla_serde::{Error, Method, RegistryClient};
 
-use crate::cli::{Connect, Failure};
+use crate::{Connect, Failure};
 
 const URL: &str = "schema.registry.url";
 
 #[derive(Args)]
-pub(in crate::cli) struct Locate {
+pub struct Locate {
     /// The schema registry's URLs (default: schema.registry.url of the profile, or port 8081 of the bootstrap hosts).
     #[arg(
         long,
@@ -37,11 +37,7 @@ fn hosts(addresses: &str) -> Vec<String> {
 }
 
 impl Locate {
-    pub(in crate::cli) async fn client(
-        &self,
-        env: &TokioEnv,
-        connect: &Connect,
-    ) -> Result<RegistryClient, Failure> {
+    pub async fn client(&self, env: &TokioEnv, connect: &Connect) -> Result<RegistryClient, Failure> {
         let registry = RegistryClient::new(env.clone(), self.properties(connect)?)?;
         // A guessed address may be that of another cluster's registry, whose ids mean other schemas.
         if self.registry.as_ref().is_none_or(String::is_empty)
@@ -110,7 +106,7 @@ impl Locate {
 }
 
 /// Adds what a user of the command line can do about an error of the registry.
-pub(in crate::cli) fn with_advice(failure: Failure) -> Failure {
+pub fn with_advice(failure: Failure) -> Failure {
     let advice = match failure.downcast_ref() {
         Some(Error::Unreachable(why)) if why.contains("invalid HTTP version") => {
             "That port may need https://"

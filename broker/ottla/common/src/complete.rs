@@ -10,10 +10,10 @@ use ottla_net::env::TokioEnv;
 use super::Connect;
 
 /// The variable by which a shell asks the program for completions.
-pub(super) const VARIABLE: &str = "_OTTLA_COMPLETE";
+pub const VARIABLE: &str = "_OTTLA_COMPLETE";
 const WITHIN: Duration = Duration::from_secs(1);
 
-pub(super) fn topics() -> ArgValueCandidates {
+pub fn topics() -> ArgValueCandidates {
     ArgValueCandidates::new(|| {
         from_cluster(async |client| {
             Ok(client
@@ -28,7 +28,7 @@ pub(super) fn topics() -> ArgValueCandidates {
     })
 }
 
-pub(super) fn groups() -> ArgValueCandidates {
+pub fn groups() -> ArgValueCandidates {
     ArgValueCandidates::new(|| {
         from_cluster(async |client| {
             Ok(client.list_groups().await?.iter().map(|group| group.group_id.to_string()).collect())

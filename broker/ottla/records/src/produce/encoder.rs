@@ -2,12 +2,15 @@
 
 use bytes::Bytes;
 use clap::Args;
+use ottla_cli_common::{
+    Connect, Failure,
+    locate::Locate,
+    terminal::{note, printable},
+};
 use ottla_client::TokioEnv;
 use ottla_input::{Format, Record};
 use ottla_schema::json::{Json, Object};
 use ottla_serde::{Error, Part, Registered, RegistryClient, Serializer, parse_json, wire::SchemaId};
-
-use crate::cli::{Connect, Failure, printable, schema::locate::Locate, terminal::note};
 
 #[derive(Args)]
 pub(super) struct EncoderArguments {

@@ -2,6 +2,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use ottla_cli_common::{
+    Failure, SAID_AFTER,
+    terminal::{interruption, note},
+    topics::{LEADER_WITHIN, offset_at},
+};
 use ottla_client::{
     Client, ClientError,
     consumer::Position,
@@ -16,10 +21,6 @@ use ottla_net::env::TokioEnv;
 use super::{
     ConsumeArguments, HeldUp, arguments::GroupProtocol, format::Renderer, is_unread, patience_with,
     printer::Printer, selection::Selection,
-};
-use crate::cli::{
-    Failure, LEADER_WITHIN, SAID_AFTER, offset_at,
-    terminal::{interruption, note},
 };
 
 /// How long a member waits for partitions: longer than the session of one that is lost (45 s).

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use ottla_cli_common::{
+    Failure,
+    topics::{check_partition, missing},
+};
 use ottla_client::{Client, ClientError, cluster_admin::Place};
 use ottla_net::{env::TokioEnv, messages::generated::metadata::MetadataResponse};
 use regex::RegexSet;
 
 use super::ConsumeArguments;
-use crate::cli::{Failure, check_partition, topic::missing};
 
 /// Partitions, and whether each has a leader.
 type Found = BTreeMap<Place, bool>;

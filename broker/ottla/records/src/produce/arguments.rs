@@ -4,14 +4,13 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
+use ottla_cli_common::{Connect, complete, terminal::unescaped};
 use ottla_input::{Format, Options, time::TimeFormat};
 
-use crate::cli::{Connect, complete, terminal::unescaped};
-
 #[derive(Args)]
-pub(in crate::cli) struct ProduceArguments {
+pub struct ProduceArguments {
     #[command(flatten)]
-    pub(in crate::cli) connect: Connect,
+    pub connect: Connect,
     /// The topic.
     #[arg(add = complete::topics())]
     pub(super) topic: String,

@@ -10,15 +10,15 @@ use ottla_core::env::until;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{Output, printable};
+use super::Output;
 
 /// Writes a line to standard error, whose reader may be gone.
-pub(super) fn note(text: impl Display) {
+pub fn note(text: impl Display) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
 /// A progress bar that counts bytes. It shows only if standard error is a terminal.
-pub(super) fn progress(total_bytes: Option<u64>) -> ProgressBar {
+pub fn progress(total_bytes: Option<u64>) -> ProgressBar {
     let (bar, template) = match total_bytes {
         Some(total) => (ProgressBar::new(total), "{wide_bar} {bytes}/{total_bytes}, {msg}, {eta} left"),
         None => (ProgressBar::no_length(), "{spinner} {bytes}, {msg}"),
@@ -28,7 +28,7 @@ pub(super) fn progress(total_bytes: Option<u64>) -> ProgressBar {
 }
 
 /// Catches SIGINT and SIGTERM from now on, and returns a future for the next of them.
-pub(super) fn interruption() -> io::Result<impl Future<Output = ()>> {
+pub fn interruption() -> io::Result<impl Future<Output = ()>> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     Ok(async move {
         until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv()).await;
@@ -36,17 +36,22 @@ pub(super) fn interruption() -> io::Result<impl Future<Output = ()>> {
 }
 
 /// Replaces `\n`, `\r`, `\t`, `\0` and `\\` in an argument, since they are hard to type in a shell.
-pub(super) fn unescaped(text: &str) -> String {
+pub fn unescaped(text: &str) -> String {
     let part =
         |part: &str| part.replace("\\n", "\n").replace("\\r", "\r").replace("\\t", "\t").replace("\\0", "\0");
     text.split("\\\\").map(part).collect::<Vec<_>>().join("\\")
 }
 
 /// Reports that something was done to a named thing, as in `created orders`.
-pub(super) fn done(output: Output, what: &str, name: &str) -> io::Result<()> {
+pub fn done(output: Output, what: &str, name: &str) -> io::Result<()> {
     match output {
         Output::Text => writeln!(io::stdout(), "{what} {}", printable(name))?,
         Output::Json => writeln!(io::stdout(), "{}", json!({ what: name }))?,
     }
     Ok(())
+}
+
+/// A name that a client chose, for a line of a terminal: control characters are escaped.
+pub fn printable(name: &str) -> String {
+    name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.into() }).collect()
 }

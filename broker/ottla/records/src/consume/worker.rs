@@ -3,6 +3,12 @@
 use std::{pin::pin, time::Duration};
 
 use ottla_admin::queues::Queue;
+use ottla_admin::words::counted;
+use ottla_cli_common::{
+    Failure, SAID_AFTER,
+    terminal::{interruption, note, printable},
+    topics::LEADER_WITHIN,
+};
 use ottla_client::{
     Client, ClientError,
     cluster_admin::Place,
@@ -15,10 +21,6 @@ use ottla_core::{
 };
 
 use super::{ConsumeArguments, format::Renderer, is_unread, printer::Printer, selection::Selection};
-use crate::cli::{
-    Failure, LEADER_WITHIN, SAID_AFTER, counted, printable,
-    terminal::{interruption, note},
-};
 
 /// How long a worker without --follow waits for records that are unfinished, but that it does not get.
 const IDLE_MAX: Duration = Duration::from_secs(10);

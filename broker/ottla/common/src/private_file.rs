@@ -13,19 +13,19 @@ use ottla_core::config::{decode_text, parse_properties, print_property, resolve_
 use ottla_net::env::read_config_file;
 
 /// Replaces a file in one durable step, with one that only its owner can read.
-pub(super) fn write(path: &Path, text: &str) -> Result<(), String> {
+pub fn write(path: &Path, text: &str) -> Result<(), String> {
     install(path, text, |_| Ok(())).map_err(|e| format!("{}: {e}", path.display()))
 }
 
 /// Like [`write`], for a file that everyone may read.
-pub(super) fn write_public(path: &Path, text: &str) -> Result<(), String> {
+pub fn write_public(path: &Path, text: &str) -> Result<(), String> {
     install(path, text, |file| file.set_permissions(Permissions::from_mode(0o644)))
         .map_err(|e| format!("{}: {e}", path.display()))
 }
 
 /// Like [`write`], but an existing file keeps its owner and its mode, and a symbolic link is followed. A service that runs
 /// under another account can then still read it.
-pub(super) fn update(path: &Path, text: &str) -> Result<(), String> {
+pub fn update(path: &Path, text: &str) -> Result<(), String> {
     let (Ok(target), Ok(old)) = (fs::canonicalize(path), fs::metadata(path)) else {
         return write(path, text);
     };
@@ -40,7 +40,7 @@ pub(super) fn update(path: &Path, text: &str) -> Result<(), String> {
 }
 
 /// Removes a file durably.
-pub(super) fn remove(path: &Path) -> Result<(), String> {
+pub fn remove(path: &Path) -> Result<(), String> {
     fs::remove_file(path).and_then(|()| sync_parent(path)).map_err(|e| format!("{}: {e}", path.display()))
 }
 
@@ -59,21 +59,21 @@ fn install(path: &Path, text: &str, set_access: impl FnOnce(&File) -> io::Result
 }
 
 /// Makes the creation, renaming or removal of `path` durable.
-pub(super) fn sync_parent(path: &Path) -> io::Result<()> {
+pub fn sync_parent(path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(parent)?.sync_all()
 }
 
-pub(super) fn write_properties(path: &Path, properties: &BTreeMap<String, String>) -> Result<(), String> {
+pub fn write_properties(path: &Path, properties: &BTreeMap<String, String>) -> Result<(), String> {
     write(path, &properties_text(properties))
 }
 
-pub(super) fn properties_text(properties: &BTreeMap<String, String>) -> String {
+pub fn properties_text(properties: &BTreeMap<String, String>) -> String {
     properties.iter().map(|(key, value)| client_property(key, value)).collect()
 }
 
 /// A line of a client's file. Java reads such a file as ISO 8859-1, so its own setting for passwords has only ASCII.
-pub(super) fn client_property(key: &str, value: &str) -> String {
+pub fn client_property(key: &str, value: &str) -> String {
     let line = print_property(key, value);
     if !key.ends_with("sasl.jaas.config") {
         return line;
@@ -85,20 +85,20 @@ pub(super) fn client_property(key: &str, value: &str) -> String {
     line.encode_utf16().map(escaped).collect()
 }
 
-pub(super) fn read_text(path: &Path) -> Result<String, String> {
+pub fn read_text(path: &Path) -> Result<String, String> {
     read_config_file(&path.to_string_lossy())
         .map(|bytes| decode_text(&bytes))
         .map_err(|e| format!("{}: {e}", path.display()))
 }
 
-pub(super) fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, String> {
+pub fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, String> {
     parse_properties(&read_text(path)?)
         .map(BTreeMap::from_iter)
         .map_err(|line| format!("{}: line {line} is malformed", path.display()))
 }
 
 /// Replaces references such as `${env:PASSWORD}` in the properties of `path`, by the `config.providers` that they declare.
-pub(super) fn resolve_references(
+pub fn resolve_references(
     path: &Path,
     properties: BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, String> {
@@ -110,7 +110,7 @@ pub(super) fn resolve_references(
 }
 
 /// A properties file without some keys, and with its comments.
-pub(super) fn without(text: &str, is_dropped: impl Fn(&str) -> bool) -> String {
+pub fn without(text: &str, is_dropped: impl Fn(&str) -> bool) -> String {
     let (mut kept, mut continues, mut drops) = (String::new(), false, false);
     for line in text.replace("\r\n", "\n").split_terminator(['\n', '\r']) {
         let is_comment = !continues && line.trim_start().starts_with(['#', '!']);

@@ -8,6 +8,7 @@ use std::{
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use hdrhistogram::Histogram;
+use ottla_cli_common::{Connect, Failure, Output, name_unreachable};
 use ottla_client::{
     consumer::{Consumer, ConsumerConfig, Position},
     producer::{Producer, ProducerConfig, ProducerRecord},
@@ -16,12 +17,12 @@ use ottla_core::{env::Env, types::Mono};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, name_unreachable, produce};
+use crate::produce;
 
 #[derive(Args)]
-pub(super) struct BenchArguments {
+pub struct BenchArguments {
     #[command(flatten)]
-    pub(super) connect: Connect,
+    pub connect: Connect,
     #[command(subcommand)]
     what: What,
     /// The topic.

@@ -11,14 +11,14 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 use indicatif::ProgressBar;
+use ottla_cli_common::{
+    Failure,
+    terminal::{note, progress},
+};
 use ottla_input::{Error, Options, Record, Sink};
 use tokio::sync::mpsc;
 
 use super::encoder::Encoder;
-use crate::cli::{
-    Failure,
-    terminal::{note, progress},
-};
 
 const CHUNK_RECORDS_MAX: usize = 2_048;
 const CHUNK_BYTES: usize = 256 * 1024;

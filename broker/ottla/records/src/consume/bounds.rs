@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, ops::Range};
 
+use ottla_cli_common::topics::offset_at;
 use ottla_client::{
     Client, ClientError,
     cluster_admin::Place,
@@ -11,7 +12,6 @@ use ottla_input::time;
 use ottla_net::env::TokioEnv;
 
 use super::ConsumeArguments;
-use crate::cli::offset_at;
 
 #[derive(Clone, Copy)]
 pub(super) enum Start {

@@ -6,6 +6,11 @@ use std::{
     time::Duration,
 };
 
+use ottla_cli_common::{
+    Failure, SAID_AFTER,
+    terminal::note,
+    topics::{LEADER_WITHIN, missing},
+};
 use ottla_client::{
     Client, ClientError,
     cluster_admin::Place,
@@ -21,7 +26,6 @@ use super::{
     is_unread, patience_with,
     selection::Selection,
 };
-use crate::cli::{Failure, LEADER_WITHIN, SAID_AFTER, terminal::note, topic::missing};
 
 /// The pause after a read that failed.
 const RETRY_AFTER: Duration = Duration::from_millis(100);

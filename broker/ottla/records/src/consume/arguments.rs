@@ -1,13 +1,12 @@
 //! The command line of `ottla consume`.
 
 use clap::{Args, ValueEnum};
-
-use crate::cli::{Connect, complete};
+use ottla_cli_common::{Connect, complete};
 
 #[derive(Args)]
-pub(in crate::cli) struct ConsumeArguments {
+pub struct ConsumeArguments {
     #[command(flatten)]
-    pub(in crate::cli) connect: Connect,
+    pub connect: Connect,
     /// The topics.
     #[arg(required = true, value_name = "TOPIC", add = complete::topics())]
     pub(super) topics: Vec<String>,

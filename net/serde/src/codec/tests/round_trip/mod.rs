@@ -1,11 +1,10 @@
-//! Generated payloads are printed and encoded again, which must give the same bytes. `apache-avro` and `prost-reflect` write the
-//! payloads, so they also check the binary encodings. `FUZZ_SEED` chooses other cases.
+//! Generated payloads are printed and encoded again, which must give the same bytes. `prost-reflect` writes the Protobuf
+//! payloads, so they also check the binary encoding. `FUZZ_SEED` chooses other cases.
 
-use apache_avro::{types::Value as Datum, writer::datum::GenericDatumWriter};
-use ottla_schema::{
-    SchemaType,
-    avro::{Avro, Kind, TypeId},
-};
+#[cfg(feature = "references")]
+mod avro;
+
+use ottla_schema::SchemaType;
 use prost::Message;
 use prost_reflect::{DynamicMessage, Kind as Proto, MessageDescriptor, SerializeOptions, Value as Dynamic};
 use rand_chacha::{
@@ -25,13 +24,12 @@ const LAST_SECOND: i64 = 253_402_300_799;
 
 struct Generator {
     random: ChaCha8Rng,
-    named_types: usize,
 }
 
 impl Generator {
     fn new() -> Generator {
         let seed = std::env::var("FUZZ_SEED").map_or(1, |seed| seed.parse().unwrap());
-        Generator { random: ChaCha8Rng::seed_from_u64(seed), named_types: 0 }
+        Generator { random: ChaCha8Rng::seed_from_u64(seed) }
     }
 
     fn below(&mut self, bound: usize) -> usize {
@@ -55,87 +53,6 @@ impl Generator {
 
     fn float(&mut self) -> f32 {
         Some(self.double()).filter(|wide| !wide.is_nan()).map_or(f32::NAN, |wide| wide as f32)
-    }
-
-    fn bytes(&mut self, length: usize) -> Vec<u8> {
-        (0..length).map(|_| self.below(256) as u8).collect()
-    }
-
-    fn avro_type(&mut self, depth: usize, may_be_union: bool) -> Value {
-        self.named_types += 1;
-        let name = format!("{}T{}", self.pick(&["", "", "a."]), self.named_types);
-        match self.below(if depth == 0 { 13 } else { 24 }) {
-            at @ 0..8 => json!(["null", "boolean", "int", "long", "float", "double", "bytes", "string"][at]),
-            8 => json!({ "type": "enum", "name": name, "symbols": ["A", "NaN", "long"] }),
-            9 => json!({ "type": "fixed", "name": name, "size": self.below(3) }),
-            10 => {
-                json!({ "type": "bytes", "logicalType": "decimal", "precision": 39, "scale": self.below(20) })
-            }
-            11 => json!({ "type": "fixed", "name": name, "size": 16, "logicalType": "uuid" }),
-            12 => self.pick(&[
-                json!({ "type": "int", "logicalType": "date" }),
-                json!({ "type": "long", "logicalType": "timestamp-micros" }),
-            ]),
-            13 => json!({ "type": "array", "items": self.avro_type(depth - 1, true) }),
-            14..16 => json!({ "type": "map", "values": self.avro_type(depth - 1, true) }),
-            19.. if may_be_union => {
-                let mut branches: Vec<Value> = Vec::new();
-                for _ in 0..2 + self.below(6) {
-                    let branch = self.avro_type(depth - 1, false);
-                    let label = |of: &Value| of.get("name").or(of.get("type")).unwrap_or(of).clone();
-                    if branches.iter().all(|other| label(other) != label(&branch)) {
-                        branches.push(branch);
-                    }
-                }
-                branches.into()
-            }
-            _ => {
-                let names = self.pick(&[&[][..], &["id"], &["id"], &["long"], &["T2"], &["id", "bytes"]]);
-                let fields: Vec<_> = names
-                    .iter()
-                    .map(|name| json!({ "name": name, "type": self.avro_type(depth - 1, true) }))
-                    .collect();
-                json!({ "type": "record", "name": name, "fields": fields })
-            }
-        }
-    }
-
-    /// A value for the schema that [`Avro::encoding`] gives.
-    fn datum(&mut self, types: &Avro, of: TypeId) -> Datum {
-        let (own, count) = (&types[of], self.below(3));
-        match (&own.kind, own.properties.get("logicalType").and_then(|name| name.as_str())) {
-            (Kind::Null, _) => Datum::Null,
-            (Kind::Boolean, _) => Datum::Boolean(count == 0),
-            (Kind::Int, Some("date")) => Datum::Int(self.pick(&[-719_162, 0, 15_706, 2_932_896])),
-            (Kind::Int, _) => Datum::Int(self.long() as i32),
-            (Kind::Long, _) => Datum::Long(self.long()),
-            (Kind::Float, _) => Datum::Float(self.float()),
-            (Kind::Double, _) => Datum::Double(self.double()),
-            (Kind::Bytes, Some("decimal")) => {
-                let unscaled = i128::from(self.long()) * i128::from(self.long());
-                Datum::Bytes(bigdecimal::num_bigint::BigInt::from(unscaled).to_signed_bytes_be())
-            }
-            (Kind::Bytes, _) if count == 0 => Datum::Bytes(self.pick(&WORDS).into()),
-            (Kind::Bytes, _) => Datum::Bytes(self.bytes(count)),
-            (Kind::String, _) => Datum::String(self.pick(&WORDS).into()),
-            (Kind::Fixed(size), _) => Datum::Fixed(*size, self.bytes(*size)),
-            (Kind::Enum { symbols, .. }, _) => Datum::Enum(count as u32, symbols[count].clone()),
-            (Kind::Array(of), _) => Datum::Array((0..count).map(|_| self.datum(types, *of)).collect()),
-            (Kind::Map(of), _) => {
-                let keys: std::collections::BTreeSet<_> = (0..count).map(|_| self.pick(&WORDS)).collect();
-                let entries = keys.into_iter().map(|key| {
-                    Datum::Record(vec![("key".into(), key.into()), ("value".into(), self.datum(types, *of))])
-                });
-                Datum::Record(vec![("entries".into(), Datum::Array(entries.collect()))])
-            }
-            (Kind::Union(branches), _) => {
-                let at = self.below(branches.len());
-                Datum::Union(at as u32, self.datum(types, branches[at]).into())
-            }
-            (Kind::Record { fields, .. }, _) => Datum::Record(
-                fields.iter().map(|field| (field.name.clone(), self.datum(types, field.of))).collect(),
-            ),
-        }
     }
 
     fn proto_value(&mut self, kind: &Proto, depth: usize) -> Dynamic {
@@ -249,25 +166,6 @@ fn assert_survives(subject: &Subject, payload: &[u8], context: &str) -> String {
     let printed = subject.print(payload).unwrap_or_else(|e| panic!("{e}: {payload:?} of {context}"));
     assert_eq!(subject.encode(&printed).as_deref(), Ok(payload), "{printed} of {context}");
     printed
-}
-
-#[test]
-fn avro_survives_a_round_trip() {
-    let (mut generator, mut named) = (Generator::new(), 0);
-    for _ in 0..600 {
-        generator.named_types = 0;
-        let text = json!({ "type": "array", "items": generator.avro_type(3, true) }).to_string();
-        let (parsed, subject) = (schema(SchemaType::Avro, &text), Subject::new(SchemaType::Avro, &text));
-        let types = parsed.as_avro().unwrap();
-        let reference = apache_avro::Schema::parse(types.encoding().unwrap().to_value()).unwrap();
-        let writer = GenericDatumWriter::builder(&reference).validate(false).build().unwrap();
-        for _ in 0..20 {
-            let mut payload = Vec::new();
-            writer.write_value_ref(&mut payload, &generator.datum(types, types.root())).unwrap();
-            named += assert_survives(&subject, &payload, &text).matches("{\"float\":").count();
-        }
-    }
-    assert!(0 < named, "some branches needed their names");
 }
 
 /// A message with fields of every type, in every form.

@@ -1,0 +1,35 @@
+//! The console in the production environment, for the `ottla` program.
+//!
+//! Generic code is compiled in the crate that chooses its types, at that crate's optimisation level. These
+//! entry points choose the types here, so that the program's own crate compiles none of this one.
+
+use futures_util::future::BoxFuture;
+use ottla_client::TokioEnv;
+use ottla_http::{Parts, Peer, Request, Response, server::Service};
+
+use crate::{Console, ConsoleConfig};
+
+/// A [`Console`], whose methods these are.
+pub struct RealConsole(Console<TokioEnv>);
+
+impl RealConsole {
+    pub fn new(env: &TokioEnv, config: ConsoleConfig) -> Result<RealConsole, String> {
+        Console::new(env, config).map(RealConsole)
+    }
+
+    pub fn handle(&self, request: Request, peer: Peer) -> BoxFuture<'_, Response> {
+        Box::pin(self.0.handle(request, peer))
+    }
+}
+
+impl Service for RealConsole {
+    type User = Peer;
+
+    async fn authenticate(&self, head: &Parts, peer: &Peer) -> Result<Peer, Response> {
+        self.0.authenticate(head, peer).await
+    }
+
+    async fn respond(&self, request: Request, peer: Peer) -> Response {
+        self.handle(request, peer).await
+    }
+}

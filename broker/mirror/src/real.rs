@@ -1,0 +1,47 @@
+//! The mirror in the production environment, for the `ottla` program.
+//!
+//! Generic code is compiled in the crate that chooses its types, at that crate's optimisation level. These
+//! entry points choose the types here, so that the program's own crate compiles none of this one.
+
+use std::sync::Arc;
+
+use futures_util::future::LocalBoxFuture;
+use ottla_base::env::Env;
+use ottla_client::TokioEnv;
+use ottla_http::server::Server;
+use ottla_net::env::TokioListener;
+use tokio_util::sync::CancellationToken;
+
+use crate::{Config, FlowStatus, Mirror};
+
+/// A [`Mirror`], whose methods these are.
+pub struct RealMirror(Arc<Mirror<TokioEnv>>);
+
+impl RealMirror {
+    pub fn new(env: &TokioEnv, config: Config, targets: &[String]) -> Result<RealMirror, String> {
+        Ok(RealMirror(Arc::new(Mirror::new(env, config, targets)?)))
+    }
+
+    pub fn run<'a>(&'a self, stopping: &'a CancellationToken) -> LocalBoxFuture<'a, Result<(), String>> {
+        Box::pin(self.0.run(stopping))
+    }
+
+    pub fn own_status(&self) -> Vec<FlowStatus> {
+        self.0.own_status()
+    }
+
+    pub fn status(&self) -> LocalBoxFuture<'_, Vec<FlowStatus>> {
+        Box::pin(self.0.status())
+    }
+
+    /// Serves metrics and health in a task of its own, until `stopping` is cancelled.
+    pub fn serve_http(
+        &self,
+        env: &TokioEnv,
+        server: Server,
+        listener: TokioListener,
+        stopping: CancellationToken,
+    ) {
+        env.spawn("mirror-http", server.run(env.clone(), listener, self.0.clone(), stopping));
+    }
+}
