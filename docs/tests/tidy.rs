@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
 fn root() -> PathBuf {
@@ -268,11 +269,15 @@ fn the_top_level_is_what_it_was_agreed_to_be() {
         "broker",
         "chaos",
         "docs",
-        "target",
-        "ottla-data",
     ];
-    for entry in fs::read_dir(root()).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
-        assert!(name.starts_with('.') || allowed.contains(&name.as_str()), "{name} lies at the top");
+    // Only tracked files count: the README's commands and a user's own leave others.
+    let listed = Command::new("git").arg("ls-files").current_dir(root()).output();
+    let Some(listed) = listed.ok().filter(|listed| listed.status.success() && !listed.stdout.is_empty())
+    else {
+        return ottla_harness::skipped("git lists no files here");
+    };
+    for path in String::from_utf8(listed.stdout).unwrap().lines() {
+        let name = path.split('/').next().unwrap();
+        assert!(name.starts_with('.') || allowed.contains(&name), "{name} lies at the top");
     }
 }

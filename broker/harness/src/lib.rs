@@ -15,6 +15,7 @@ pub mod plain;
 pub mod promises;
 pub mod tokens;
 
+mod extent;
 mod node;
 mod ports;
 mod rounds;
@@ -24,6 +25,7 @@ mod usage;
 mod watchdog;
 mod wire;
 
+pub use extent::{by_depth, skipped};
 pub use node::{Node, broker};
 pub use ports::{neighbouring_ports, port};
 pub use rounds::{in_turn, median};

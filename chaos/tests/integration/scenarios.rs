@@ -28,8 +28,8 @@ fn what_once_failed_holds() {
 fn holds(file: &Path) {
     let text = fs::read_to_string(file).expect("a file");
     let plan = Plan::parse(&text).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
-    // A mended broker has another schedule, so that some are tried.
-    for n in 0..4 {
+    // A change to the broker changes the schedule, so the deep run tries several.
+    for n in 0..ottla_harness::by_depth(1, 4) {
         let plan = Plan { seed: plan.seed.wrapping_add(n << 32), ..plan.clone() };
         let verdict = run(&plan, 0);
         assert_eq!(verdict.violation, None, "{} with seed {}", file.display(), plan.seed);

@@ -1,4 +1,4 @@
-//! A few seeds of each subsystem's scenario. CI runs fresh ones, and `detection` shows that they find injected bugs.
+//! A few seeds of each subsystem's scenario. The deep run has fresh ones, and `detection` shows that they find injected bugs.
 
 use ottla_chaos::{Plan, journal::Fact, run, run::observe};
 

@@ -170,7 +170,7 @@ fn is_root() -> bool {
     let may = Command::new("unshare").args(["-m", "mount", "-t", "tmpfs", "tmpfs", "/mnt"]).output();
     let may = may.is_ok_and(|output| output.status.success());
     if !may {
-        println!("not tried: only root can make what this test needs");
+        ottla_harness::skipped("it needs root, to mount file systems and change its user");
     }
     may
 }
