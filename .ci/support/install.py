@@ -190,6 +190,16 @@ def kubernetes() -> Path:
     return cache.entry("kubernetes", [KUBERNETES, KUBERNETES_PROGRAMS], fill)
 
 
+def cargo_program(name: str, version: str) -> Path:
+    """Returns an unoptimised program from crates.io."""
+
+    def fill(folder: Path) -> None:
+        command = ["cargo", "install", "--quiet", "--debug", "--locked", "--root", str(folder), f"{name}@{version}"]
+        run(folder, *command, variables=CHEAP_BUILD)
+
+    return cache.entry(name, [version, CHEAP_BUILD], fill) / "bin" / name
+
+
 def earlier_ottla(revision: str) -> Path:
     """Returns an unoptimised `ottla` of a commit of this repository. Only the program is kept of the build."""
     if output("git", "rev-parse", "--is-shallow-repository") == "true":

@@ -5,6 +5,7 @@ from typing import NoReturn
 
 # The status with which Automake's and Meson's tests report that they were skipped.
 SKIPPED_STATUS = 77
+SKIPPED_PREFIX = "SKIPPED: "
 
 
 def skip_suite(reason: str) -> NoReturn:
@@ -15,4 +16,4 @@ def skip_suite(reason: str) -> NoReturn:
 
 def skip_check(name: str, reason: str) -> None:
     """Reports one check that is left out. One write keeps the line whole beside the output of other threads."""
-    print(f"SKIPPED: {name}: {' '.join(reason.split())}\n", end="", flush=True)
+    print(f"{SKIPPED_PREFIX}{name}: {' '.join(reason.split())}\n", end="", flush=True)

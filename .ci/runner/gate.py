@@ -1,0 +1,50 @@
+"""The steps of the gate. They are the same on every machine and commit.
+
+The gate must pass within an hour from cold on two cores. Whoever adds work to a step moves as much into the deep run."""
+
+from runner.step import Sharing, Step
+
+SEED = 1
+DEBUG = "OTTLA=target/debug/ottla"
+
+BUILDS = [
+    Step(
+        "programs",
+        "Installs missing Debian packages",
+        "bash .ci/support/install-programs cc make pkill venv javac mvn go npm kcat ip nft xfs_io mkfs.ext4",
+        Sharing.ALONE,
+        budget=1,
+    ),
+    Step("lints", "Formatting, clippy, ruff, mypy and shellcheck", "bash .ci/support/lints", Sharing.ALONE, ("programs",), 14),
+    Step(
+        "build",
+        "Builds the tests and the debug programs",
+        "cargo test --workspace --locked --no-run --quiet",
+        Sharing.ALONE,
+        ("lints",),
+        budget=28,
+        timeout_minutes=45,
+    ),
+]
+
+CHECKS = [
+    Step(
+        "tests",
+        "The README's test command",
+        # Many tests wait for real processes, so two threads would leave two cores idle for much of the time.
+        "RUST_TEST_THREADS=4 cargo test --workspace --no-fail-fast",
+        Sharing.ALONE,
+        ("build",),
+        budget=25,
+    ),
+    Step("interop", "Real clients in four languages", f"{DEBUG} .ci/launch interop --short", needs=("build",), budget=6),
+    Step("power", "Power losses on ext4 and XFS", f"{DEBUG} .ci/launch power", needs=("build",), budget=2),
+    Step(
+        "twin",
+        "Responses beside Apache Kafka's",
+        f'{DEBUG} .ci/launch twin --seed "$SEED"',
+        Sharing.ALONE,
+        ("build",),
+        budget=5,
+    ),
+]
