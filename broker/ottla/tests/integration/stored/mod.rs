@@ -3,8 +3,10 @@
 //! lists the facts that clients could read there.
 //!
 //! `OTTLA_STORED_BY=path/to/ottla cargo test -p ottla --test integration stored` has that binary write them again.
+//! The module `subsystems` has the archives of later releases.
 
 mod contents;
+mod subsystems;
 
 use std::{
     collections::BTreeSet,
