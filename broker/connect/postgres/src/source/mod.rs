@@ -20,6 +20,8 @@ mod snapshot;
 mod standby;
 mod start;
 mod state;
+#[cfg(test)]
+mod stored_tests;
 mod stream;
 mod table;
 mod tracker;
