@@ -1,26 +1,38 @@
-//! Lists of what earlier releases offered: everything on them must still be there, and more may be.
+//! Lists of promised interfaces. Everything on a list must still exist, and everything that exists must be on it.
 
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
-/// Fails if a line of the list in `file` is missing today. `UPDATE=1` adds today's other lines to the list, which is done
-/// at each release; it removes none.
+/// Fails unless the list in `file` has exactly the lines of `today`. `UPDATE=1` adds the new lines to the
+/// list, and removes none.
 ///
 /// # Panics
-/// A promised line is gone, or means something else.
+/// A promised line is gone or has changed, or a new line is not recorded.
 pub fn assert_kept(file: &Path, promise: &str, today: &BTreeSet<String>) {
-    let text = fs::read_to_string(file).unwrap_or_default();
-    let promised: BTreeSet<String> = text.lines().map(str::to_owned).collect();
+    let promised = recorded(file);
     let gone: Vec<&str> = promised.difference(today).map(String::as_str).collect();
     assert!(
         gone.is_empty(),
         "the promise that {promise} is broken. Removed since, or changed:\n  {}\nPut them back beside what is new.",
         gone.join("\n  ")
     );
+    assert!(!today.is_empty(), "nothing was found for {}", file.display());
     if std::env::var_os("UPDATE").is_some() {
-        let all: Vec<&str> = promised.union(today).map(String::as_str).collect();
+        let all: Vec<&str> = today.iter().map(String::as_str).collect();
         fs::write(file, all.join("\n") + "\n").expect("the list can be written");
+        return;
     }
-    assert!(!promised.is_empty() || std::env::var_os("UPDATE").is_some(), "{} is missing", file.display());
+    let new: Vec<&str> = today.difference(&promised).map(String::as_str).collect();
+    assert!(
+        new.is_empty(),
+        "{} lacks:\n  {}\nRecord them with `UPDATE=1 cargo test --workspace --test integration promises`.",
+        file.display(),
+        new.join("\n  ")
+    );
+}
+
+/// The lines of a list. A missing file has none.
+pub fn recorded(file: &Path) -> BTreeSet<String> {
+    fs::read_to_string(file).unwrap_or_default().lines().map(str::to_owned).collect()
 }
 
 /// The command lines that a program takes, as clap tells its own definition by `-h`: for each command what it cannot do
@@ -48,6 +60,7 @@ pub fn command_lines(program: &str, name: &str) -> BTreeSet<String> {
                 }
                 entry if section == "Commands:" => {
                     let word = entry.split_whitespace().next().unwrap_or_default();
+                    lines.extend(aliases(entry).map(|alias| format!("{path} {word}, or {alias}")));
                     if word != "help" {
                         commands.push([&command[..], &[word.to_owned()]].concat());
                     }
@@ -73,6 +86,12 @@ fn entries(help: &str) -> Vec<String> {
         }
     }
     entries
+}
+
+/// The other names that the help shows for a command or an option, as in `[alias: --to]`.
+fn aliases(about: &str) -> impl Iterator<Item = &str> {
+    let notes = about.split('[').skip(1).filter_map(|note| note.split(']').next()?.split_once(": "));
+    notes.filter(|(kind, _)| matches!(*kind, "alias" | "aliases")).flat_map(|(_, names)| names.split(", "))
 }
 
 /// Returns the words of a usage outside of brackets, without the names that clap gives to values.
@@ -117,6 +136,7 @@ fn argument(path: &str, entry: &str, lines: &mut BTreeSet<String>) {
                 _ => {}
             }
         }
+        lines.extend(aliases(about).map(|alias| format!("{named}, or {alias}")));
         lines.insert(named);
     }
 }

@@ -1,23 +1,34 @@
-//! Command lines, settings, routes, and programs that use `ottla-client`: all that worked with an earlier
-//! release works with this one. The lists begin with the release of storage format 1; additions pass.
+//! Command lines, settings, routes, metrics, and programs that use `ottla-client`: all that worked with an earlier
+//! release works with this one. The lists in `tests/promises` are complete, so an addition must be recorded too.
 
 mod program;
+mod routes;
+mod settings;
 
 use std::{
     collections::BTreeSet,
+    fs,
     path::{Path, PathBuf},
 };
 
-use ottla_core::config::{
-    BrokerConfig, Check, HONOURED, OTTLA_BROKER, OTTLA_TOPIC, Setting, TOPIC_NOT_HONOURED, kafka,
-    keys::CONFLUENT_TOPIC,
-};
-use ottla_harness::promises::{assert_kept, command_lines};
+use ottla_harness::promises::{assert_kept, command_lines, recorded};
 use ottla_harness::{Node, get, port};
 use ottla_net::env::TokioEnv;
+use regex::Regex;
 
 fn list(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/promises").join(name)
+}
+
+/// The text of a file of the repository.
+fn source(file: &str) -> String {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file);
+    fs::read_to_string(path).unwrap_or_else(|e| panic!("{file}: {e}. If it has moved, change this test"))
+}
+
+/// The first group of each match of a regular expression.
+fn captures(pattern: &str, text: &str) -> BTreeSet<String> {
+    Regex::new(pattern).unwrap().captures_iter(text).map(|found| found[1].to_owned()).collect()
 }
 
 #[test]
@@ -28,42 +39,19 @@ fn command_lines_keep_working() {
     assert_kept(&list("ottla.txt"), "command lines keep working", &today);
 }
 
-/// Values at the edges of what a setting takes.
-fn accepted(setting: &Setting) -> Vec<String> {
-    match setting.check {
-        Check::Any | Check::Age => Vec::new(),
-        Check::AtLeast(least) => vec![least.to_string()],
-        Check::Between(least, most) => vec![least.to_string(), most.to_string()],
-        Check::OneOf(all) | Check::SomeOf(all) => all.iter().map(|value| (*value).to_owned()).collect(),
-        Check::Level => [-1, 1, 9].map(|level: i32| level.to_string()).into(),
-    }
-}
-
+/// The reference page is generated from a broker that has every metric, and the test `reference::metrics` keeps
+/// it current.
 #[test]
-fn settings_keep_their_names_types_and_defaults() {
-    let config = BrokerConfig::default();
+fn metrics_keep_their_names_types_and_labels() {
     let mut today = BTreeSet::new();
-    let mut add = |of: &str, setting: &Setting, default: Option<&str>, has_effect: bool| {
-        let name = format!("{of} {}", setting.name);
-        today.insert(format!("{name}: {:?}", setting.kind));
-        today.insert(format!("{name} is {} by default", default.unwrap_or("null")));
-        for value in accepted(setting) {
-            assert!(setting.check(&value).is_ok(), "{name} refuses {value}, which its check names");
-            today.insert(format!("{name} can be {value}"));
-        }
-        if has_effect {
-            today.insert(format!("{name} has an effect"));
-        }
-    };
-    for setting in kafka::BROKER.iter().chain(OTTLA_BROKER) {
-        let is_ours = OTTLA_BROKER.contains(setting);
-        add("broker", setting, config.get(setting.name), is_ours || HONOURED.contains(&setting.name));
+    for row in source("docs/reference/metrics.md").lines().filter(|line| line.starts_with("| `")) {
+        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
+        let name = cells[1].trim_matches('`');
+        today.insert(format!("{name} is a {}", cells[2]));
+        let labels = cells[3].split(", ").filter(|label| !label.is_empty());
+        today.extend(labels.map(|label| format!("{name} has the label {label}")));
     }
-    for setting in kafka::TOPIC.iter().chain(OTTLA_TOPIC).chain(CONFLUENT_TOPIC) {
-        let (default, _) = config.topic_default(setting);
-        add("topic", setting, Some(&default), !TOPIC_NOT_HONOURED.contains(&setting.name));
-    }
-    assert_kept(&list("settings.txt"), "settings keep their names, types and defaults", &today);
+    assert_kept(&list("metrics.txt"), "metrics keep their names, types and labels", &today);
 }
 
 #[test]
@@ -89,6 +77,9 @@ fn routes_and_programs_keep_working() {
         let names = samples.filter_map(|line| line.split(['{', ' ']).next()).filter(|name| !name.is_empty());
         today.extend(names.map(|name| format!("GET {path} has {name}")));
     }
+    // Which further series a broker has depends on what it has done so far. `metrics.txt` lists them all.
+    let promised = recorded(&list("routes.txt"));
+    today.retain(|line| promised.contains(line));
     assert_kept(&list("routes.txt"), "routes keep working", &today);
     node.stop();
 }
