@@ -193,8 +193,10 @@ impl Site {
         })
     }
 
+    /// A client with the script's client id. With another, a group would take its member for changed.
     pub(super) fn client(&self, env: TokioEnv) -> Client<TokioEnv> {
-        Client::new(env, ClientConfig::new(&format!("127.0.0.1:{}", self.main.plain)))
+        let config = ClientConfig::new(&format!("127.0.0.1:{}", self.main.plain));
+        Client::new(env, ClientConfig { client_id: "fixture".into(), ..config })
     }
 
     /// A group's offset in partition 0 of a topic.
