@@ -23,6 +23,7 @@ mod redeployment;
 mod running;
 mod script;
 mod site;
+mod stored;
 mod table_joins;
 mod upgrade;
 mod window_stores;

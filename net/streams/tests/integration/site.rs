@@ -8,8 +8,8 @@ use ottla_harness::{Node, broker, ottla, wait_for};
 use ottla_streams::{Builder, Client, Config, Storage, Streams, TaskMetrics, TaskState, Topology};
 
 pub(crate) struct Site {
-    _node: Node,
-    _data: tempfile::TempDir,
+    node: Node,
+    data: tempfile::TempDir,
     pub(crate) dir: tempfile::TempDir,
     pub(crate) at: u16,
     pub(crate) runtime: tokio::runtime::Runtime,
@@ -66,6 +66,11 @@ pub(crate) fn await_processed(streams: &Streams, count: u64) {
 
 impl Site {
     pub(crate) fn start(more: &[&str]) -> Site {
+        Site::open(tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), more)
+    }
+
+    /// Starts the broker on the log directory `data`. The state directories are in `dir`.
+    pub(crate) fn open(data: tempfile::TempDir, dir: tempfile::TempDir, more: &[&str]) -> Site {
         let quick = [
             "offsets.topic.num.partitions=1",
             "transaction.state.log.num.partitions=1",
@@ -73,18 +78,15 @@ impl Site {
             "group.streams.assignment.interval.ms=0",
             "group.streams.heartbeat.interval.ms=200",
         ];
-        let (data, settings) = (
-            tempfile::tempdir().unwrap(),
-            Vec::from_iter(quick.iter().chain(more).map(|setting| setting.to_string())),
-        );
+        let settings = Vec::from_iter(quick.iter().chain(more).map(|setting| setting.to_string()));
         let (node, at) = broker(&data, &settings);
-        Site {
-            _node: node,
-            _data: data,
-            dir: tempfile::tempdir().unwrap(),
-            at,
-            runtime: tokio::runtime::Runtime::new().unwrap(),
-        }
+        Site { node, data, dir, at, runtime: tokio::runtime::Runtime::new().unwrap() }
+    }
+
+    /// Stops the broker, and returns the directories of [`Site::open`].
+    pub(crate) fn close(self) -> (tempfile::TempDir, tempfile::TempDir) {
+        self.node.stop();
+        (self.data, self.dir)
     }
 
     pub(crate) fn run(&self, line: &str) -> String {

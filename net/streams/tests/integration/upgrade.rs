@@ -12,12 +12,12 @@ use crate::{
 /// What release 0.2.0 has written to the changelogs for `BEFORE`, as `ottla consume TOPIC --read-committed --format json` prints it,
 /// with the topic added to each line.
 const CHANGELOGS: &str = include_str!("../cases/changelogs-0.2.0.jsonl");
-const BEFORE: &str = "in:k=left@1 in:j=left@3 in:k=row@22 in:j=left@24 in:k=left@25";
+pub(crate) const BEFORE: &str = "in:k=left@1 in:j=left@3 in:k=row@22 in:j=left@24 in:k=left@25";
 /// The first record is late only if the stream times are restored.
-const AFTER: &str = "in:k=left@2 in:k=row@26 in:j=left@27 in:k=left@28 in:z=left@99";
+pub(crate) const AFTER: &str = "in:k=left@2 in:k=row@26 in:j=left@27 in:k=left@28 in:z=left@99";
 
 /// Has a store of each layout. Its tumbling windows have the length `size`.
-fn every_store(size: u64) -> Topology {
+pub(crate) fn every_store(size: u64) -> Topology {
     let builder = Builder::new();
     let input = builder.stream::<String, String>("in");
     let (left, right) = input.branch(|_, value| value == "left");
@@ -32,7 +32,7 @@ fn every_store(size: u64) -> Topology {
     builder.build().unwrap()
 }
 
-fn write(site: &Site, records: &str) {
+pub(crate) fn write(site: &Site, records: &str) {
     site.produce(
         "in",
         records.split(' ').map(|record| {
