@@ -20,7 +20,7 @@ use redb::{ReadableTable, TableDefinition};
 
 use crate::{
     script::results,
-    site::{Site, assert_says, total},
+    site::{Site, assert_says, await_tasks, total},
     upgrade::{AFTER, BEFORE, every_store, write},
 };
 
@@ -30,13 +30,14 @@ const SETTINGS: [&str; 2] = ["log.retention.ms=-1", "offsets.retention.minutes=2
 struct Case {
     name: &'static str,
     topology: fn() -> Topology,
+    tasks: u64,
     guarantee: Guarantee,
 }
 
 const CASES: [Case; 3] = [
-    Case { name: "exactly-once", topology: || every_store(10), guarantee: Guarantee::ExactlyOnce },
-    Case { name: "at-least-once", topology: || every_store(10), guarantee: Guarantee::AtLeastOnce },
-    Case { name: "repartitioned", topology: count_by_value, guarantee: Guarantee::ExactlyOnce },
+    Case { name: "exactly-once", topology: || every_store(10), tasks: 1, guarantee: Guarantee::ExactlyOnce },
+    Case { name: "at-least-once", topology: || every_store(10), tasks: 1, guarantee: Guarantee::AtLeastOnce },
+    Case { name: "repartitioned", topology: count_by_value, tasks: 2, guarantee: Guarantee::ExactlyOnce },
 ];
 
 fn count_by_value() -> Topology {
@@ -84,6 +85,8 @@ impl Case {
         write(site, AFTER);
         let streams = site.instance(&(self.topology)(), self.config(site, directory));
         assert_eq!(site.output(&streams, expected.len()), expected);
+        // The metrics can lag behind the output.
+        await_tasks(&streams, self.tasks);
         let restored = total(&streams, |task| task.restored);
         site.stop(streams);
         restored
