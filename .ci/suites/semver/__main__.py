@@ -67,18 +67,6 @@ def rustdoc_format() -> int:
         return int(json.loads((Path(folder) / "empty.json").read_text())["format_version"])
 
 
-def tool() -> Path:
-    """Returns cargo-semver-checks. Its makers publish no build on crates.io or conda-forge, so it is compiled."""
-
-    def fill(folder: Path) -> None:
-        package = f"cargo-semver-checks@{TOOL_VERSION}"
-        flags = ["--quiet", "--locked", "--debug", "--root", ".", "--target-dir", "build"]
-        install.run(folder, "cargo", "install", *flags, package, variables=install.CHEAP_BUILD)
-        shutil.rmtree(folder / "build")
-
-    return cache.entry("semver-checks", [TOOL_VERSION, install.CHEAP_BUILD], fill) / "bin/cargo-semver-checks"
-
-
 def description(folder: Path, library: str) -> Path:
     return folder / f"{library.replace('-', '_')}.json"
 
@@ -150,7 +138,7 @@ def main() -> bool:
     if (found := rustdoc_format()) not in TOOL_FORMATS:
         skip_suite(f"cargo-semver-checks {TOOL_VERSION} cannot read the format {found} of this rustdoc: pin a later version")
     os.environ.pop("RUSTDOCFLAGS", None)
-    program = tool()
+    program = install.cargo_program("cargo-semver-checks", TOOL_VERSION)
     baselines = {revision: baseline(revision) for revision in BASELINES}
     if given.build:
         return True
