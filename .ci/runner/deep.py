@@ -77,6 +77,7 @@ SUITES = [
     ),
     computing("detection", "The simulator finds injected bugs", "cargo test --workspace --test detection"),
     computing("seeds", "Fresh seeds of the broker and of each subsystem's scenario", '.ci/launch seeds "$SEED"'),
+    computing("sweeps", "Fixed seeds with plans of full length", "cargo test --workspace --test sweeps"),
     computing("counted", "Allocations and copies on hot paths", "cargo test --workspace --test counted"),
     computing("fuzz", "Coverage-guided fuzzing of the decoders", ".ci/launch fuzz 60", ("programs",)),
     computing("semver", "The libraries keep what earlier releases promised", ".ci/launch semver", ("programs",)),

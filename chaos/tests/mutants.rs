@@ -5,19 +5,24 @@ use std::{fs, thread};
 use ottla_chaos::{
     Plan, Verdict,
     mutants::{ALL, Plans},
-    run,
     shrink::Shrinker,
 };
+use ottla_harness::{Watchdog, by_depth};
+
+/// Runs a plan. A run that does not end fails its test. The wait for another test's failpoints does not count.
+fn run(plan: &Plan, keep: usize) -> Verdict {
+    let _watchdog = Watchdog::start();
+    ottla_chaos::run(plan, keep)
+}
 
 #[test]
 fn a_failure_replays_and_is_made_small() {
-    let _watchdog = ottla_harness::Watchdog::start();
     let scenario = fail::FailScenario::setup();
     fail::cfg("producer/notes-nothing", "return").expect("the name of a bug");
     let fails = |plan: &Plan| run(plan, 0).violation.is_some();
     let plan = Plans::One.from(1).take(20).find(fails).expect("one of twenty seeds finds it");
     let first = run(&plan, 0);
-    for n in 0..10 {
+    for n in 0..by_depth(2, 10) {
         // As in a sweep, others go on beside it.
         let again = std::thread::scope(|scope| {
             let beside = (n % 2 == 1).then(|| scope.spawn(|| run(&Plan::single(n), 0)));
@@ -58,7 +63,6 @@ fn each_names_plans_that_there_are() {
 /// that the race exposes.
 #[test]
 fn each_interleaving_fails_with_its_bug_and_passes_without() {
-    let _watchdog = ottla_harness::Watchdog::start();
     let files =
         fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/interleavings")).expect("the directory");
     let mut wrong = Vec::new();
@@ -90,7 +94,6 @@ fn each_interleaving_fails_with_its_bug_and_passes_without() {
 
 #[test]
 fn wrong_decisions_are_found_when_they_are_made() {
-    let _watchdog = ottla_harness::Watchdog::start();
     let plan = Plan::parse(include_str!("decisions.ron")).expect("a plan");
     for (bug, id) in [
         ("quorum/votes-before-disk", "RAFT-10"),

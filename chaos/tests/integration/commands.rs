@@ -183,7 +183,7 @@ fn a_table_has_only_the_columns_that_ran() {
 #[test]
 fn a_power_loss_at_each_event_finds_the_page_cache_with_any_seed() {
     let dir = tempdir().unwrap();
-    for seed in 1..=4 {
+    for seed in 1..=ottla_harness::by_depth(1, 4) {
         let plan = Plan { seed, ..Plan::short(1) }.with([("flush", "page-cache"), ("oracle", "Everything")]);
         fs::write(dir.path().join("plan"), plan.unwrap().to_string()).unwrap();
         let [told, _] = chaos(&dir, "exhaustive --plan plan --kinds power --every 20", 1);

@@ -5,7 +5,7 @@ use ottla_chaos::{Plan, journal::Fact, run, run::observe};
 #[test]
 fn each_scenario_passes_and_replays_from_its_plan() {
     for scenario in ottla_chaos_scenarios::ALL {
-        let outcomes = [1, 2].map(|seed| scenario.run(seed, 0));
+        let outcomes = Vec::from_iter((1..=ottla_harness::by_depth(1, 2)).map(|seed| scenario.run(seed, 0)));
         assert!(outcomes.iter().all(|outcome| outcome.result.is_ok()), "{}: {outcomes:?}", scenario.name);
         let saved = Plan::parse(&scenario.plan(1).to_string()).expect("it is a plan");
         assert_eq!(run(&saved, 0).trace_hash, outcomes[0].trace_hash, "{}", scenario.name);

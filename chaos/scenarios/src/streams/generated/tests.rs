@@ -20,7 +20,7 @@ use super::{
 };
 use crate::streams::{Conditions, Simulation, simulate};
 
-/// The number of seeds in an ordinary run of the tests.
+/// The number of seeds in the deep run. So many reach every feature.
 const SEEDS: u64 = 60;
 const FAULTS_LAST: Duration = Duration::from_secs(10);
 
@@ -110,7 +110,8 @@ fn failure(seed: u64) -> Option<String> {
 
 #[test]
 fn topologies_equal_the_batch_computation() {
-    let (from, count) = (setting("TOPOLOGIES_FROM").unwrap_or(0), setting("TOPOLOGIES").unwrap_or(SEEDS));
+    let from = setting("TOPOLOGIES_FROM").unwrap_or(0);
+    let count = setting("TOPOLOGIES").unwrap_or(ottla_harness::by_depth(12, SEEDS));
     let (next, failed) = (AtomicU64::new(from), Mutex::new(Vec::new()));
     let work = || {
         let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
@@ -132,7 +133,7 @@ fn topologies_equal_the_batch_computation() {
 }
 
 #[test]
-fn the_ordinary_seeds_reach_every_feature() {
+fn the_first_seeds_reach_every_feature() {
     let mut missing = FEATURES.to_vec();
     for plan in (0..SEEDS).map(generate) {
         // A node without a result shows little.
