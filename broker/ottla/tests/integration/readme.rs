@@ -43,8 +43,12 @@ fn the_lines_run_in_their_order() {
     let port = neighbouring_ports();
     let cluster = "ottla cluster --nodes 3";
     let lines = blocks("sh").concat();
-    assert!(lines.contains(cluster));
-    let lines = lines.replace(cluster, &format!("{cluster} --port {port}"));
+    // A job stands for the broker's own terminal, and a signal for Ctrl-C there.
+    let broker = " && ottla\n";
+    assert!(lines.contains(broker) && lines.contains(cluster));
+    let lines = lines
+        .replace(broker, "\nottla &\n")
+        .replace(cluster, &format!("kill %ottla && wait\n{cluster} --port {port}"));
     let mut shell = Command::new("bash");
     without_settings(&mut shell);
     // A line that fails ends the shell, and its jobs with it.
