@@ -4,7 +4,7 @@
 //!
 //! ```sh
 //! ARCHIVE=$PWD/net/streams/tests/cases/stored/COMMIT.tar.gz \
-//!     cargo test --workspace --test integration stored::write_archive -- --ignored
+//!     cargo test --workspace --test integration stored::the_present_code
 //! ```
 
 use std::{
@@ -146,12 +146,13 @@ fn stored_definitions_refuse_other_windows() {
     }
 }
 
+/// The archive is kept only if the variable `ARCHIVE` names its file.
 #[test]
-#[ignore = "it adds the archive of a release"]
-fn write_archive() {
-    let archive = std::env::var("ARCHIVE").expect("the variable ARCHIVE names the file");
-    assert!(!Path::new(&archive).exists(), "an archive is never written again");
+fn the_present_code_gives_the_expected_results_and_an_archive() {
     let all = tempfile::tempdir().unwrap();
+    let temporary = all.path().join("archive.tar.gz").display().to_string();
+    let archive = std::env::var("ARCHIVE").unwrap_or(temporary);
+    assert!(!Path::new(&archive).exists(), "an archive is never written again");
     for case in &CASES {
         let site = Site::start(&SETTINGS);
         site.create("in", 1);
