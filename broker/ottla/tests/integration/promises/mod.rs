@@ -4,6 +4,7 @@
 mod program;
 mod routes;
 mod settings;
+mod syntax;
 
 use std::{
     collections::BTreeSet,

@@ -144,3 +144,47 @@ fn the_standalone_registry_keeps_its_settings() {
     assert!(!names.contains("no.such.setting"), "{log}");
     assert_kept(&list("settings-registry.txt"), "the registry keeps its settings", &names);
 }
+
+/// Clients have no table of their properties and ignore unknown ones, so the names come from the source.
+#[test]
+fn clients_keep_their_properties() {
+    let files = [
+        "broker/ottla/common/src/locate.rs",
+        "broker/ottla/src/cli/connectors/api.rs",
+        "net/client/src/lib.rs",
+        "net/client/src/security/mod.rs",
+        "net/client/src/security/tokens.rs",
+        "net/security/src/tls/context.rs",
+        "net/security/src/tls/stores.rs",
+        "net/serde/src/connection.rs",
+    ];
+    let text = files.map(source).concat();
+    let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let mut names = captures(
+        r#""((?:basic|bearer|bootstrap|client|connect|request|sasl|schema|security|ssl)(?:\.[a-z]+)+)""#,
+        &code,
+    );
+    // Two prefixes, and a setting of servers.
+    for other in ["ssl.keystore", "ssl.truststore", "ssl.client.auth"] {
+        names.remove(other);
+    }
+    let formatted = [
+        ("sasl.{name}", ["sasl.username", "sasl.password"]),
+        ("{prefix}.type", ["ssl.keystore.type", "ssl.truststore.type"]),
+        ("{}.password", ["ssl.keystore.password", "ssl.truststore.password"]),
+        ("sasl.oauthbearer.client.{name}", ["sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret"]),
+        (
+            "sasl.oauthbearer.client.credentials.client.{name}",
+            [
+                "sasl.oauthbearer.client.credentials.client.id",
+                "sasl.oauthbearer.client.credentials.client.secret",
+            ],
+        ),
+    ];
+    for (template, keys) in formatted {
+        if code.contains(template) {
+            names.extend(keys.map(String::from));
+        }
+    }
+    assert_kept(&list("settings-client.txt"), "clients keep their properties", &names);
+}

@@ -1,0 +1,56 @@
+//! Input that the help does not list: hidden names, fault lines and the files of `ottla apply`.
+
+use std::{
+    fs,
+    io::{BufRead, BufReader, Read, Write},
+    net::TcpStream,
+    process::{Command, Stdio},
+};
+
+use ottla_harness::{Node, port, program, refused, tool, without_settings};
+use serde_json::Value as Json;
+
+use super::list;
+
+/// Clap rejects an unknown name or value before it reaches `-h`.
+#[test]
+fn hidden_flags_and_aliases_keep_working() {
+    for line in fs::read_to_string(list("ottla-hidden.txt")).unwrap().lines() {
+        let out = Command::new(program()).args(line.split(' ')).arg("-h").env_clear().output().unwrap();
+        assert!(out.status.success(), "ottla {line}: {}", String::from_utf8_lossy(&out.stderr));
+    }
+}
+
+/// The parser reports the first invalid line. If that is the added one, it has accepted all the others, and no
+/// fault is applied.
+#[test]
+fn fault_lines_keep_their_syntax() {
+    let mut command = Command::new(program());
+    without_settings(&mut command);
+    command.arg("test").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut cluster = Node::of(command.spawn().unwrap());
+    let mut line = String::new();
+    BufReader::new(cluster.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+    let addresses: Json = serde_json::from_str(&line).expect("a line of JSON");
+    let control = addresses["control"].as_str().unwrap().trim_start_matches("http://");
+
+    let body = fs::read_to_string(list("faults.txt")).unwrap() + "end-of-file\n";
+    let headers = format!("Host: {control}\r\nContent-Length: {}\r\nConnection: close\r\n", body.len());
+    let mut stream = TcpStream::connect(control).unwrap();
+    stream.write_all(format!("POST /faults HTTP/1.1\r\n{headers}\r\n{body}").as_bytes()).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(cluster.0.wait().unwrap().success());
+    assert!(response.contains("found 'end-of-file'"), "{response}");
+}
+
+/// `ignore.users` is read last. An error in its added item shows, without a cluster, that the rest is accepted.
+#[test]
+fn files_of_apply_keep_their_syntax() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("apply.yaml");
+    fs::write(&file, fs::read_to_string(list("apply.yaml")).unwrap() + "    - end*of-file\n").unwrap();
+    fs::write(dir.path().join("password"), "secret\n").unwrap();
+    let (_, error) = refused(tool(port(), &["apply"]).arg(&file).env("PASSWORD", "secret"));
+    assert!(error.contains("end*of-file: a * is only allowed at the end"), "{error}");
+}
