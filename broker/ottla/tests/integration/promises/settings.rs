@@ -164,8 +164,8 @@ fn clients_keep_their_properties() {
         r#""((?:basic|bearer|bootstrap|client|connect|request|sasl|schema|security|ssl)(?:\.[a-z]+)+)""#,
         &code,
     );
-    // Two prefixes, and a setting of servers.
-    for other in ["ssl.keystore", "ssl.truststore", "ssl.client.auth"] {
+    // Three prefixes, and a setting of servers.
+    for other in ["basic.auth.user", "ssl.keystore", "ssl.truststore", "ssl.client.auth"] {
         names.remove(other);
     }
     let formatted = [
