@@ -37,8 +37,10 @@ pub fn java(jars: &Path, class: &str) -> Command {
 /// Java or Maven is missing, or the download fails.
 pub fn jars() -> Result<PathBuf, String> {
     let home = std::env::var("HOME").map_err(|_| "HOME is not set: there is no place for Kafka's jars")?;
-    let cache = PathBuf::from(home).join(format!(".cache/ottla/kafka-{KAFKA}"));
+    let root = PathBuf::from(home).join(".cache/ottla");
+    let cache = root.join(format!("kafka-{KAFKA}"));
     let jars = cache.join("jars");
+    let _maven = lock_maven(&root).map_err(|e| format!("{}: {e}", root.display()))?;
     if cache.join("complete").exists() {
         return Ok(jars);
     }
@@ -83,4 +85,14 @@ pub fn jars() -> Result<PathBuf, String> {
     }
     fs::write(cache.join("complete"), "").map_err(|e| e.to_string())?;
     Ok(jars)
+}
+
+/// Waits for the lock that `.ci/support/install.py` also takes. Maven does not lock its local repository, and two processes that
+/// download the same file can corrupt it.
+fn lock_maven(cache: &Path) -> std::io::Result<fs::File> {
+    let locks = cache.join("installed/locks");
+    fs::create_dir_all(&locks)?;
+    let file = fs::File::create(locks.join("maven"))?;
+    file.lock()?;
+    Ok(file)
 }
