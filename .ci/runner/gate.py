@@ -40,11 +40,18 @@ CHECKS = [
     Step("interop", "Real clients in four languages", f"{DEBUG} .ci/launch interop --short", needs=("build",), budget=6),
     Step("power", "Power losses on ext4 and XFS", f"{DEBUG} .ci/launch power", needs=("build",), budget=2),
     Step(
+        "authorization",
+        "ACL verdicts beside Apache Kafka's",
+        f'{DEBUG} .ci/launch twin authorization --seed "$SEED"',
+        needs=("build",),
+        budget=2,
+    ),
+    Step(
         "twin",
         "Responses beside Apache Kafka's",
-        f'{DEBUG} .ci/launch twin --seed "$SEED"',
+        f'{DEBUG} .ci/launch twin responses --without-client --seed "$SEED"',
         Sharing.ALONE,
         ("build",),
-        budget=5,
+        budget=3,
     ),
 ]

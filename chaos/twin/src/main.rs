@@ -48,6 +48,9 @@ struct Arguments {
     /// Run only the `ottla-client` tests, against both brokers.
     #[arg(long)]
     client: bool,
+    /// Leave out the `ottla-client` tests, which wait for sessions to expire.
+    #[arg(long, conflicts_with = "client")]
+    without_client: bool,
     /// Give both brokers the same generated ACLs, and compare only their authorization verdicts.
     #[arg(long, conflicts_with_all = ["against", "client", "script", "minutes"])]
     authorization: bool,
@@ -113,7 +116,7 @@ fn compare(arguments: Arguments) -> Result<bool, String> {
     };
     let mut session = Session::new(reference, ottla, &apis)?;
     let mut report = if arguments.client { Report::default() } else { session.run(&options)? };
-    if arguments.client || options.is_whole() {
+    if arguments.client || (options.is_whole() && !arguments.without_client) {
         session.tour(&mut report)?;
     }
     session.finish(&mut report)?;
