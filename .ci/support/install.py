@@ -211,7 +211,9 @@ def earlier_ottla(revision: str) -> Path:
         build.mkdir()
         run(ROOT, "git", "archive", "--output", build / "source.tar", commit)
         run(build, "tar", "--extract", "--file", "source.tar")
-        run(build, "cargo", "build", "--quiet", "--bin", "ottla", "--target-dir", "target", variables=CHEAP_BUILD)
+        # A commit's settings for single packages take precedence over the variables.
+        levels = [f"--config=profile.dev.package.ottla-{name}.opt-level=0" for name in ("broker", "core", "net")]
+        run(build, "cargo", "build", "--quiet", "--bin", "ottla", "--target-dir", "target", *levels, variables=CHEAP_BUILD)
         shutil.copy(build / "target/debug/ottla", folder)
         shutil.rmtree(build)
 
