@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_broker::Broker;
+use ottla_chaos_run::start_broker;
 use ottla_client::{
     Client, ClientConfig, ClientError,
     connection::Connection,
@@ -162,7 +162,7 @@ fn a_node_takes_no_metadata_from_another_cluster_with_its_id() {
         let start = |node: usize| {
             let (env, settings) = (world.boot(NODES[node - 1]), settings(node));
             world.spawn(NODES[node - 1], async move {
-                let _running = Broker::start(env, settings).await;
+                let _running = start_broker(env, settings).await;
                 std::future::pending::<()>().await;
             });
         };
@@ -367,7 +367,7 @@ fn a_controller_without_its_log_has_no_vote() {
             let log =
                 files.filter(|path| path.starts_with("__cluster_metadata-0/") && path.ends_with(".log"));
             log.for_each(|path| assert!(world.empty_file("b1", &path)));
-            let started = Broker::start(world.boot("b1"), config(1, 2, 9093, &[]));
+            let started = start_broker(world.boot("b1"), config(1, 2, 9093, &[]));
             world.spawn("b1", async { assert!(started.await.is_err(), "it has no log") });
             start(&world, 3, 2);
             client.env().sleep(5 * SESSION).await;
