@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from support.ports import BLOCKS
+
 from runner.step import Sharing, Step
 
 RELEASE = ("build-release",)
@@ -9,6 +11,8 @@ RELEASE = ("build-release",)
 BOTH = ("build-release", "build")
 # The commits whose clusters must upgrade to this one: the first format, release 0.2.0, and the last one before 0.3.0-dev.
 EARLIER = ("d5b09e2", "e9691c2c", "74cf791d")
+# The upgrades run side by side, so each has its own part of the suite's ports.
+UPGRADE_PORTS = {commit: BLOCKS["upgrade"] + 10 * index for index, commit in enumerate(EARLIER)}
 
 
 def build(name: str, purpose: str, command: str) -> Step:
@@ -47,7 +51,7 @@ SUITES = [
         Step(
             f"upgrade-{commit}",
             "A rolling upgrade under load from that commit, a rollback and finalization",
-            f"OTTLA=target/release/ottla .ci/launch upgrade {commit}",
+            f"OTTLA=target/release/ottla PORT={UPGRADE_PORTS[commit]} .ci/launch upgrade {commit}",
             needs=(*RELEASE, f"build-{commit}"),
         )
         for commit in EARLIER

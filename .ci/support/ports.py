@@ -12,6 +12,7 @@ import threading
 BLOCK_SIZE = 100
 # The first port of each script's block.
 BLOCKS = {
+    "check": 21500,
     "tiered": 21600,
     "tiered-benchmark": 21700,
     "queues": 21800,
@@ -34,7 +35,6 @@ BLOCKS = {
     "streams-benchmark": 23600,
     "console-benchmark": 23700,
     "failover": 23800,
-    "check": 23900,
     "testing-benchmark": 22900,
 }
 # The first client port of the console suite's secured cluster. `ottla secure init` also uses the ports 10,000 and 20,000 higher.
