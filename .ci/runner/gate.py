@@ -15,14 +15,14 @@ BUILDS = [
         Sharing.ALONE,
         budget=1,
     ),
-    Step("lints", "Formatting, clippy, ruff, mypy and shellcheck", "bash .ci/support/lints", Sharing.ALONE, ("programs",), 17),
+    Step("lints", "Formatting, clippy, ruff, mypy and shellcheck", "bash .ci/support/lints", Sharing.ALONE, ("programs",), 18),
     Step(
         "build",
         "Builds the tests and the debug programs",
         "cargo test --workspace --locked --no-run --quiet",
         Sharing.ALONE,
         ("lints",),
-        budget=42,
+        budget=48,
         timeout_minutes=45,
     ),
 ]
@@ -34,17 +34,17 @@ CHECKS = [
         # Many tests wait for real processes, so two threads would leave two cores idle for much of the time.
         "RUST_TEST_THREADS=4 cargo test --workspace --no-fail-fast",
         needs=("build",),
-        budget=28,
+        budget=19,
         timeout_minutes=40,
     ),
-    Step("interop", "Real clients in four languages", f"{DEBUG} .ci/launch interop --short", needs=("build",), budget=6),
-    Step("power", "Power losses on ext4 and XFS", f"{DEBUG} .ci/launch power", needs=("build",), budget=2),
+    Step("interop", "Real clients in four languages", f"{DEBUG} .ci/launch interop --short", needs=("build",), budget=5),
+    Step("power", "Power losses on ext4 and XFS", f"{DEBUG} .ci/launch power", needs=("build",), budget=1),
     Step(
         "authorization",
         "ACL verdicts beside Apache Kafka's",
         f'{DEBUG} .ci/launch twin authorization --seed "$SEED"',
         needs=("build",),
-        budget=2,
+        budget=1,
     ),
     Step(
         "twin",
