@@ -9,6 +9,7 @@ from runner.step import Sharing, Step
 RELEASE = ("build-release",)
 # Some suites also start the simulator, the examples or test programs.
 BOTH = ("build-release", "build")
+SEEDED = '--seed "$SEED"'
 # The commits whose clusters must upgrade to this one: the first format, release 0.2.0, and the last one before 0.3.0-dev.
 EARLIER = ("d5b09e2", "e9691c2c", "74cf791d")
 # The upgrades run side by side, so each has its own part of the suite's ports.
@@ -40,13 +41,13 @@ BUILDS = [
 ]
 
 SUITES = [
-    on_release("connect", "The PostgreSQL connectors under kills, migrations and failovers, and beside Debezium"),
-    on_release("interop", "Real clients in four languages: one node, a cluster, and hosts in network namespaces"),
+    on_release("connect", "The PostgreSQL connectors under kills, migrations and failovers, and beside Debezium", SEEDED),
+    on_release("interop", "Real clients in four languages: one node, a cluster, and hosts in network namespaces", SEEDED),
     on_release("kubernetes", "The Helm chart with Kubernetes' real control plane"),
     on_release("tools", "Apache Kafka's command-line tools"),
-    on_release("clusters", "A migration from Kafka and back, mirrors under kills, and the takeover from MirrorMaker"),
+    on_release("clusters", "A migration from Kafka and back, mirrors under kills, and the takeover from MirrorMaker", SEEDED),
     on_release("console", "The console in Chromium, with axe-core"),
-    on_release("streams", "The streams library beside Kafka Streams", needs=BOTH),
+    on_release("streams", "The streams library beside Kafka Streams", SEEDED, BOTH),
     *[
         Step(
             f"upgrade-{commit}",
@@ -57,15 +58,15 @@ SUITES = [
         for commit in EARLIER
     ],
     on_release("failover", "Two linked clusters fail over and back under load"),
-    on_release("exactly-once", "Transactional pipelines of real clients under kills", "--rows 6000 --kills 3"),
+    on_release("exactly-once", "Transactional pipelines of real clients under kills", f"--rows 6000 --kills 3 {SEEDED}"),
     on_release("testing", "The examples and fixtures of `ottla test`, and `ottla check` against Kafka and Ottla"),
     on_release("packages", "The Debian package, the wheel and the container image", "target/release/ottla", BOTH),
     on_release("power", "Power losses on ext4 and XFS", needs=BOTH),
     on_release("security", "TLS, SASL, ACLs and quotas with real clients"),
     on_release("registry", "The schema registry with Python, JavaScript and Go clients"),
-    on_release("queues", "Share groups with workers in four languages under kills", '--seed "$SEED"', BOTH),
-    on_release("tiered", "Tiered storage, restores and the S3 sink with SeaweedFS", '--seed "$SEED"'),
-    on_release("avro-pairs", "Verdicts on Avro compatibility beside Confluent's checker"),
+    on_release("queues", "Share groups with workers in four languages under kills", SEEDED, BOTH),
+    on_release("tiered", "Tiered storage, restores and the S3 sink with SeaweedFS", SEEDED),
+    on_release("avro-pairs", "Verdicts on Avro compatibility beside Confluent's checker", SEEDED),
     on_release("release", "The release is stripped and has no injected bug"),
     Step(
         "references",

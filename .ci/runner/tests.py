@@ -100,6 +100,16 @@ class Lists(unittest.TestCase):
         started = {name for step in deep.SUITES for name in re.findall(r"\.ci/launch (\S+)", step.command)}
         self.assertEqual({name.replace("-", "_") for name in started}, folders)
 
+    def test_every_suite_that_takes_a_seed_gets_that_of_the_run(self):
+        unseeded = []
+        for step in deep.SUITES:
+            for name in re.findall(r"\.ci/launch (\S+)", step.command):
+                entries = [ROOT / ".ci/suites" / name.replace("-", "_") / entry for entry in ("run", "__main__.py")]
+                text = "".join(entry.read_text() for entry in entries if entry.exists())
+                if re.search(r'add_argument\("--seed"|usage: .*--seed', text) and "$SEED" not in step.command:
+                    unseeded.append(name)
+        self.assertEqual(unseeded, [])
+
     def test_the_deep_run_has_every_test_program_that_cargo_leaves_out(self):
         manifests = subprocess.check_output(["git", "ls-files", "*Cargo.toml"], cwd=ROOT, text=True).split()
         text = "".join((ROOT / manifest).read_text() for manifest in manifests)
