@@ -11,7 +11,10 @@ use ottla_client::{ClientError, link::Operation};
 use ottla_core::{
     acl::{ANONYMOUS, EVERYONE},
     config::BrokerConfig,
-    controller::link_access::{SourceAccess, changes, differences, is_copied},
+    controller::{
+        link_access::{SourceAccess, changes, differences, is_copied},
+        records::Feature,
+    },
     env::Env,
     errors::ErrorCode,
     quota::Selector,
@@ -24,6 +27,10 @@ use super::{commands::submit, link::Link, source::Source};
 const COPY_EVERY: Duration = Duration::from_secs(10);
 const CHANGES_AT_ONCE: usize = 200;
 const DIFFERENCES_MAX: usize = 100;
+/// Up to this format version, a cluster can be rolled back to 0.2.0. That release keeps the copied entries and ignores the
+/// settings that update them, so an ACL that is revoked at the source would stay in force.
+const ROLLBACK_FORMAT_MAX: i16 = 2;
+const ROLLBACK_PROBLEM: &str = "a rollback to 0.2.0 would silently stop copying ACLs and quotas: run `ottla cluster finalize`, or give --acls=false --quotas=false";
 
 pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
     if !link.source.as_ref().is_ok_and(|source| source.copies_acls || source.copies_quotas) {
@@ -50,14 +57,18 @@ pub(crate) fn check_authorizer<E: Env>(config: &BrokerConfig, source: &Source<E>
 pub(super) async fn copy<E: Env>(link: &Link<E>) -> bool {
     let image = link.common.replicas.image();
     let is_due = |source: &&Source<E>| source.copies_acls || source.copies_quotas;
-    let copied = match link.source.as_ref().ok().filter(is_due) {
-        Some(source) if link.is_in_charge(&image) && !image.links().is_promoted(&link.name) => {
-            copy_from(link, source).await
-        }
-        _ => Ok(()),
+    let source = link.source.as_ref().ok().filter(is_due);
+    let source = source.filter(|_| link.is_in_charge(&image) && !image.links().is_promoted(&link.name));
+    let copied = match source {
+        Some(source) => copy_from(link, source).await,
+        None => Ok(()),
     };
     let is_copied = copied.is_ok();
-    link.report("access", Vec::from_iter(copied.err()));
+    let mut problems = Vec::from_iter(copied.err());
+    if source.is_some() && image.feature(Feature::VERSION) <= ROLLBACK_FORMAT_MAX {
+        problems.push(ROLLBACK_PROBLEM.to_owned());
+    }
+    link.report("access", problems);
     is_copied
 }
 

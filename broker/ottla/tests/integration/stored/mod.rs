@@ -6,6 +6,7 @@
 //! The module `subsystems` has the archives of later releases.
 
 mod contents;
+mod rollback;
 mod subsystems;
 
 use std::{
