@@ -18,9 +18,11 @@ from support.skips import SKIPPED_PREFIX, SKIPPED_STATUS
 
 from runner.step import Result, Sharing, Step, Verdict
 
+CLEANUP_SECONDS = 15
+
 
 class Job:
-    """The log is a new file in `logs`. It stays, with the temporary files, only if the step fails."""
+    """The log is a new file in `logs`. It stays, with the temporary files, only if the step fails or is interrupted."""
 
     def __init__(self, step: Step, logs: Path, variables: Mapping[str, str]) -> None:
         self.step = step
@@ -73,11 +75,19 @@ class Job:
         return Result(verdict, time.monotonic() - self._began, usage.ru_utime + usage.ru_stime, tuple(skipped), log_name)
 
     def interrupt(self) -> None:
-        """Ends the step without a result."""
-        self._signal(signal.SIGTERM)
+        """Ends the step without a result, and gives it time to unmount file systems and to stop its servers."""
+        # `timeout` would repeat the signal, and a second one ends a script in the middle of its cleanup.
+        self._process.kill()
         self._process.wait()
+        self._signal(signal.SIGTERM)
+        deadline = time.monotonic() + CLEANUP_SECONDS
+        with contextlib.suppress(ProcessLookupError):
+            while time.monotonic() < deadline:
+                os.killpg(self._process.pid, 0)
+                time.sleep(0.05)
         self._signal(signal.SIGKILL)
-        self._discard()
+        with self._log.open("a") as log:
+            log.write(f"\ninterrupted; the temporary files are kept in {self._temporary}\n")
 
     def close(self) -> None:
         self._unprinted.close()

@@ -29,6 +29,11 @@ def source_id(root: Path) -> str | None:
     return digest.hexdigest()
 
 
+def fresh_seed() -> int:
+    """Returns a seed that the 32-bit options of every suite accept."""
+    return secrets.randbelow(2**30)
+
+
 class Progress:
     """The results for one source and one seed. Another source or another seed starts from nothing."""
 
@@ -38,7 +43,9 @@ class Progress:
     def __init__(self, file: Path, source: str | None, seed: int | None) -> None:
         self._file = file
         self._source = source
-        self.restart(seed)
+        self.seed = fresh_seed() if seed is None else seed
+        self.results = {}
+        self.is_resumed = False
         try:
             saved = json.loads(file.read_text())
             if source and saved["source"] == source and seed in (None, saved["seed"]):
@@ -47,18 +54,14 @@ class Progress:
                     for name, fields in saved["results"].items()
                 }
                 self.seed = saved["seed"]
+                self.is_resumed = True
         except FileNotFoundError:
             pass
         except (ValueError, KeyError, TypeError):
             print(f"{file} is damaged, so the run starts from the beginning")
 
-    def restart(self, seed: int | None) -> None:
-        """Forgets all results. Without a seed, it draws one that the 32-bit options of every suite accept."""
-        self.seed = secrets.randbelow(2**30) if seed is None else seed
-        self.results = {}
-
     def remaining(self, names: Iterable[str]) -> list[str]:
-        """A suite that has failed is not among them: its failure stands until somebody names it or changes the source."""
+        """A suite that has failed is not among them: its failure stands until it is repeated with this seed."""
         return [name for name in names if name not in self.results]
 
     def record(self, name: str, result: Result) -> None:

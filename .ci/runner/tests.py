@@ -2,15 +2,18 @@
 
 import contextlib
 import io
+import itertools
 import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from support.paths import ROOT
 
+from runner import __main__ as main
 from runner import deep, gate, report, schedule
 from runner.job import Job
 from runner.progress import Progress, source_id
@@ -50,18 +53,23 @@ class Running(WithFolder):
         expected = ["SKIPPED in whole: no loop device", "SKIPPED in part: hosts: not root", "1 passed, 0 failed, 2 skipped"]
         self.assertEqual(lines[-3:], expected)
 
-    def test_an_interruption_ends_the_running_steps_without_a_result(self):
+    def test_an_interruption_lets_steps_clean_up_and_keeps_their_logs_but_no_result(self):
         ended = []
 
         def interrupt(step, _):
             ended.append(step.name)
             raise KeyboardInterrupt
 
-        long = Step("long", "", 'echo $$ >"$HERE/new"; mv "$HERE/new" "$HERE/pid"; exec sleep 1000')
+        cleanup = """trap 'sleep 0.3; rmdir "$TMPDIR"; echo cleaned up' EXIT"""
+        server = """sh -c 'echo $$ >"$HERE/new"; mv "$HERE/new" "$HERE/pid"; exec sleep 1000'"""
+        long = Step("long", "", f"{cleanup}; {server} & wait")
         with self.assertRaises(KeyboardInterrupt):
             self.run_steps(long, Step("short", "", 'until [ -e "$HERE/pid" ]; do sleep 0.05; done'), ended=interrupt)
         self.assertEqual(ended, ["short"])
-        self.assertFalse(Path("/proc", (self.folder / "pid").read_text().strip()).exists())
+        # A process that has ended has no program, even before it is reaped.
+        self.assertFalse(Path("/proc", (self.folder / "pid").read_text().strip(), "exe").exists())
+        (log,) = (self.folder / "logs").iterdir()
+        self.assertIn("cleaned up", log.read_text())
 
     def test_nothing_runs_beside_a_step_that_runs_alone(self):
         alone, shared = Step("alone", "", "", Sharing.ALONE), Step("shared", "", "")
@@ -82,6 +90,42 @@ class Resuming(WithFolder):
         self.assertEqual(resumed.remaining(["one", "two", "three"]), ["three"])
         self.assertEqual(Progress(file, "b", None).results, {})
         self.assertEqual(Progress(file, "a", first.seed + 1).results, {})
+
+    def deep_run(self, *names, seed=None, failing=(), until=None):
+        """Returns whether the run passes, its seed and the suites that it starts. It is interrupted before `until`."""
+        seeds, results = [], {}
+
+        def run(steps, seed, ended):
+            seeds.append(seed)
+            for step in steps:
+                if step.name == until:
+                    raise KeyboardInterrupt
+                results[step.name] = Result(Verdict.FAILED if step.name in failing else Verdict.PASSED)
+                ended(step, results[step.name])
+            return results
+
+        has_passed = None
+        patched = mock.patch.multiple(main, run=run, PROGRESS=self.folder / "progress.json", source_id=lambda _: "a")
+        with patched, contextlib.redirect_stdout(io.StringIO()), contextlib.suppress(KeyboardInterrupt):
+            has_passed = main.run_deep(list(names), seed)
+        return has_passed, seeds[0], [suite.name for suite in deep.SUITES if suite.name in results]
+
+    def test_named_suites_do_not_erase_the_failure_of_an_interrupted_run(self):
+        self.deep_run(seed=1, failing=["connect"], until="twin")
+        self.deep_run("connect", seed=5)
+        self.deep_run("connect")
+        self.deep_run("twin", "tests", seed=1)
+        self.assertEqual(self.deep_run(), (False, 1, []))
+
+    def test_a_suite_that_is_repeated_with_its_seed_replaces_its_failure(self):
+        self.deep_run(seed=1, failing=["connect"], until="twin")
+        self.deep_run("connect", seed=1)
+        self.assertEqual(self.deep_run(), (True, 1, ["twin", "tests"]))
+
+    def test_each_run_has_a_new_seed(self):
+        with mock.patch("secrets.randbelow", side_effect=itertools.count()):
+            seeds = [self.deep_run(*names)[1] for names in (["seeds"], ["seeds"], [], [], ["seeds"])]
+        self.assertEqual(len(set(seeds)), 5)
 
     def test_the_source_is_the_contents_and_not_the_commit(self):
         def after(command):
