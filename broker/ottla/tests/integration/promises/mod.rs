@@ -9,11 +9,13 @@ mod syntax;
 use std::{
     collections::BTreeSet,
     fs,
+    io::{BufRead, BufReader},
     path::{Path, PathBuf},
+    process::{Command, Stdio},
 };
 
 use ottla_harness::promises::{assert_kept, command_lines, recorded};
-use ottla_harness::{Node, get, port};
+use ottla_harness::{Node, get, port, without_settings};
 use ottla_net::env::TokioEnv;
 use regex::Regex;
 
@@ -30,6 +32,17 @@ fn source(file: &str) -> String {
 /// The first group of each match of a regular expression.
 fn captures(pattern: &str, text: &str) -> BTreeSet<String> {
     Regex::new(pattern).unwrap().captures_iter(text).map(|found| found[1].to_owned()).collect()
+}
+
+/// Starts `ottla test`, and returns it with the addresses that it prints.
+fn test_cluster() -> (Node, serde_json::Value) {
+    let mut command = Command::new(ottla_harness::program());
+    without_settings(&mut command);
+    command.arg("test").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut cluster = Node::of(command.spawn().unwrap());
+    let mut line = String::new();
+    BufReader::new(cluster.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+    (cluster, serde_json::from_str(&line).expect("a line of JSON"))
 }
 
 #[test]

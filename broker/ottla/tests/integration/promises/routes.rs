@@ -6,16 +6,15 @@
 use std::{
     collections::BTreeSet,
     fs,
-    io::{BufRead, BufReader, Read, Write},
+    io::{Read, Write},
     net::TcpStream,
     process::{Command, Stdio},
 };
 
 use ottla_harness::{Node, broker, port, program, promises::assert_kept, wait_for, without_settings};
 use regex::Regex;
-use serde_json::Value as Json;
 
-use super::{captures, list, source};
+use super::{captures, list, source, test_cluster};
 
 const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 
@@ -147,13 +146,7 @@ fn the_mirror_keeps_its_routes() {
 
 #[test]
 fn the_test_cluster_keeps_its_routes_and_its_first_line() {
-    let mut command = Command::new(program());
-    without_settings(&mut command);
-    command.arg("test").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut cluster = Node::of(command.spawn().unwrap());
-    let mut line = String::new();
-    BufReader::new(cluster.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-    let addresses: Json = serde_json::from_str(&line).expect("a line of JSON");
+    let (mut cluster, addresses) = test_cluster();
     let (_, control) = addresses["control"].as_str().unwrap().rsplit_once(':').unwrap();
     let paths = literal_paths("broker/testing/src/control/routes.rs");
     let mut today = served(control.parse().unwrap(), &METHODS, &paths);

@@ -2,15 +2,14 @@
 
 use std::{
     fs,
-    io::{BufRead, BufReader, Read, Write},
+    io::{Read, Write},
     net::TcpStream,
-    process::{Command, Stdio},
+    process::Command,
 };
 
-use ottla_harness::{Node, port, program, refused, tool, without_settings};
-use serde_json::Value as Json;
+use ottla_harness::{port, program, refused, tool};
 
-use super::list;
+use super::{list, test_cluster};
 
 /// Clap rejects an unknown name or value before it reaches `-h`.
 #[test]
@@ -25,13 +24,7 @@ fn hidden_flags_and_aliases_keep_working() {
 /// fault is applied.
 #[test]
 fn fault_lines_keep_their_syntax() {
-    let mut command = Command::new(program());
-    without_settings(&mut command);
-    command.arg("test").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut cluster = Node::of(command.spawn().unwrap());
-    let mut line = String::new();
-    BufReader::new(cluster.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-    let addresses: Json = serde_json::from_str(&line).expect("a line of JSON");
+    let (mut cluster, addresses) = test_cluster();
     let control = addresses["control"].as_str().unwrap().trim_start_matches("http://");
 
     let body = fs::read_to_string(list("faults.txt")).unwrap() + "end-of-file\n";
