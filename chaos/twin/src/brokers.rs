@@ -3,7 +3,7 @@
 
 use std::{
     fs,
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     thread,
@@ -64,11 +64,6 @@ fn spawn(command: &mut Command, dir: &Path, what: &str) -> Result<Child, String>
     let errors = log.try_clone().map_err(|e| e.to_string())?;
     let spawned = command.stdin(Stdio::null()).stdout(log).stderr(errors).spawn();
     spawned.map_err(|e| format!("{what} does not start: {e}"))
-}
-
-fn free_port() -> Result<u16, String> {
-    let listener = TcpListener::bind("127.0.0.1:0").map_err(|e| format!("no port is free: {e}"))?;
-    listener.local_addr().map(|a| a.port()).map_err(|e| e.to_string())
 }
 
 fn directory() -> Result<tempfile::TempDir, String> {
@@ -154,7 +149,7 @@ impl Broker {
     pub fn kafka() -> Result<Broker, String> {
         let jars = jars()?;
         let dir = directory()?;
-        let (port, controller) = (free_port()?, free_port()?);
+        let (port, controller) = (ottla_harness::port(), ottla_harness::port());
         let mut properties = format!(
             "controller.quorum.voters=1@127.0.0.1:{controller}\n\
              listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}\n\
@@ -227,7 +222,7 @@ impl Broker {
         if !binary.exists() {
             return Err(format!("{} is missing: run `cargo build --release`", binary.display()));
         }
-        let (dir, port) = (directory()?, free_port()?);
+        let (dir, port) = (directory()?, ottla_harness::port());
         let mut command = Command::new(binary);
         command.arg("serve");
         let own = [

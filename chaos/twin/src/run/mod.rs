@@ -53,7 +53,7 @@ const GROUP_ID_NOT_FOUND: i16 = 69;
 const SETTLED: Duration = Duration::from_secs(20);
 
 /// Longest time between the end of a process's connections and its own.
-const DYING: Duration = Duration::from_millis(300);
+const DYING: Duration = Duration::from_secs(20);
 
 /// Keeps two runs of a case side by side: timers of groups run on while requests are made, so that the slower broker
 /// would meet another state.
@@ -136,8 +136,9 @@ impl<'a> Target<'a> {
     /// # Errors
     /// The broker does not start.
     pub fn revive(&mut self) -> Result<Option<String>, String> {
+        let has_died = self.has_died();
         let Some(broker) = &mut self.broker else { return Ok(None) };
-        let epitaph = broker.epitaph();
+        let epitaph = if has_died { broker.epitaph() } else { None };
         if epitaph.is_some() {
             broker.start()?;
         }
@@ -145,12 +146,14 @@ impl<'a> Target<'a> {
         Ok(epitaph)
     }
 
-    /// Whether the process, if it is ours, has ended; a process that ends closes its connections first.
+    /// Whether the process, if it is ours, has ended. A process closes its sockets before it exits, so this waits for one
+    /// that no longer responds.
     pub fn has_died(&mut self) -> bool {
         let Some(broker) = &mut self.broker else { return false };
         let until = Instant::now() + DYING;
         while broker.epitaph().is_none() {
-            if until < Instant::now() {
+            let responds = Connection::open(&self.address).is_ok_and(|mut new| new.probe() == Answer::Silent);
+            if responds || until < Instant::now() {
                 return false;
             }
             thread::sleep(Duration::from_millis(5));

@@ -3,7 +3,7 @@
 
 use std::{
     fs,
-    os::unix::fs::PermissionsExt,
+    os::unix::fs::{PermissionsExt, symlink},
     path::PathBuf,
     process::{Command, Output},
 };
@@ -72,13 +72,20 @@ fn a_kafka_that_does_not_start_is_quoted() {
 fn a_death_in_the_middle_is_a_difference_and_the_run_goes_on() {
     let (apis, binary) = (apis().expect("the schemas"), PathBuf::from(ottla_harness::program()));
     let reference = Target::of(Broker::ottla(&binary).expect("it starts"), &apis).expect("it listens");
-    let mortal = Broker::ottla(&binary).expect("it starts");
-    let pid = rustix::process::Pid::from_raw(mortal.id() as i32).expect("a process");
+    let links = tempfile::tempdir().expect("a directory");
+    let (wrapper, pid_file) = (links.path().join("slow-exit"), links.path().join("pid"));
+    symlink(&binary, links.path().join("ottla")).expect("a link");
+    symlink(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/integration/slow-exit.sh"), &wrapper)
+        .expect("a link");
+    let mortal = Broker::ottla(&wrapper).expect("it starts");
     let mut other = Target::of(mortal, &apis).expect("it listens");
     let mut answers = 0;
     other.tamper = Some(Box::new(move |_, _, _| {
         answers += 1;
         if answers == 50 {
+            let pid = fs::read_to_string(&pid_file).expect("the script has written it");
+            let pid =
+                rustix::process::Pid::from_raw(pid.trim().parse().expect("a number")).expect("a process");
             rustix::process::kill_process(pid, rustix::process::Signal::KILL).expect("it is ours");
         }
     }));
