@@ -1,5 +1,5 @@
 //! The commands of `ottla` that handle every record: `produce`, `consume` and `bench`. They have a crate of their own because
-//! they are fully optimised, and the rest of the command line is not. Its items are no interface for other programs.
+//! a change to another command does not compile them again. Its items are no interface for other programs.
 
 #![doc(hidden)]
 
