@@ -191,7 +191,7 @@ def kubernetes() -> Path:
 
 
 def cargo_program(name: str, version: str) -> Path:
-    """Returns an unoptimised program from crates.io."""
+    """Returns a debug build of a program from crates.io. Its own profile may still optimise its dependencies."""
 
     def fill(folder: Path) -> None:
         command = ["cargo", "install", "--quiet", "--debug", "--locked", "--root", str(folder), f"{name}@{version}"]
