@@ -70,6 +70,9 @@ async fn recover_dir<E: Env>(
     let checkpoints = Checkpoints::read(&disk, !believed, cache_id(env, &disk), true)
         .map_err(|refused| refused.to_string())?;
     let journal = checkpoints.read_journal(&disk).map_err(failed("reading the journal"))?;
+    if let Some(damage) = journal.damage() {
+        return Err(damage.to_owned());
+    }
     let mut recovered = BTreeMap::new();
     for (topic, index) in partitions {
         let dir = directory(topic, *index);

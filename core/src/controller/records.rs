@@ -321,7 +321,7 @@ impl Feature {
     /// The feature that gates formats on disk and between nodes.
     pub const VERSION: &str = "ottla.version";
     /// The highest level of it that this release reads.
-    pub const VERSION_MAX: i16 = 5;
+    pub const VERSION_MAX: i16 = 6;
     /// The level that compaction, transactions and dynamic settings need. The first change that needs it raises the level.
     pub const VERSION_TRANSACTIONS: i16 = 2;
     /// The level at which brokers may acknowledge records from a journal. Only an operator raises a cluster to it.
@@ -334,6 +334,8 @@ impl Feature {
     pub const VERSION_SHARE_GROUPS: i16 = 4;
     /// The level at which topics may be tiered.
     pub const VERSION_TIERING: i16 = 5;
+    /// The level at which journals have parity blocks, and brokers may buffer the records that are in them.
+    pub const VERSION_JOURNAL_PARITY: i16 = 6;
     /// Kafka's feature for share groups. It is at level 0 below [`VERSION_SHARE_GROUPS`](Self::VERSION_SHARE_GROUPS).
     pub const SHARE: &str = "share.version";
 
@@ -367,8 +369,8 @@ pub struct Config {
 }
 
 /// The newest kind of record that this release reads. Brokers register with it, so it also tells which format versions they
-/// read: 14 means version 2, and 15 to 17, which no record has, mean versions 3 to 5.
-pub const NEWEST_KIND: i32 = 17;
+/// read: 14 means version 2, and 15 to 18, which no record has, mean versions 3 to 6.
+pub const NEWEST_KIND: i32 = 18;
 
 /// A record of the metadata log.
 #[derive(Clone, PartialEq, Debug)]

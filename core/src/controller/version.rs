@@ -7,6 +7,7 @@
 //! | 3 | the journal of a log directory, replicas in several log directories, encrypted credentials of links, validation of schema ids |
 //! | 4 | share groups, their settings and their state |
 //! | 5 | tiered topics, whose logs lack the segments below their local start |
+//! | 6 | parity blocks in the journal, and its marker file |
 //!
 //! A release stops at the record of a level that it does not know, before it serves anything of that level.
 
@@ -85,7 +86,8 @@ fn highest_level(broker: &BrokerImage) -> i16 {
         14 => Feature::VERSION_TRANSACTIONS,
         15 => Feature::VERSION_JOURNAL,
         16 => Feature::VERSION_SHARE_GROUPS,
-        17.. => Feature::VERSION_TIERING,
+        17 => Feature::VERSION_TIERING,
+        18.. => Feature::VERSION_JOURNAL_PARITY,
     }
 }
 

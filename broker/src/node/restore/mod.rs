@@ -472,6 +472,7 @@ impl<D: Disk> Source<D> {
             UNSYNCED_FILE,
             CLEAN_FILE,
             sync_state::FILE,
+            journal::MARKER_FILE,
             journal::PENDING_FILE,
         ];
         for file in stale.into_iter().chain(journal::FILES) {

@@ -30,7 +30,7 @@ use ottla_core::{
         unsynced::{UNSYNCED_FILE, Unsynced, cache_id},
     },
     planted,
-    types::{LeaderEpoch, Mono, Offset},
+    types::{LeaderEpoch, Mono, Offset, PartitionId, Uuid},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -187,6 +187,19 @@ impl<E: Env> Flusher<E> {
     /// The controller knows which partitions are in doubt: what was noted by earlier processes says nothing more.
     pub(crate) async fn settled_doubts(&self) {
         self.unsynced.lock().await.inherited = Unsynced::default();
+    }
+
+    /// Makes every start regard these replicas as suspect, until the controller knows of them.
+    ///
+    /// # Errors
+    /// The disk fails or is full.
+    pub(crate) async fn note_suspects(&self, partitions: &[PartitionId]) -> io::Result<()> {
+        let mut noted = self.unsynced.lock().await;
+        // No page cache has this id.
+        partitions.iter().for_each(|partition| noted.inherited.insert(*partition, Uuid([0xff; 16])));
+        replace_file(&self.disk, UNSYNCED_FILE, noted.inherited.to_file().into()).await?;
+        noted.written = noted.inherited.clone();
+        Ok(())
     }
 
     /// Notes, durably, which partitions acknowledge what no sync has covered; from then on they may.

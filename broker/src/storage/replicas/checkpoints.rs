@@ -216,9 +216,9 @@ impl Checkpoints {
     /// Reads the directory's journal. After a clean stop, any entries are left over from an earlier backup.
     ///
     /// # Errors
-    /// The journal is corrupt, or cannot be read.
+    /// The journal cannot be read.
     pub(crate) fn read_journal<D: Disk>(&self, disk: &D) -> io::Result<Recovered> {
-        let mut journal = Recovered::read(disk, self.is_copy || self.clean, self.cache_in_doubt)?;
+        let mut journal = Recovered::scan(disk, self.is_copy || self.clean, self.cache_in_doubt)?;
         journal.remove(|_| self.clean);
         Ok(journal)
     }

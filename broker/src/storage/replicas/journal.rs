@@ -7,14 +7,14 @@ use ottla_core::{
     env::{Env, disk::Trouble},
     log::{
         Log,
-        journal::{Entry, Recovered},
+        journal::{Entry, Format, MARKER_FILE, Recovered},
         recovery::{Known, Report},
     },
     planted,
     types::{Offset, PartitionId, PartitionIndex},
 };
 
-use super::{Checkpoints, ReplicaManager};
+use super::{Checkpoints, ReplicaManager, locating::Locations};
 use crate::{
     common::StartError,
     storage::{
@@ -27,12 +27,20 @@ use crate::{
 const REMEDY: &str = ". If no other broker has the partition, stop this broker, remove ottla-journal.pending, \
      and start it: the records up to that end are kept";
 
+/// The state of a log whose entries cannot be read or appended.
+pub(super) fn replay_failed(e: &io::Error, known: Known) -> Offline {
+    let checkpointed = Checkpointed { recovery_point: known.recovery_point, log_start: known.log_start };
+    Offline::unopened(format!("replaying the journal failed: {e}"), Trouble::of(e), checkpointed)
+}
+
 impl<E: Env> ReplicaManager<E> {
     /// Lets the flushers use their journals once no node can return to a release that would ignore it.
     pub(super) fn configure_journal(&self, image: &Image) {
         let is_allowed = Feature::VERSION_JOURNAL <= image.feature(Feature::VERSION);
         let settings = self.settings.latest().journal.filter(|_| is_allowed);
-        self.dirs.iter().for_each(|dir| dir.flusher.configure_journal(settings));
+        let has_parity = Feature::VERSION_JOURNAL_PARITY <= image.feature(Feature::VERSION);
+        let format = if has_parity { Format::Parity } else { Format::Plain };
+        self.dirs.iter().for_each(|dir| dir.flusher.configure_journal(settings, format));
     }
 
     /// Removes the entries of earlier replicas of these partitions, which a replay would append to the new ones. Returns whether
@@ -52,22 +60,60 @@ impl<E: Env> ReplicaManager<E> {
     /// Reads the journal at startup.
     ///
     /// # Errors
-    /// It is corrupt, or cannot be read.
+    /// It cannot be read.
     pub(super) fn read_journal(
         &self,
         dir: &LogDir<E>,
         checkpoints: &Checkpoints,
     ) -> Result<Recovered, StartError> {
-        let remedy = "If other brokers have all partitions, start with an empty directory. Otherwise remove \
-                      the file: if the machine has lost power, the latest acknowledged records may then be missing";
-        checkpoints.read_journal(&dir.disk).map_err(|e| match e.kind() {
-            io::ErrorKind::InvalidData => StartError::Refused(format!("{e}. {remedy}")),
-            kind => {
-                let source =
-                    io::Error::new(kind, format!("{e}. If the error persists, the file is lost. {remedy}"));
-                StartError::disk("reading the journal", source)
+        let journal = checkpoints.read_journal(&dir.disk).map_err(|e| {
+            let why = format!("{e}. If the error persists, remove the file: the latest acknowledged records may then be missing");
+            StartError::disk("reading the journal", io::Error::new(e.kind(), why))
+        })?;
+        if let blocks @ 1.. = journal.repaired() {
+            tracing::warn!(
+                "{}: {blocks} torn or damaged blocks of the journal were restored from parity",
+                dir.name
+            );
+        }
+        Ok(journal)
+    }
+
+    /// Makes all replicas of a directory suspect, because its journal has this `damage` (JOURNAL-3).
+    ///
+    /// # Errors
+    /// The disk fails. Or no other broker has one of the partitions, so that an operator has to accept the loss.
+    pub(super) async fn distrust(
+        &self,
+        dir: &LogDir<E>,
+        damage: &str,
+        image: &Image,
+        locations: &Locations,
+        checkpoints: &mut Checkpoints,
+    ) -> Result<(), StartError> {
+        planted!("journal/trusts-replicas-after-damage", return Ok(()););
+        let (mut suspects, mut sole) = (Vec::new(), None);
+        for topic in image.topics() {
+            for (index, partition) in self.mine(topic) {
+                let id = PartitionId { topic: topic.id, index };
+                match partition.replicas.len() - partition.adding.len() {
+                    _ if !locations.is_in(id, dir.index) => {}
+                    1 if !partition.adding.contains(&self.node.0) => sole = Some((&topic.name, index)),
+                    _ => suspects.push(id),
+                }
             }
-        })
+        }
+        let noted = dir.flusher.note_suspects(&suspects).await;
+        noted.map_err(|e| StartError::disk(&format!("recording that {damage}"), e))?;
+        if let Some((topic, index)) = sole {
+            return Err(StartError::Refused(format!(
+                "{damage}, and no other broker has {topic}-{index}. To start without the latest \
+                 acknowledged records, remove the file and {MARKER_FILE}"
+            )));
+        }
+        tracing::error!("{}: {damage}; its replicas are suspect, and catch up from other brokers", dir.name);
+        checkpoints.in_doubt.extend(suspects);
+        Ok(())
     }
 
     /// Replays entries into a log that was opened as `known`.
@@ -86,9 +132,7 @@ impl<E: Env> ReplicaManager<E> {
         let before = log.log_end();
         let replayed = log.replay(entries, known.log_start, report, self.env.wall()).await;
         let checkpointed = Checkpointed { recovery_point: known.recovery_point, log_start: known.log_start };
-        let misfit = replayed.map_err(|e| {
-            Offline::unopened(format!("replaying the journal failed: {e}"), Trouble::of(&e), checkpointed)
-        })?;
+        let misfit = replayed.map_err(|e| replay_failed(&e, known))?;
         let (dir, end) = (log.dir(), log.log_end());
         if before < end {
             tracing::info!("{dir}: restored the offsets from {before} to {end} from the journal");

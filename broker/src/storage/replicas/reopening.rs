@@ -9,7 +9,7 @@ use ottla_core::{
     types::{PartitionId, PartitionIndex},
 };
 
-use super::{EMPTY_LOG_BYTES, ReplicaManager};
+use super::{EMPTY_LOG_BYTES, ReplicaManager, journal::replay_failed};
 use crate::storage::{
     log_dir::LogDir,
     partition::{Offline, Partition},
@@ -148,6 +148,7 @@ impl<E: Env> ReplicaManager<E> {
         let (log, mut report) =
             self.open_log(dir, (topic, index), known, self.may_lack_end(dir, partition))?;
         let entries = dir.flusher.pending_entries(PartitionId { topic: topic.id, index }).await;
+        let entries = entries.map_err(|e| replay_failed(&e, known))?;
         self.replay(dir, partition, log, &entries, known, &mut report).await
     }
 }

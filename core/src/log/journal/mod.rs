@@ -14,20 +14,27 @@
 //!
 //! [`Log::replay`]: super::Log::replay
 
+mod entry;
+mod parity;
 mod range;
 mod record;
 mod recovered;
 mod replay;
+mod scan;
 #[cfg(test)]
 mod tests;
 
 pub use self::{
+    entry::Entry,
     range::Range,
-    record::{BLOCK_BYTES, Entry, RECORD_BYTES, RecordBuilder, header},
+    record::{BLOCK_BYTES, Format, RECORD_BYTES, RecordBuilder, header},
     recovered::Recovered,
 };
 
 /// The files that are written in turn. Their names must not look like a partition's directory.
 pub const FILES: [&str; 2] = ["ottla-journal.0", "ottla-journal.1"];
+/// An empty file that exists only while both [`FILES`] have a durable header. It shows that a missing or blank file was lost.
+#[doc(hidden)]
+pub const MARKER_FILE: &str = ".ottla-journal-in-use";
 /// The file with the entries of logs that could not be opened at startup.
 pub const PENDING_FILE: &str = "ottla-journal.pending";

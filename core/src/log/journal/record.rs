@@ -4,11 +4,11 @@
 //! which its header and all its records carry. It tells them from the remains of earlier passes, and from anything that a
 //! producer has put into a batch.
 
-use std::io;
+use std::{io, ops};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use super::range::Range;
+use super::{parity, range::Range};
 use crate::{
     env::{Disk, File},
     record::crc32c,
@@ -23,14 +23,37 @@ pub const RECORD_BYTES: usize = 4 << 20;
 const HEAD_BYTES: usize = 16;
 /// An entry's topic id, partition, leader epoch and length.
 const ENTRY_HEAD_BYTES: usize = 28;
-const VERSION: u32 = 1;
 
-/// Consecutive batches of one log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// The leader epoch of the batch before them, if it is to be checked.
-    pub(super) follows: Option<LeaderEpoch>,
-    pub(super) batches: Bytes,
+/// The layout of a file, with the version that its header has.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Format {
+    /// That of format versions 3 to 5.
+    Plain = 1,
+    /// The header and each record are followed by a parity block.
+    Parity = 2,
+}
+
+impl Format {
+    /// Returns the start of a file. A header with another salt in its place retires the file.
+    pub fn header(self, salt: u64, sequence: u64) -> Bytes {
+        let mut record = RecordBuilder::default();
+        record.begin();
+        record.0.put_u32(self as u32);
+        record.0.put_u64(sequence);
+        record.finish_in(self, salt)
+    }
+
+    /// The position of a file's first record.
+    pub fn header_bytes(self) -> u64 {
+        self.stored_bytes(HEAD_BYTES)
+    }
+
+    /// The bytes that a record of this length takes in a file.
+    pub(super) fn stored_bytes(self, len: usize) -> u64 {
+        ((len.div_ceil(BLOCK_BYTES) + usize::from(self == Format::Parity)) * BLOCK_BYTES) as u64
+    }
 }
 
 /// Builds records, one at a time, in a buffer that it reuses.
@@ -38,7 +61,7 @@ pub struct Entry {
 pub struct RecordBuilder(BytesMut);
 
 impl RecordBuilder {
-    /// Adds an entry with the batches of `range`, which it reads from their segment.
+    /// Adds an entry with the batches of `range`, which it reads from the write buffer or their segment.
     ///
     /// # Errors
     /// The segment cannot be read. The record is then unchanged.
@@ -50,9 +73,14 @@ impl RecordBuilder {
         range.read(&mut self.0[start..]).inspect_err(|_| self.0.truncate(before))
     }
 
-    pub(super) fn push_entry(&mut self, partition: PartitionId, entry: &Entry) {
-        self.push_head(partition, entry.follows, entry.batches.len());
-        self.0.extend_from_slice(&entry.batches);
+    pub(super) fn push_batches(
+        &mut self,
+        partition: PartitionId,
+        follows: Option<LeaderEpoch>,
+        batches: &[u8],
+    ) {
+        self.push_head(partition, follows, batches.len());
+        self.0.extend_from_slice(batches);
     }
 
     fn push_head(&mut self, partition: PartitionId, follows: Option<LeaderEpoch>, len: usize) {
@@ -73,6 +101,12 @@ impl RecordBuilder {
 
     /// Returns the record, padded to whole blocks, and begins the next one.
     pub fn finish(&mut self, salt: u64) -> Bytes {
+        self.finish_in(Format::Plain, salt)
+    }
+
+    /// Does the same for a file of this format.
+    #[doc(hidden)]
+    pub fn finish_in(&mut self, format: Format, salt: u64) -> Bytes {
         self.begin();
         let body_len = (self.0.len() - HEAD_BYTES) as u32;
         self.0[4..8].copy_from_slice(&body_len.to_be_bytes());
@@ -80,24 +114,52 @@ impl RecordBuilder {
         let sum = crc32c(&self.0[4..]);
         self.0[..4].copy_from_slice(&sum.to_be_bytes());
         self.0.resize(self.0.len().next_multiple_of(BLOCK_BYTES), 0);
+        if format == Format::Parity {
+            let parity = parity::of(&self.0);
+            self.0.extend_from_slice(&parity);
+        }
         self.0.split().freeze()
     }
 }
 
-/// Returns the first block of a file. Recovery replays files in the order of their `sequence`. A block of zeros in its place
-/// retires the file.
+/// Returns the first block of a file without parity blocks. Recovery replays files in the order of their `sequence`.
 pub fn header(salt: u64, sequence: u64) -> Bytes {
-    let mut record = RecordBuilder::default();
-    record.begin();
-    record.0.put_u32(VERSION);
-    record.0.put_u64(sequence);
-    record.finish(salt)
+    Format::Plain.header(salt, sequence)
 }
+
+/// The fields before a record's body.
+#[derive(Clone, Copy)]
+pub(super) struct Head {
+    sum: u32,
+    /// The length of the head and the body.
+    pub(super) len: usize,
+    pub(super) salt: u64,
+}
+
+impl Head {
+    pub(super) fn parse(bytes: &[u8]) -> Option<Head> {
+        let mut head = bytes.get(..HEAD_BYTES)?;
+        Some(Head { sum: head.get_u32(), len: HEAD_BYTES + head.get_u32() as usize, salt: head.get_u64() })
+    }
+
+    pub(super) fn blocks(self) -> usize {
+        self.len.div_ceil(BLOCK_BYTES)
+    }
+
+    /// Whether the record at the start of `bytes` has this checksum.
+    pub(super) fn matches(self, bytes: &[u8]) -> bool {
+        bytes.get(4..self.len).is_some_and(|summed| crc32c(summed) == self.sum)
+    }
+}
+
+/// An entry's partition, the leader epoch that it follows, and the place of its batches in the record.
+type Located = (PartitionId, Option<LeaderEpoch>, ops::Range<usize>);
 
 /// A record whose checksum is correct.
 pub(super) struct Record {
     pub(super) salt: u64,
-    body: Bytes,
+    /// The head and the body.
+    pub(super) bytes: Vec<u8>,
 }
 
 impl Record {
@@ -110,40 +172,38 @@ impl Record {
         salt: Option<u64>,
     ) -> io::Result<Option<Record>> {
         let mut bytes = vec![0; HEAD_BYTES];
-        if file.read_at(position, &mut bytes)? < HEAD_BYTES {
-            return Ok(None);
-        }
-        let mut head = &bytes[..];
-        let (sum, len, own_salt) = (head.get_u32(), HEAD_BYTES + head.get_u32() as usize, head.get_u64());
-        if salt.is_some_and(|salt| salt != own_salt) || size < position + len as u64 {
-            return Ok(None);
-        }
-        bytes.resize(len, 0);
-        let is_valid = file.read_at(position, &mut bytes)? == len && crc32c(&bytes[4..]) == sum;
-        Ok(is_valid.then(|| Record { salt: own_salt, body: Bytes::from(bytes).slice(HEAD_BYTES..) }))
+        let read = file.read_at(position, &mut bytes)?;
+        let head = Head::parse(&bytes[..read]).filter(|head| salt.is_none_or(|salt| salt == head.salt));
+        let Some(head) = head.filter(|head| position + head.len as u64 <= size) else { return Ok(None) };
+        bytes.resize(head.len, 0);
+        let is_valid = file.read_at(position, &mut bytes)? == head.len && head.matches(&bytes);
+        Ok(is_valid.then_some(Record { salt: head.salt, bytes }))
     }
 
-    /// The bytes that it takes in its file.
-    pub(super) fn padded_len(&self) -> u64 {
-        (HEAD_BYTES + self.body.len()).next_multiple_of(BLOCK_BYTES) as u64
+    /// Whether a record with this salt may begin with `block`.
+    pub(super) fn has_salt(block: &[u8], salt: u64) -> bool {
+        Head::parse(block).is_some_and(|head| head.salt == salt)
     }
 
-    /// Returns a header's sequence number, or `None` if this is no header of a known version.
-    pub(super) fn sequence(&self) -> Option<u64> {
-        let mut body = &self.body[..];
-        (body.try_get_u32().ok()? == VERSION).then(|| body.try_get_u64().ok())?
+    /// Returns a header's format and sequence number, or `None` if this is no header of a known version.
+    pub(super) fn as_header(&self) -> Option<(Format, u64)> {
+        let mut body = &self.bytes[HEAD_BYTES..];
+        let (version, sequence) = (body.try_get_u32().ok()?, body.try_get_u64().ok()?);
+        let format = [Format::Plain, Format::Parity].into_iter().find(|format| *format as u32 == version)?;
+        body.is_empty().then_some((format, sequence))
     }
 
     /// Returns the entries, or `None` if the body is malformed.
-    pub(super) fn entries(self) -> Option<Vec<(PartitionId, Entry)>> {
-        let (mut body, mut entries) = (self.body, Vec::new());
+    pub(super) fn entries(&self) -> Option<Vec<Located>> {
+        let (mut body, mut entries) = (&self.bytes[HEAD_BYTES..], Vec::new());
         while ENTRY_HEAD_BYTES <= body.len() {
             let topic = Uuid(body.get_u128().to_be_bytes());
             let (index, follows, len) =
                 (PartitionIndex(body.get_i32()), body.get_i32(), body.get_u32() as usize);
-            let batches = (len <= body.len()).then(|| body.split_to(len))?;
+            let start = self.bytes.len() - body.len();
+            body = body.get(len..)?;
             let follows = (0 <= follows).then_some(LeaderEpoch(follows));
-            entries.push((PartitionId { topic, index }, Entry { follows, batches }));
+            entries.push((PartitionId { topic, index }, follows, start..start + len));
         }
         body.is_empty().then_some(entries)
     }

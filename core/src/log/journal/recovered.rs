@@ -5,35 +5,39 @@ use std::{collections::BTreeMap, io};
 use bytes::Bytes;
 
 use super::{
-    FILES, PENDING_FILE,
-    record::{BLOCK_BYTES, Entry, RECORD_BYTES, Record, RecordBuilder, header},
+    MARKER_FILE, PENDING_FILE,
+    entry::{ALL_FILES, Batches, Entry, EntryReader},
+    record::{RecordBuilder, header},
+    scan::{Expected, Scan},
 };
 use crate::{
     env::{Disk, File, OpenMode},
     types::PartitionId,
 };
 
-/// How far beyond an invalid record a valid one is looked for. That covers the largest record.
-const LOOK_AHEAD_BYTES: u64 = 2 * RECORD_BYTES as u64;
-
 /// The entries in a directory's journal, by partition and in the order in which they were written.
 #[derive(Debug, Default)]
 pub struct Recovered {
     entries: BTreeMap<PartitionId, Vec<Entry>>,
     has_files: bool,
+    damage: Option<String>,
+    repaired: usize,
 }
 
-/// The contents of one file.
-#[derive(Default)]
-struct Pass {
-    sequence: u64,
-    entries: Vec<(PartitionId, Entry)>,
-    /// The position of an invalid record that cannot be an interrupted write.
-    damaged_at: Option<u64>,
+fn unreadable(name: &str, e: &io::Error) -> io::Error {
+    io::Error::new(e.kind(), format!("{name} cannot be read: {e}"))
+}
+
+fn open<D: Disk>(disk: &D, name: &str) -> io::Result<Option<D::File>> {
+    match disk.open(name, OpenMode::Existing) {
+        Ok(file) => Ok(Some(file)),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(e) => Err(unreadable(name, &e)),
+    }
 }
 
 impl Recovered {
-    /// Reads the journal's files. With `cache_in_doubt`, it reads them from the device.
+    /// Reads the journal's files into memory. With `cache_in_doubt`, it reads them from the device.
     ///
     /// With `is_copy`, the files may have been copied while they were written, and at another time than the segments. A file
     /// then simply ends at its first invalid record, and replay checks that each entry continues the history of its log.
@@ -41,30 +45,86 @@ impl Recovered {
     /// # Errors
     /// A file cannot be read, or is corrupt ([`io::ErrorKind::InvalidData`]). The message names the file.
     pub fn read<D: Disk>(disk: &D, is_copy: bool, cache_in_doubt: bool) -> io::Result<Recovered> {
-        let mut passes = Vec::new();
-        for name in [PENDING_FILE, FILES[0], FILES[1]] {
-            let named = |e: io::Error| io::Error::new(e.kind(), format!("{name} cannot be read: {e}"));
-            let file = match disk.open(name, OpenMode::Existing) {
-                Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
-                file => file.map_err(named)?,
-            };
-            if cache_in_doubt {
-                file.forget_clean();
-            }
-            let pass = Pass::read(&file, name == PENDING_FILE).map_err(named)?;
-            if let Some(position) = pass.damaged_at.filter(|_| !is_copy) {
-                let why = format!("{name} is damaged at byte {position}");
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
-            }
-            passes.push(pass);
+        let mut recovered = Recovered::scan(disk, is_copy, cache_in_doubt)?;
+        if let Some(why) = recovered.damage {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
         }
-        passes.sort_by_key(|pass| pass.sequence);
-        let mut recovered = Recovered { entries: BTreeMap::new(), has_files: !passes.is_empty() };
-        for (partition, entry) in passes.into_iter().flat_map(|pass| pass.entries) {
-            let follows = entry.follows.filter(|_| is_copy);
-            recovered.entries.entry(partition).or_default().push(Entry { follows, ..entry });
+        recovered.load(disk)?;
+        Ok(recovered)
+    }
+
+    /// Works like [`Recovered::read`], but leaves the batches in their files, which must stay until the entries are replayed or
+    /// [loaded](Recovered::load). The caller must check for [damage](Recovered::damage).
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    #[doc(hidden)]
+    pub fn scan<D: Disk>(disk: &D, is_copy: bool, cache_in_doubt: bool) -> io::Result<Recovered> {
+        let is_marked = open(disk, MARKER_FILE)?.is_some();
+        let (mut recovered, mut scans) = (Recovered::default(), Vec::new());
+        for (index, name) in (0..).zip(ALL_FILES) {
+            let expected = match name {
+                PENDING_FILE => Expected::Complete,
+                _ if is_marked => Expected::Header,
+                _ => Expected::Nothing,
+            };
+            if let Some(file) = open(disk, name)? {
+                if cache_in_doubt {
+                    file.forget_clean();
+                }
+                scans.push(Scan::begin(file, index, expected).map_err(|e| unreadable(name, &e))?);
+            } else if expected == Expected::Header {
+                recovered.damage = Some(format!("{name} is missing"));
+            }
+        }
+        recovered.has_files = is_marked || !scans.is_empty();
+        scans.sort_by_key(|scan| scan.sequence().unwrap_or(u64::MAX));
+        scans.into_iter().try_for_each(|scan| recovered.add(scan, is_copy))?;
+        recovered.damage.take_if(|_| is_copy);
+        if recovered.damage.is_some() {
+            recovered.entries.values_mut().flatten().for_each(|entry| entry.is_uncertain = true);
         }
         Ok(recovered)
+    }
+
+    fn add(&mut self, mut scan: Scan<impl File>, is_copy: bool) -> io::Result<()> {
+        let name = ALL_FILES[usize::from(scan.index)];
+        let visited = scan.visit(|partition, entry| {
+            // A pending entry has an epoch only if that was to be checked.
+            let follows = entry.follows.filter(|_| is_copy || entry.is_uncertain || name == PENDING_FILE);
+            self.entries.entry(partition).or_default().push(Entry { follows, ..entry });
+        });
+        visited.map_err(|e| unreadable(name, &e))?;
+        self.repaired += scan.repaired;
+        if let Some(position) = scan.damaged_at {
+            self.damage = Some(format!("{name} is damaged at byte {position}"));
+        }
+        Ok(())
+    }
+
+    /// Reads the batches of the remaining entries into memory.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    #[doc(hidden)]
+    pub fn load<D: Disk>(&mut self, disk: &D) -> io::Result<()> {
+        let mut reader = EntryReader::new(disk);
+        for entry in self.entries.values_mut().flatten().filter(|entry| entry.loaded().is_none()) {
+            entry.batches = Batches::Loaded(Box::new(reader.read(entry)?));
+        }
+        Ok(())
+    }
+
+    /// Describes damage that could not be repaired. Any log of the directory may then lack acknowledged records.
+    #[doc(hidden)]
+    pub fn damage(&self) -> Option<&str> {
+        self.damage.as_deref()
+    }
+
+    /// The number of damaged or torn blocks that were restored from parity.
+    #[doc(hidden)]
+    pub fn repaired(&self) -> usize {
+        self.repaired
     }
 
     /// Whether the directory had journal files, even if all were retired.
@@ -84,7 +144,7 @@ impl Recovered {
 
     /// The batches of each entry.
     pub fn batches(&self) -> impl Iterator<Item = &Bytes> {
-        self.entries.values().flatten().map(|entry| &entry.batches)
+        self.entries.values().flatten().map(|entry| entry.loaded().expect("the entries are loaded"))
     }
 
     /// Removes the entries of the partitions that `is_done` selects, and returns those partitions.
@@ -102,45 +162,14 @@ impl Recovered {
                 if record.is_full() {
                     file.extend_from_slice(&record.finish(salt));
                 }
-                record.push_entry(*partition, entry);
+                record.push_batches(
+                    *partition,
+                    entry.follows,
+                    entry.loaded().expect("the entries are loaded"),
+                );
             }
         }
         file.extend_from_slice(&record.finish(salt));
         file.into()
-    }
-}
-
-impl Pass {
-    /// Reads up to the first invalid record. If the file `is_complete`, it was written atomically and has none.
-    fn read(file: &impl File, is_complete: bool) -> io::Result<Pass> {
-        let (size, block) = (file.len()?, BLOCK_BYTES as u64);
-        let Some(header) = Record::read(file, size.min(block), 0, None)? else {
-            // A retired file begins with zeros. A new one may begin with anything after a power loss, but has no record.
-            let mut first = [0; 32];
-            file.read_at(0, &mut first)?;
-            let is_damaged =
-                is_complete || first != [0; 32] && Record::read(file, size, block, None)?.is_some();
-            return Ok(Pass { damaged_at: is_damaged.then_some(0), ..Pass::default() });
-        };
-        let Some(sequence) = header.sequence() else {
-            return Ok(Pass { damaged_at: Some(0), ..Pass::default() });
-        };
-        let read = |position| Record::read(file, size, position, Some(header.salt));
-        let (mut position, mut entries) = (block, Vec::new());
-        while let Some(record) = read(position)? {
-            let len = record.padded_len();
-            let Some(more) = record.entries() else {
-                return Ok(Pass { sequence, entries, damaged_at: Some(position) });
-            };
-            entries.extend(more);
-            position += len;
-        }
-        // Each record is synced before the next is written, so only the last one can be torn.
-        let mut is_damaged = is_complete && position < size;
-        for later in (position + block..size.min(position + LOOK_AHEAD_BYTES)).step_by(BLOCK_BYTES) {
-            // Nothing here is needed, so a bad sector does no harm.
-            is_damaged = is_damaged || matches!(read(later), Ok(Some(_)));
-        }
-        Ok(Pass { sequence, entries, damaged_at: is_damaged.then_some(position) })
     }
 }

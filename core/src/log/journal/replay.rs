@@ -2,7 +2,9 @@
 
 use std::{future::poll_fn, io};
 
-use super::record::Entry;
+use bytes::Bytes;
+
+use super::entry::{Entry, EntryReader};
 use crate::{
     env::Disk,
     log::{Log, recovery::Report},
@@ -10,6 +12,9 @@ use crate::{
     record::batch::batches,
     types::{LeaderEpoch, Offset, Timestamp},
 };
+
+/// Replay writes the restored batches whenever it holds so many bytes.
+const STAGED_MAX_BYTES: u64 = 1 << 20;
 
 impl<D: Disk> Log<D> {
     /// Appends the batches of `entries` that lie beyond the end of a log that was just opened, and adds them to its `report`.
@@ -31,15 +36,16 @@ impl<D: Disk> Log<D> {
         if entries.is_empty() {
             return Ok(None);
         }
-        let mut misfit = None;
-        for entry in entries {
-            misfit = self.stage_entry(entry, report, now)?;
-            if misfit.is_some() {
-                break;
+        let mut reader = EntryReader::new(&self.disk);
+        // An uncertain entry may be outdated, so it only fills what the others leave open.
+        let misfit = loop {
+            let misfit = self.replay_some(entries, false, &mut reader, report, now).await?;
+            let end = self.log_end;
+            self.replay_some(entries, true, &mut reader, report, now).await?;
+            if end == self.log_end {
+                break misfit;
             }
-        }
-        self.submit()?;
-        poll_fn(|cx| self.poll_writes(cx)).await?;
+        };
         self.close_all();
         // In a copy, the checkpoint may be newer than the segments, so that opening could not reach its offset.
         self.advance_start(log_start.min(self.log_end));
@@ -47,14 +53,42 @@ impl<D: Disk> Log<D> {
         Ok(misfit)
     }
 
-    fn stage_entry(
+    /// Replays either all uncertain entries that fit, or the others up to the first that does not.
+    async fn replay_some(
         &mut self,
-        entry: &Entry,
+        entries: &[Entry],
+        uncertain: bool,
+        reader: &mut EntryReader<D>,
         report: &mut Report,
         now: Timestamp,
     ) -> io::Result<Option<Offset>> {
-        let mut follows = entry.follows;
-        for (at, batch) in batches(&entry.batches) {
+        let (mut misfit, mut written) = (None, self.written_bytes);
+        for entry in entries.iter().filter(|entry| entry.is_uncertain == uncertain) {
+            misfit = self.stage_entry(&reader.read(entry)?, entry.follows, report, now)?;
+            if misfit.is_some() && !uncertain {
+                break;
+            }
+            if written + STAGED_MAX_BYTES <= self.written_bytes {
+                self.write_staged().await?;
+                written = self.written_bytes;
+            }
+        }
+        self.write_staged().await.map(|()| misfit)
+    }
+
+    async fn write_staged(&mut self) -> io::Result<()> {
+        self.submit()?;
+        poll_fn(|cx| self.poll_writes(cx)).await
+    }
+
+    fn stage_entry(
+        &mut self,
+        entry: &Bytes,
+        mut follows: Option<LeaderEpoch>,
+        report: &mut Report,
+        now: Timestamp,
+    ) -> io::Result<Option<Offset>> {
+        for (at, batch) in batches(entry) {
             let previous = follows;
             follows = follows.map(|_| batch.leader_epoch());
             if batch.last_offset() < self.log_end {
@@ -64,7 +98,7 @@ impl<D: Disk> Log<D> {
             let last = self.epochs.epoch_at(self.log_end + -1);
             let has_diverged = previous.zip(last).is_some_and(|(previous, last)| previous != last);
             let size = batch.size().expect("the batch is complete");
-            let bytes = entry.batches.slice(at..at + size);
+            let bytes = entry.slice(at..at + size);
             if has_diverged || self.stage_fetched(bytes, LeaderEpoch(i32::MAX), now)?.is_err() {
                 return Ok(Some(batch.base_offset()));
             }

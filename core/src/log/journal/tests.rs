@@ -136,13 +136,88 @@ fn only_the_last_record_may_be_invalid() {
 }
 
 #[test]
-fn records_of_an_earlier_pass_and_of_a_retired_file_are_ignored() {
+fn records_of_an_earlier_pass_are_ignored() {
     let (disk, mut file) = (log_of(&[0]).0, journal(&mut log_of(&[0]).1, &[0, 0], 1));
-    for first_block in [header(SALT + 2, 2).to_vec(), vec![0; BLOCK_BYTES]] {
-        file[..BLOCK_BYTES].copy_from_slice(&first_block);
-        put(&disk, FILES[0], &file);
-        assert_eq!(recover(&disk, false).unwrap(), (1, None));
+    file[..BLOCK_BYTES].copy_from_slice(&header(SALT + 2, 2));
+    put(&disk, FILES[0], &file);
+    assert_eq!(recover(&disk, false).unwrap(), (1, None));
+}
+
+#[test]
+fn entries_behind_a_header_of_zeros_count_only_where_they_continue_the_log() {
+    let mut log = log_of(&[0]).1;
+    let (mut zeroed, next) = (journal(&mut log, &[0, 0], 1), journal(&mut log, &[0], 2));
+    zeroed[..512].fill(0);
+    let after_truncation = journal(&mut log_of(&[0]).1, &[1], 2);
+    for (other, epochs) in [(&[][..], &[0, 0, 0][..]), (&next, &[0, 0, 0, 0]), (&after_truncation, &[0, 1])] {
+        let (disk, _) = log_of(&[0]);
+        put(&disk, FILES[0], &zeroed);
+        put(&disk, FILES[1], other);
+        assert_eq!(recover(&disk, false).unwrap(), (epochs.len() as i64, None));
+        assert_eq!(segment(&disk), segment(&log_of(epochs).0));
     }
+}
+
+/// Returns a file with parity blocks, whose records have so many batches each.
+fn with_parity(counts: &[usize]) -> Vec<u8> {
+    let (mut log, mut record) = (log_of(&[0]).1, RecordBuilder::default());
+    let mut file = Format::Parity.header(SALT, 1).to_vec();
+    for count in counts {
+        (0..*count).for_each(|_| append(&mut log, 0));
+        let range = log.journal_range(usize::MAX).unwrap();
+        record.push(ID, &range).unwrap();
+        file.extend_from_slice(&record.finish_in(Format::Parity, SALT));
+        log.journaled(&range);
+    }
+    file
+}
+
+fn disk_in_use(file: &[u8]) -> MemDisk {
+    let (disk, _) = log_of(&[0]);
+    put(&disk, FILES[0], file);
+    put(&disk, FILES[1], &Format::Parity.header(0, 0));
+    put(&disk, MARKER_FILE, &[]);
+    disk
+}
+
+#[test]
+fn any_one_block_is_restored() {
+    let harms: [fn(&mut [u8]); 5] =
+        [|b| b.fill(0), |b| b[..512].fill(0), |b| b.fill(0xa5), |b| b[6] ^= 0x10, |b| b[100] ^= 1];
+    let original = segment(&log_of(&[0; 32]).0);
+    for file in [with_parity(&[30, 1]), with_parity(&[1, 30])] {
+        for (at, harm) in (0..file.len()).step_by(BLOCK_BYTES).flat_map(|at| harms.map(|harm| (at, harm))) {
+            let mut damaged = file.clone();
+            harm(&mut damaged[at..at + BLOCK_BYTES]);
+            let disk = disk_in_use(&damaged);
+            assert_eq!(recover(&disk, false).unwrap(), (32, None), "the block at {at}");
+            assert_eq!(segment(&disk), original);
+        }
+    }
+}
+
+#[test]
+fn damage_beyond_repair_is_reported() {
+    let damage = |disk: &MemDisk| Recovered::scan(disk, false, false).unwrap().damage().map(str::to_owned);
+    for (blocks, at) in [(0..2, Some(0)), (0..6, Some(0)), (2..4, Some(8192)), (4..6, None)] {
+        let mut file = with_parity(&[1, 1]);
+        file[blocks.start * BLOCK_BYTES..blocks.end * BLOCK_BYTES].fill(0);
+        assert_eq!(
+            damage(&disk_in_use(&file)),
+            at.map(|at| format!("ottla-journal.0 is damaged at byte {at}"))
+        );
+    }
+    let disk = disk_in_use(&[]);
+    assert_eq!(damage(&disk).unwrap(), "ottla-journal.0 is damaged at byte 0");
+    disk.remove(FILES[0]).unwrap();
+    assert_eq!(damage(&disk).unwrap(), "ottla-journal.0 is missing");
+}
+
+#[test]
+fn a_scan_leaves_the_batches_in_their_file() {
+    let recovered = Recovered::scan(&disk_in_use(&with_parity(&[30, 1])), false, false).unwrap();
+    assert_eq!(recovered.entries(ID).iter().map(Entry::loaded).collect::<Vec<_>>(), [None, None]);
+    assert!(size_of::<Entry>() <= 32);
 }
 
 #[test]

@@ -4,8 +4,8 @@ use std::{io, sync::Arc};
 
 use bytes::Bytes;
 use ottla_core::{
-    env::{Disk, Env, File, OpenMode},
-    log::journal::{BLOCK_BYTES, FILES, RECORD_BYTES, Range, header},
+    env::{Disk, Env, File},
+    log::journal::{BLOCK_BYTES, FILES, RECORD_BYTES, Range},
     planted,
 };
 
@@ -35,7 +35,7 @@ impl<E: Env> Flusher<E> {
                     .inspect_err(|_| self.journal.bypass(partition.clone()))
                     .is_ok()
             });
-            let bytes = record.finish(cursor.salt);
+            let bytes = record.finish_in(cursor.format, cursor.salt);
             self.commit(cursor, bytes, ranges).await;
         }
     }
@@ -94,7 +94,7 @@ impl<E: Env> Flusher<E> {
         self.env.race("synced, and not told").await;
         ranges.iter().for_each(|(partition, range)| partition.journaled(range));
         // This may seal the pass. Its retirement syncs only the segments that are known to depend on it.
-        self.advance_pass(cursor, JournalFile { is_named: true, ..file }, end);
+        self.advance_pass(cursor, file, end);
     }
 
     /// Writes a record, and returns the file and the record's end. Returns `None` if the file would have to grow on a disk
@@ -102,11 +102,10 @@ impl<E: Env> Flusher<E> {
     async fn write_record(&self, cursor: Cursor, record: Bytes) -> io::Result<Option<(FileOf<E>, u64)>> {
         let (_under_way, mut slices) =
             (self.shared.writes.as_ref().map(|writes| writes.begin(0, 0)), Vec::with_capacity(3));
-        slices.extend((cursor.position == 0).then(|| header(cursor.salt, cursor.sequence)));
+        slices.extend((cursor.position == 0).then(|| cursor.format.header(cursor.salt, cursor.sequence)));
         slices.push(record);
         let end = cursor.position + slices.iter().map(|slice| slice.len() as u64).sum::<u64>();
-        let known = self.journal.passes().files[cursor.file].clone();
-        let mut len = known.as_ref().map_or(0, |file| file.len);
+        let mut len = self.journal.passes().files[cursor.file].as_ref().map_or(0, |file| file.len);
         if len < end {
             let zeros =
                 GROWTH_BYTES.min(cursor.limit.saturating_sub(end)).next_multiple_of(BLOCK_BYTES as u64);
@@ -116,30 +115,18 @@ impl<E: Env> Flusher<E> {
             slices.push(vec![0; zeros as usize].into());
             len = end + zeros;
         }
-        let file = match known {
-            Some(file) => file,
-            None => {
-                let handle = self.disk.open(FILES[cursor.file], OpenMode::Truncate)?;
-                let file = JournalFile { handle, len: 0, is_named: false };
-                // Even a write that fails may leave a header, which the retirement has to erase.
-                self.journal.passes().files[cursor.file] = Some(file.clone());
-                file
-            }
-        };
+        if cursor.position == 0 {
+            self.create_journal_files(cursor.format).await?;
+        }
+        let file = self.journal.passes().files[cursor.file].clone().expect("an active pass has its file");
         self.disk.submit(&file.handle, cursor.position, &mut slices).await?;
         Ok(Some((JournalFile { len, ..file }, end)))
     }
 
     async fn sync_record(&self, file: &FileOf<E>, bytes: u64) -> io::Result<()> {
         planted!("journal/acknowledges-before-sync", return Ok(()););
-        let is_named = file.is_named;
-        planted!("journal/syncs-no-directory": is_named = true);
         let (_under_way, began) = (self.pending.begin(bytes, 1), self.env.now());
-        let result = if is_named {
-            self.sync_state.sync_apart(&file.handle).await
-        } else {
-            self.sync_state.sync(std::slice::from_ref(&file.handle), &[""]).await
-        };
+        let result = self.sync_state.sync_apart(&file.handle).await;
         self.shared.node.times.sync.observe(self.env.now().since(began).as_secs_f64());
         planted!("journal/ignores-failed-syncs": result = Ok(()));
         result

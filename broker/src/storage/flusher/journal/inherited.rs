@@ -6,8 +6,8 @@
 use std::{collections::BTreeSet, io};
 
 use ottla_core::{
-    env::{Disk, Env, disk::replace_file},
-    log::journal::{Entry, FILES, PENDING_FILE, Recovered},
+    env::{Env, disk::replace_file},
+    log::journal::{Entry, PENDING_FILE, Recovered},
     planted,
     types::PartitionId,
 };
@@ -46,9 +46,15 @@ impl<E: Env> Flusher<E> {
     }
 
     /// Returns the entries to replay when an offline log is opened.
-    pub(crate) async fn pending_entries(&self, partition: PartitionId) -> Vec<Entry> {
-        let inherited = self.journal.inherited.lock().await;
-        inherited.as_ref().map_or(Vec::new(), |inherited| inherited.pending.entries(partition).to_vec())
+    ///
+    /// # Errors
+    /// They cannot be read.
+    pub(crate) async fn pending_entries(&self, partition: PartitionId) -> io::Result<Vec<Entry>> {
+        let mut inherited = self.journal.inherited.lock().await;
+        let Some(Inherited { pending, .. }) = inherited.as_mut() else { return Ok(Vec::new()) };
+        // The files may be replaced during the replay.
+        pending.load(&self.disk)?;
+        Ok(pending.entries(partition).to_vec())
     }
 
     /// Removes the entries of these partitions, durably.
@@ -81,14 +87,13 @@ impl<E: Env> Flusher<E> {
             if inherited.pending.is_empty() {
                 self.remove_if_present(PENDING_FILE).await?;
             } else {
+                inherited.pending.load(&self.disk)?;
                 let contents = inherited.pending.to_file(self.env.random_u64());
                 replace_file(&self.disk, PENDING_FILE, contents).await?;
             }
             let is_open = self.journal.passes().is_open;
             if !is_open {
-                for name in FILES {
-                    self.remove_if_present(name).await?;
-                }
+                self.remove_journal_files().await?;
             }
             self.sync_state.sync(&[], &[""]).await.inspect_err(|e| self.sync_failed(&[], e))?;
             inherited.stale.clear();
@@ -96,12 +101,5 @@ impl<E: Env> Flusher<E> {
         }
         self.journal.passes().is_open = true;
         Ok(())
-    }
-
-    pub(super) async fn remove_if_present(&self, name: &str) -> io::Result<()> {
-        match self.disk.remove_beside(name).await {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed,
-        }
     }
 }

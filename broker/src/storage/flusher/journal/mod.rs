@@ -5,13 +5,17 @@
 //! retires full files ([`retirement`]). Whenever the journal is unavailable, all partitions bypass it.
 
 mod commit;
+mod files;
 mod inherited;
 mod passes;
 mod retirement;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use ottla_core::{env::Env, log::journal::RecordBuilder};
+use ottla_core::{
+    env::Env,
+    log::journal::{Format, RecordBuilder},
+};
 use tokio::sync::Notify;
 
 use self::{inherited::Inherited, passes::Passes};
@@ -62,8 +66,9 @@ impl<E: Env> Journal<E> {
 
 impl<E: Env> Flusher<E> {
     /// Turns the journal on, or off with `None`.
-    pub(crate) fn configure_journal(&self, settings: Option<JournalSettings>) {
-        self.journal.passes().settings = settings;
+    pub(crate) fn configure_journal(&self, settings: Option<JournalSettings>, format: Format) {
+        let mut passes = self.journal.passes();
+        (passes.settings, passes.format) = (settings, format);
     }
 
     /// Whether a round of so many partitions goes to the journal. Each partition in the journal holds a descriptor until its

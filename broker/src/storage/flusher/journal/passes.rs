@@ -8,7 +8,7 @@ use std::{
 
 use ottla_core::{
     env::{Disk, Env},
-    log::journal::FILES,
+    log::journal::{FILES, Format},
     types::{Mono, Offset, PartitionId},
 };
 
@@ -25,8 +25,6 @@ const VOLUME_PART: u64 = 64;
 pub(super) struct JournalFile<F> {
     pub(super) handle: F,
     pub(super) len: u64,
-    /// Whether its directory entry is durable.
-    pub(super) is_named: bool,
 }
 
 /// Where the next record of a pass goes.
@@ -34,6 +32,7 @@ pub(super) struct JournalFile<F> {
 pub(super) struct Cursor {
     /// The file's index in [`FILES`].
     pub(super) file: usize,
+    pub(super) format: Format,
     pub(super) sequence: u64,
     pub(super) salt: u64,
     pub(super) position: u64,
@@ -52,6 +51,10 @@ pub(super) struct Pass<E: Env> {
 pub(super) struct Passes<E: Env> {
     /// `None` while the journal is turned off.
     pub(super) settings: Option<JournalSettings>,
+    /// The format of the next pass.
+    pub(super) format: Format,
+    /// Whether this process has made the marker file durable.
+    pub(super) is_marked: bool,
     /// Set once the files of earlier processes are gone.
     pub(super) is_open: bool,
     wanted_until: Mono,
@@ -65,6 +68,8 @@ impl<E: Env> Passes<E> {
     pub(super) fn new() -> Passes<E> {
         Passes {
             settings: None,
+            format: Format::Plain,
+            is_marked: false,
             is_open: false,
             wanted_until: Mono(0),
             files: [None, None],
@@ -93,8 +98,14 @@ impl<E: Env> Passes<E> {
             let limit = settings.file_bytes.min(volume_bytes.unwrap_or(u64::MAX) / VOLUME_PART);
             let limit = limit.min(disk.file_max_bytes() / 2);
             self.last_sequence += 1;
-            let cursor =
-                Cursor { file, sequence: self.last_sequence, salt: env.random_u64(), position: 0, limit };
+            let cursor = Cursor {
+                file,
+                format: self.format,
+                sequence: self.last_sequence,
+                salt: env.random_u64(),
+                position: 0,
+                limit,
+            };
             self.live.push_back(Pass { cursor, is_sealed: false, covered: BTreeMap::new() });
         }
         self.live.back_mut()

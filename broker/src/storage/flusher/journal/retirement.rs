@@ -1,14 +1,14 @@
-//! Retires journal files: syncs the segments that a file covers, and then erases its header.
+//! Retires journal files: syncs the segments that a file covers, and then replaces its header.
 
 use std::{io, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::{Disk, Env},
-    log::journal::{BLOCK_BYTES, FILES},
     planted,
     types::{Offset, PartitionId},
 };
 
+use super::passes::Cursor;
 use crate::storage::{flusher::Flusher, partition::Partition};
 
 /// The partitions whose segments are synced at once. Other syncs of segments wait for one such round at most.
@@ -71,22 +71,17 @@ impl<E: Env> Flusher<E> {
     /// # Errors
     /// The disk fails.
     pub(crate) async fn remove_journal(&self) -> io::Result<()> {
-        self.configure_journal(None);
+        self.journal.passes().settings = None;
         self.seal_journal().await;
         self.retire_sealed().await?;
         self.forget_all_inherited().await?;
         let files = std::mem::take(&mut self.journal.passes().files);
-        for (name, file) in FILES.into_iter().zip(files) {
-            if file.is_some() {
-                self.remove_if_present(name).await?;
-            }
-        }
-        Ok(())
+        if files.iter().any(Option::is_some) { self.remove_journal_files().await } else { Ok(()) }
     }
 
     async fn retire_sealed(&self) -> io::Result<()> {
         let _retiring = self.journal.retiring.lock().await;
-        while let Some((file, covered)) = self.oldest_sealed() {
+        while let Some((file, cursor, covered)) = self.oldest_sealed() {
             planted!("journal/retires-unsynced-segments": covered = Vec::new());
             for some in covered.chunks(SYNCED_AT_ONCE) {
                 let mut segments = Vec::new();
@@ -96,7 +91,7 @@ impl<E: Env> Flusher<E> {
                 self.sync_files(&segments).await?;
             }
             if let Some(file) = file {
-                self.disk.submit(&file, 0, &mut vec![vec![0; BLOCK_BYTES].into()]).await?;
+                self.disk.submit(&file, 0, &mut vec![cursor.format.header(!cursor.salt, 0)]).await?;
                 self.sync_files(&[file]).await?;
             }
             self.journal.passes().live.pop_front();
@@ -105,11 +100,11 @@ impl<E: Env> Flusher<E> {
     }
 
     /// Returns the file and the partitions of the oldest pass, if that is sealed.
-    fn oldest_sealed(&self) -> Option<(Option<Handle<E>>, Covered<E>)> {
+    fn oldest_sealed(&self) -> Option<(Option<Handle<E>>, Cursor, Covered<E>)> {
         let passes = self.journal.passes();
         let pass = passes.live.front().filter(|pass| pass.is_sealed)?;
         let file = passes.files[pass.cursor.file].as_ref().map(|file| file.handle.clone());
-        Some((file, pass.covered.values().cloned().collect()))
+        Some((file, pass.cursor, pass.covered.values().cloned().collect()))
     }
 
     async fn sync_files(&self, files: &[Handle<E>]) -> io::Result<()> {

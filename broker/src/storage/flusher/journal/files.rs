@@ -1,0 +1,51 @@
+//! Creates and removes the journal's files. The marker file comes last and goes first, so that a crash never looks like damage.
+
+use std::io;
+
+use ottla_core::{
+    env::{Disk, Env, OpenMode},
+    log::journal::{FILES, Format, MARKER_FILE},
+    planted,
+};
+
+use super::passes::JournalFile;
+use crate::storage::flusher::Flusher;
+
+impl<E: Env> Flusher<E> {
+    /// Creates the files that a pass in this format needs, if they are missing.
+    pub(super) async fn create_journal_files(&self, format: Format) -> io::Result<()> {
+        let dirs: &[&str] = &[""];
+        planted!("journal/syncs-no-directory": dirs = &[]);
+        for (index, name) in FILES.into_iter().enumerate() {
+            if self.journal.passes().files[index].is_none() {
+                let handle = self.disk.open(name, OpenMode::Truncate)?;
+                self.disk.submit(&handle, 0, &mut vec![format.header(self.env.random_u64(), 0)]).await?;
+                self.sync_or_fail(std::slice::from_ref(&handle), dirs).await?;
+                self.journal.passes().files[index] = Some(JournalFile { handle, len: format.header_bytes() });
+            }
+        }
+        // An earlier release would remove the files and leave the marker.
+        if format == Format::Parity && !self.journal.passes().is_marked {
+            self.sync_or_fail(&[self.disk.open(MARKER_FILE, OpenMode::Create)?], dirs).await?;
+            self.journal.passes().is_marked = true;
+        }
+        Ok(())
+    }
+
+    /// Removes the files. The caller syncs the directory.
+    pub(super) async fn remove_journal_files(&self) -> io::Result<()> {
+        self.remove_if_present(MARKER_FILE).await?;
+        self.sync_or_fail(&[], &[""]).await?;
+        for name in FILES {
+            self.remove_if_present(name).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn remove_if_present(&self, name: &str) -> io::Result<()> {
+        match self.disk.remove_beside(name).await {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Finds the entries of one journal file, with one record in memory at a time.
+
+use std::io;
+
+use bytes::Bytes;
+
+use super::{
+    entry::{Batches, Entry},
+    parity,
+    record::{BLOCK_BYTES, Format, RECORD_BYTES, Record},
+};
+use crate::{env::File, types::PartitionId};
+
+const BLOCK: u64 = BLOCK_BYTES as u64;
+/// How much is examined from an invalid record on. That covers the largest record.
+const LOOK_AHEAD_BYTES: u64 = 2 * RECORD_BYTES as u64;
+
+/// What is known about a file before it is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Expected {
+    /// It was written atomically, so all of it is valid.
+    Complete,
+    /// It has a header.
+    Header,
+    /// It may be new, or an earlier release may have retired it by overwriting its header with zeros.
+    Nothing,
+}
+
+/// How the records of a file are to be read.
+#[derive(Clone, Copy)]
+struct Header {
+    format: Format,
+    salt: u64,
+    /// `None` if the header consists of zeros.
+    sequence: Option<u64>,
+}
+
+/// The scan of one file.
+pub(super) struct Scan<F> {
+    file: F,
+    /// The file's index in `ALL_FILES`.
+    pub(super) index: u8,
+    size: u64,
+    expected: Expected,
+    header: Option<Header>,
+    /// The position of an invalid record that cannot be an interrupted write.
+    pub(super) damaged_at: Option<u64>,
+    /// The number of records that their parity block has restored.
+    pub(super) repaired: usize,
+}
+
+impl<F: File> Scan<F> {
+    /// Reads the header.
+    pub(super) fn begin(file: F, index: u8, expected: Expected) -> io::Result<Scan<F>> {
+        let size = file.len()?;
+        let mut scan = Scan { file, index, size, expected, header: None, damaged_at: None, repaired: 0 };
+        scan.header = scan.read_header()?;
+        Ok(scan)
+    }
+
+    pub(super) fn sequence(&self) -> Option<u64> {
+        self.header?.sequence
+    }
+
+    fn read_header(&mut self) -> io::Result<Option<Header>> {
+        let parse = |record: &Record| {
+            let (format, sequence) = record.as_header()?;
+            Some(Header { format, salt: record.salt, sequence: Some(sequence) })
+        };
+        let first = Record::read(&self.file, self.size.min(BLOCK), 0, None);
+        if let Ok(Some(first)) = &first {
+            self.damaged_at = parse(first).is_none().then_some(0);
+            return Ok(parse(first));
+        }
+        crate::planted!("journal/takes-damage-for-retirement", return first.map(|_| None););
+        // The parity of a single block is a copy of it.
+        let second = Record::read(&self.file, self.size.min(LOOK_AHEAD_BYTES), BLOCK, None)?;
+        if let Some(copy) = second.as_ref().and_then(parse) {
+            self.repaired += 1;
+            return Ok(Some(copy));
+        }
+        first?;
+        let mut start = [0; 32];
+        self.file.read_at(0, &mut start)?;
+        // A new file may begin with anything after a power loss, but has no record.
+        if self.expected != Expected::Nothing || start != [0; 32] && second.is_some() {
+            self.damaged_at = Some(0);
+            return Ok(None);
+        }
+        Ok(second.map(|record| Header { format: Format::Plain, salt: record.salt, sequence: None }))
+    }
+
+    /// Visits the entries up to the first record that is invalid and cannot be repaired.
+    pub(super) fn visit(&mut self, mut visit: impl FnMut(PartitionId, Entry)) -> io::Result<()> {
+        let Some(header) = self.header else { return Ok(()) };
+        let (mut position, is_uncertain) = (header.format.header_bytes(), header.sequence.is_none());
+        loop {
+            let (record, is_repaired) = match Record::read(&self.file, self.size, position, Some(header.salt))
+            {
+                Ok(Some(record)) => (record, false),
+                Err(e) if header.format == Format::Plain => return Err(e),
+                _ => match self.examine(header, position)? {
+                    Some(record) => (record, true),
+                    None => return Ok(()),
+                },
+            };
+            let Some(entries) = record.entries() else {
+                self.damaged_at = Some(position);
+                return Ok(());
+            };
+            for (partition, follows, range) in entries {
+                let batches = if is_repaired {
+                    Batches::Loaded(Box::new(Bytes::copy_from_slice(&record.bytes[range])))
+                } else {
+                    let (position, len) = (position + range.start as u64, range.len() as u32);
+                    Batches::Stored { file: self.index, position, len }
+                };
+                visit(partition, Entry { follows, is_uncertain, batches });
+            }
+            self.repaired += usize::from(is_repaired);
+            position += header.format.stored_bytes(record.bytes.len());
+        }
+    }
+
+    /// Repairs the invalid record at `position`, or else decides whether the file ends or is damaged there.
+    fn examine(&mut self, header: Header, position: u64) -> io::Result<Option<Record>> {
+        let (mut bytes, unreadable) = self.read_ahead(position);
+        if header.format == Format::Parity {
+            if let Some(head) = parity::repair(&mut bytes, header.salt) {
+                bytes.truncate(head.len);
+                return Ok(Some(Record { salt: header.salt, bytes }));
+            }
+            // The repair may have needed that block.
+            unreadable?;
+        }
+        // Each record is synced before the next is written, so only the last one can be torn.
+        let mut is_damaged = self.expected == Expected::Complete && position < self.size;
+        for (number, block) in (0..).zip(bytes.chunks(BLOCK_BYTES)).skip(1) {
+            if !is_damaged && Record::has_salt(block, header.salt) {
+                let later = position + number * BLOCK;
+                is_damaged = Record::read(&self.file, self.size, later, Some(header.salt))?.is_some();
+            }
+        }
+        self.damaged_at = (is_damaged && header.sequence.is_some()).then_some(position);
+        Ok(None)
+    }
+
+    /// Returns the bytes from `position` on, and the error of a block that cannot be read.
+    fn read_ahead(&self, position: u64) -> (Vec<u8>, io::Result<()>) {
+        let mut bytes = vec![0; self.size.saturating_sub(position).min(LOOK_AHEAD_BYTES) as usize];
+        let mut result = Ok(());
+        if self.file.read_at(position, &mut bytes).is_err() {
+            for (number, block) in (0..).zip(bytes.chunks_mut(BLOCK_BYTES)) {
+                result = result.and(self.file.read_at(position + number * BLOCK, block).map(drop));
+            }
+        }
+        (bytes, result)
+    }
+}
