@@ -196,7 +196,19 @@ impl<E: Env> Reply<E> {
             return 0;
         }
         // Send a slice from the file if it is large or cannot be copied. If sending fails too, the connection ends.
-        self.attachments.push((self.out.len(), Attachment::File(slice.region(), partition.clone())));
+        let (stored, buffered) = slice.split_buffered();
+        let mut attached = self.attach(&stored, partition);
+        // This fails only if the records have been written to the file meanwhile.
+        if 0 < buffered.len && buffered.read_into(&mut self.out).is_err() {
+            attached += self.attach(&buffered, partition);
+        }
+        attached
+    }
+
+    fn attach(&mut self, slice: &Slice<E::Disk>, partition: &Arc<Partition<E>>) -> u64 {
+        if 0 < slice.len {
+            self.attachments.push((self.out.len(), Attachment::File(slice.region(), partition.clone())));
+        }
         slice.len
     }
 

@@ -158,7 +158,7 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     if !checkpoints.is_copy && !checkpoints.is_moved {
         original::mark(&disk).await?;
     }
-    let node_wide = NodeWide::new(env.clone(), config.number("ottla.lazy.partitions") as usize);
+    let node_wide = NodeWide::new(env.clone(), &config);
     let parts = log_dir::Parts {
         index: 0,
         id: PRIMARY,
@@ -649,10 +649,10 @@ impl<E: Env> Broker<E> {
     fn spawn_housekeeping(self: &Arc<Self>, clock: KeptClock) {
         let intervals = self.settings.latest().intervals;
         for dir in &self.replicas.dirs {
-            dir.spawn("checkpoints", dir.flusher.clone().run_checkpoints(intervals.checkpoint));
-            dir.spawn("first-checkpoints", dir.flusher.clone().run_first_checkpoints());
+            dir.spawn_background(dir.flusher.clone().run_checkpoints(intervals.checkpoint));
+            dir.spawn_background(dir.flusher.clone().run_first_checkpoints());
             dir.spawn("aging", dir.flusher.clone().run_aging());
-            dir.spawn("high-watermarks", dir.flusher.clone().run_high_watermarks(intervals.high_watermarks));
+            dir.spawn_background(dir.flusher.clone().run_high_watermarks(intervals.high_watermarks));
         }
         self.env.spawn("watch-directory", self.clone().watch_directory());
         self.env.spawn("watch-logs", self.clone().watch_logs());

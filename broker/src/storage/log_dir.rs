@@ -5,13 +5,16 @@
 
 use std::{
     collections::BTreeSet,
+    future::poll_fn,
     io,
     path::Path,
     pin::Pin,
     sync::{Arc, Mutex},
+    task::Poll,
     time::Duration,
 };
 
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use ottla_core::{
     env::{Disk, Env, until},
     types::{PartitionIndex, Uuid},
@@ -94,6 +97,23 @@ pub(crate) struct LogDir<E: Env> {
     at_work: Arc<()>,
     /// Leads to the thread of a secondary directory.
     jobs: Option<mpsc::UnboundedSender<Job>>,
+    /// Leads to the thread for the work that no producer waits for.
+    background: mpsc::UnboundedSender<Job>,
+}
+
+/// Starts a thread that runs jobs side by side. It has the normal priority, because they take partitions' locks.
+fn start_background(env: &impl Env) -> mpsc::UnboundedSender<Job> {
+    let ((sender, mut jobs), mut running) = (mpsc::unbounded_channel::<Job>(), FuturesUnordered::new());
+    let run = poll_fn(move |cx| {
+        while let Poll::Ready(job) = jobs.poll_recv(cx) {
+            let Some(job) = job else { return Poll::Ready(()) };
+            running.push(job);
+        }
+        while let Poll::Ready(Some(())) = running.poll_next_unpin(cx) {}
+        Poll::Pending
+    });
+    env.spawn_apart("writeback", run);
+    sender
 }
 
 /// The error of work that was given up because its directory went offline.
@@ -134,8 +154,10 @@ impl<E: Env> LogDir<E> {
             checks: PendingSyncs::new(env.clone()),
             at_work: Arc::default(),
             jobs,
+            background: start_background(env),
         });
         dir.spawn("flusher", dir.flusher.clone().run());
+        dir.spawn_background(dir.flusher.clone().run_background());
         dir
     }
 
@@ -186,7 +208,12 @@ impl<E: Env> LogDir<E> {
         }
     }
 
-    /// Runs `work` as such a task. Returns `None` if the directory is offline, or goes offline meanwhile; the work then goes on.
+    /// Starts a task that may wait for the disk, and that no producer waits for.
+    pub(crate) fn spawn_background(&self, task: impl Future<Output = ()> + Send + 'static) {
+        drop(self.background.send(Box::pin(task)));
+    }
+
+    /// Runs `work` as a task of [`LogDir::spawn`]. Returns `None` if the directory is offline, or goes offline meanwhile; the work then goes on.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,

@@ -12,3 +12,4 @@ pub(crate) mod replicas;
 pub(crate) mod room;
 pub(crate) mod sync_state;
 pub(crate) mod time_search;
+mod write_buffer;

@@ -41,7 +41,16 @@ impl<D: Disk> SyncState<D> {
     /// # Errors
     /// The disk fails: what was to be synced may be on no medium, though it can be read.
     pub(crate) async fn sync(&self, files: &[D::File], dirs: &[&str]) -> io::Result<()> {
-        self.noted(self.disk.sync(files, dirs)).await
+        self.begin_sync(files, dirs).await
+    }
+
+    /// Does the same, but has passed the sync to the disk when it returns.
+    pub(crate) fn begin_sync(
+        &self,
+        files: &[D::File],
+        dirs: &[&str],
+    ) -> impl Future<Output = io::Result<()>> {
+        self.noted(self.disk.sync(files, dirs))
     }
 
     /// Does the same for one file, with [`Disk::sync_apart`].

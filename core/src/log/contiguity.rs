@@ -9,7 +9,7 @@
 
 use std::{io, ops::Range};
 
-use super::{Log, contents::Found, lookup::Slice, segment};
+use super::{Log, buffer::SegmentReader, contents::Found, lookup::Slice, segment};
 use crate::{
     env::{Disk, File},
     limits::ANSWER_SIZE_MAX_BYTES,
@@ -22,7 +22,7 @@ use crate::{
 const WINDOW_BYTES: usize = 16 * 1024;
 /// The window size for short ranges, which are usual at the tail of a log. Zeroing a full window for them would evict
 /// the CPU cache.
-const SHORT_BYTES: usize = 1024;
+const SHORT_BYTES: usize = 2560;
 /// The batch size from which only headers are read.
 const LONG_BATCH_BYTES: usize = WINDOW_BYTES / 4;
 /// The range size from which the range is prefetched, so that headers are not read from the device one by one.
@@ -30,7 +30,7 @@ const PREFETCH_MIN_BYTES: u64 = 64 * 1024;
 
 /// Reads headers one after the other.
 struct Headers<'a, F> {
-    file: &'a F,
+    file: &'a SegmentReader<F>,
     window: &'a mut [u8],
     window_at: u64,
     window_len: usize,
@@ -47,11 +47,11 @@ impl<F: File> Headers<'_, F> {
     /// Fills the window from `position` and returns the number of bytes read.
     fn fill(&mut self, position: u64) -> io::Result<usize> {
         let window = &mut self.window[..self.wanted.min((self.until - position) as usize)];
-        if self.prefetch.is_some() && self.file.read_cached(position, window) {
+        if self.prefetch.is_some() && self.file.file.read_cached(position, window) {
             return Ok(window.len());
         }
         if let Some((at, len)) = self.prefetch.take() {
-            self.file.prefetch(at, len);
+            self.file.file.prefetch(at, len);
         }
         self.file.read_at(position, window)
     }
@@ -113,7 +113,7 @@ impl<D: Disk> Slice<D> {
             window_at,
             window_len: 0,
             wanted: if is_long { HEADER_BYTES } else { WINDOW_BYTES },
-            prefetch: is_long.then_some((self.at, self.len)),
+            prefetch: (is_long && self.file.buffered_from().is_none()).then_some((self.at, self.len)),
             until,
             epoch,
         };
@@ -124,8 +124,9 @@ impl<D: Disk> Slice<D> {
         })?;
         self.contents = Default::default();
         self.contents.add(last);
-        // A batch's length is confirmed by a valid header at its end, so read one header beyond the range.
-        while last.position + last.size < self.until && last.position < self.at + self.len {
+        // A batch's length is confirmed by a valid header at its end, so read the header after each whole batch. Clients discard
+        // a partial one, whose end may be far away and not cached.
+        while last.position + last.size < self.until && last.position + last.size <= self.at + self.len {
             let next =
                 headers.read(last.position + last.size, |b| b.base_offset() == last.last_offset + 1)?;
             let Some(next) = next.filter(|next| next.position + next.size <= self.until) else {

@@ -36,7 +36,7 @@ pub struct Layout {
     pub recovery_point: Offset,
     /// The offset up to which the log is compacted.
     pub compacted_to: Offset,
-    /// Each segment's base offset, readable bytes and end offset.
+    /// Each segment's base offset, and the bytes and end offset of its file.
     segments: Vec<(Offset, u64, Offset)>,
     /// The base offset of the first segment whose indexes may still change.
     unsettled: Offset,
@@ -46,7 +46,10 @@ impl<D: Disk> Log<D> {
     /// Returns the current layout.
     pub fn layout(&self) -> Layout {
         let settled = self.segments.partition_point(|segment| segment.end <= self.recovery_point);
-        let extent = |s: &segment::Segment<D>| (s.base, s.readable, s.end.min(self.completed_end));
+        let extent = |s: &segment::Segment<D>| {
+            let (bytes, end) = s.file_extent(self.completed_end);
+            (s.base, bytes, end)
+        };
         Layout {
             generation: self.generation,
             start: self.log_start,

@@ -5,6 +5,7 @@ use std::{io, sync::atomic::Ordering};
 use super::{
     Log,
     aborted::Aborted,
+    buffer::SegmentReader,
     contents::Contents,
     segment::{Placed, Segment},
 };
@@ -22,7 +23,7 @@ use crate::{
 /// A byte range of one segment file. It holds whole batches, except that a size limit may truncate the last one.
 #[derive(Clone)]
 pub struct Slice<D: Disk> {
-    pub(super) file: D::File,
+    pub(super) file: SegmentReader<D::File>,
     pub(super) at: u64,
     /// The range's length in bytes.
     pub len: u64,
@@ -41,7 +42,7 @@ pub struct Slice<D: Disk> {
 impl<D: Disk> Slice<D> {
     /// Returns the range as a file region to send over the network.
     pub fn region(&self) -> D::Region {
-        self.file.region(self.at, self.len)
+        self.file.file.region(self.at, self.len)
     }
 
     /// Appends the range's bytes to `buf`, which is left unchanged on failure.
@@ -247,7 +248,10 @@ impl<D: Disk> Log<D> {
                 found.is_none()
             })?;
             if let Some(offset) = found {
-                return Ok((offset < self.log_end).then_some((offset, segment.file(&self.disk)?.modified()?)));
+                let is_buffered = segment.buffered_from().is_some();
+                let written_at =
+                    if is_buffered { segment.written_at } else { segment.file(&self.disk)?.modified()? };
+                return Ok((offset < self.log_end).then_some((offset, written_at)));
             }
         }
         Ok(None)
@@ -293,7 +297,7 @@ impl<D: Disk> Log<D> {
             if len < first.size {
                 len = if at_least_one { first.size } else { 0 };
             }
-            let (file, epoch) = (segment.file(&self.disk)?, self.latest_epoch());
+            let (file, epoch) = (segment.reader(&self.disk)?, self.latest_epoch());
             let slice = Slice {
                 file,
                 at: first.position,
@@ -444,7 +448,7 @@ impl<D: Disk> Log<D> {
         timestamp: i64,
         from: Offset,
     ) -> io::Result<Candidate<D>> {
-        let file = segment.file(&self.disk)?;
+        let file = segment.reader(&self.disk)?;
         let (at, len, epoch) = (batch.position, batch.size, self.latest_epoch());
         let slice = Slice {
             file,

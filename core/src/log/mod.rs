@@ -9,11 +9,14 @@
 //! synced        readable        reserved
 //! ```
 //!
-//! Durable records are in a synced segment, or in the directory's [`journal`].
+//! Durable records are in a synced segment, or in the directory's [`journal`]. Readable ones may still be in the
+//! write [`buffer`].
 //!
 //! The log never waits for a write or sync. The disk returns a ticket for each, which the driver awaits.
 
 pub mod aborted;
+#[doc(hidden)]
+pub mod buffer;
 pub mod checkpoint;
 pub mod cold;
 pub mod compaction;
@@ -522,6 +525,7 @@ impl<D: Disk> Log<D> {
         let segment = self.segments.last().expect("a log has an active segment");
         let file = segment.file(&self.disk)?;
         let (base, position) = (segment.base, segment.size);
+        self.stage_tail();
         let retry = if self.retries_when_full { self.staged.clone() } else { Vec::new() };
         let until = position + PREALLOCATE_BYTES;
         if self.retries_when_full && self.reserved < until - PREALLOCATE_BYTES / 2 && file.reserve(until) {
@@ -605,6 +609,7 @@ impl<D: Disk> Log<D> {
                     let (base, position) = (write.segment, write.position);
                     if let Some(segment) = self.segments.iter_mut().rev().find(|s| s.base == base) {
                         segment.readable = position;
+                        segment.tail.iter().for_each(|tail| tail.written(position));
                     }
                     self.writes.pop_front();
                 }

@@ -40,8 +40,8 @@ impl<D: Disk> Log<D> {
         let Some(found) = self.segments.iter().find(|s| from <= s.base && 0 < s.readable) else {
             return Ok(None);
         };
-        let offsets = found.base..found.end.min(self.completed_end);
-        Scrub::open(&self.disk, &self.dir, offsets, found.readable, self.epochs.clone(), self.generation)
+        let (bytes, end) = found.file_extent(self.completed_end);
+        Scrub::open(&self.disk, &self.dir, found.base..end, bytes, self.epochs.clone(), self.generation)
             .map(Some)
     }
 }

@@ -2,10 +2,13 @@
 
 use std::{
     io,
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
-use super::index::{Index, OffsetEntry, TimeEntry};
+use super::{
+    buffer::{SegmentReader, Tail},
+    index::{Index, OffsetEntry, TimeEntry},
+};
 use crate::{
     env::{Disk, File, OpenMode},
     record::{BatchView, HEADER_BYTES, marker::MARKER_BYTES_MAX},
@@ -109,6 +112,8 @@ pub struct Segment<D: Disk> {
     /// The file while it is open. It is opened on demand, because a log may have thousands of segments and each open
     /// file uses a descriptor.
     file: Mutex<Option<D::File>>,
+    /// The readable bytes that the file lacks.
+    pub(super) tail: Option<Arc<Tail>>,
 }
 
 /// Bytes read at a time to walk from header to header.
@@ -150,6 +155,7 @@ impl<D: Disk> Segment<D> {
             since_entry_bytes: 0,
             path,
             file: Mutex::new(Some(file)),
+            tail: None,
         })
     }
 
@@ -178,6 +184,7 @@ impl<D: Disk> Segment<D> {
             since_entry_bytes: 0,
             path: path(dir, base, "log"),
             file: Mutex::default(),
+            tail: None,
         }
     }
 
@@ -211,7 +218,7 @@ impl<D: Disk> Segment<D> {
     /// # Errors
     /// The file cannot be opened.
     pub fn is_in_place(&self, disk: &D) -> io::Result<bool> {
-        let holds = |file: &D::File| disk.holds(&self.path, file, self.readable);
+        let holds = |file: &D::File| disk.holds(&self.path, file, self.file_bytes());
         match &*self.held() {
             Some(file) => Ok(holds(file)),
             None => disk.open(&self.path, OpenMode::Existing).map(|file| holds(&file)),
@@ -229,7 +236,7 @@ impl<D: Disk> Segment<D> {
     /// # Errors
     /// The file cannot be opened, or is shorter than expected ([`io::ErrorKind::NotFound`]).
     pub(super) fn open_to_append(&self, disk: &D) -> io::Result<()> {
-        if self.is_open() || disk.holds(&self.path, &self.file(disk)?, self.readable) {
+        if self.is_open() || disk.holds(&self.path, &self.file(disk)?, self.file_bytes()) {
             return Ok(());
         }
         self.close();
@@ -256,6 +263,28 @@ impl<D: Disk> Segment<D> {
         let file = disk.open(&self.path, OpenMode::Existing)?;
         *held = Some(file.clone());
         Ok(file)
+    }
+
+    /// Returns a reader of the file and the tail.
+    pub(super) fn reader(&self, disk: &D) -> io::Result<SegmentReader<D::File>> {
+        Ok(SegmentReader { file: self.file(disk)?, tail: self.tail.clone() })
+    }
+
+    /// The position from which the file lacks the readable bytes, if it lacks any.
+    pub(super) fn buffered_from(&self) -> Option<u64> {
+        self.tail.as_ref()?.start()
+    }
+
+    /// The number of readable bytes that are in the file.
+    pub(super) fn file_bytes(&self) -> u64 {
+        self.buffered_from().unwrap_or(self.readable)
+    }
+
+    /// The same, with the offset at which those bytes end.
+    pub(super) fn file_extent(&self, completed_end: Offset) -> (u64, Offset) {
+        let buffered = self.tail.as_ref().and_then(|tail| tail.first());
+        buffered
+            .map_or((self.readable, self.end.min(completed_end)), |first| (first.position, first.base_offset))
     }
 
     /// Returns the open file, or a temporary handle from [`Disk::try_open`].
@@ -381,6 +410,12 @@ impl<D: Disk> Segment<D> {
     /// A read fails, or the batch and the index disagree ([`io::ErrorKind::InvalidData`]).
     pub fn find(&self, disk: &D, offset: Offset) -> io::Result<Option<Placed>> {
         let relative = (offset - self.base).max(0);
+        // A segment with a tail has its index in memory.
+        let floor =
+            || self.offsets.floor(disk, relative).ok().flatten().map_or(0, |entry| entry.position.into());
+        if let Some(buffered) = self.tail.as_ref().and_then(|tail| tail.find(offset, floor)) {
+            return Ok(Some(buffered));
+        }
         let (floor, after) = self.offsets.around(disk, relative)?;
         let from = floor.map_or(0, |entry| entry.position.into());
         // Batches larger than the index interval each have an entry. The next entry then points at the wanted batch,
@@ -391,7 +426,7 @@ impl<D: Disk> Segment<D> {
             && floor.is_none_or(|f| i64::from(f.relative) < relative)
         {
             let mut header = [0; HEADER_BYTES];
-            let read = self.file(disk)?.read_at(after.position.into(), &mut header)?;
+            let read = self.reader(disk)?.read_at(after.position.into(), &mut header)?;
             let placed = self.placed(&header[..read], after.position.into())?.1;
             if placed.base_offset <= offset && placed.last_offset == self.base + i64::from(after.relative) {
                 return Ok(Some(placed));
@@ -425,7 +460,7 @@ impl<D: Disk> Segment<D> {
         from: u64,
         mut visit: impl FnMut(&BatchView<'_>, &Placed) -> bool,
     ) -> io::Result<()> {
-        let file = self.file(disk)?;
+        let file = self.reader(disk)?;
         let mut window = [0; WALK_WINDOW_BYTES];
         let (mut window_at, mut window_len) = (from, 0);
         let mut position = from;

@@ -214,6 +214,9 @@ impl<D: Disk> Log<D> {
         self.recovery_point = self.recovery_point.max(point.min(self.synced_end));
         // A partition that is rarely written should hold no file descriptor between writes.
         self.close_idle();
+        for segment in &mut self.segments {
+            segment.tail.take_if(|tail| tail.start().is_none());
+        }
         let (_, sealed) = self.segments.split_last_mut().expect("a log has an active segment");
         for segment in sealed.iter_mut().filter(|s| s.end <= self.recovery_point) {
             segment.offsets.seal();

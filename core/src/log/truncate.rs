@@ -141,6 +141,7 @@ impl<D: Disk> Log<D> {
     pub fn truncate(&mut self, to: Offset, now: Timestamp) -> io::Result<SyncSet<D>> {
         assert!(!self.is_writing(), "LOG-6: a cut waits for the writes before it");
         assert!(self.local_start() <= to && self.recovery_point <= to.max(self.segments[0].base), "LOG-6");
+        assert!(!self.has_buffered_below(self.log_end), "BUFFER-2");
         if to < self.log_end {
             let kept = self.segments.partition_point(|s| s.base < to).max(1);
             // A stale index would name offsets that other records are about to take.

@@ -164,7 +164,8 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// A disk read fails.
     pub fn upload_range(&self, from: Offset, limit: Offset) -> io::Result<Option<UploadRange<D>>> {
-        let Some(end) = self.closed_end(from).filter(|end| *end <= limit.min(self.durable_end)) else {
+        let is_ready = |end: &Offset| *end <= limit.min(self.durable_end) && !self.has_buffered_below(*end);
+        let Some(end) = self.closed_end(from).filter(is_ready) else {
             return Ok(None);
         };
         let segment = &self.segments[self.segment_of(from)];

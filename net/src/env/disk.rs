@@ -43,6 +43,7 @@ use super::{
 
 /// Slices in one system call.
 const SLICES_MAX: usize = 64;
+const PAGE_BYTES: u64 = 4096;
 /// The threads that may wait for reads of one disk.
 const READERS_MAX: usize = 16;
 
@@ -149,6 +150,14 @@ impl File for TokioFile {
 
     fn write_back(&self) -> io::Result<()> {
         self.0.sync_data()
+    }
+
+    fn start_writeback(&self, at: u64, len: u64) {
+        // This advice starts the writeback of dirty pages, and they stay cached because it does not wait for them. The last page
+        // is left out: the next append changes it, and on some devices would have to wait for its write.
+        if let Some(len) = NonZeroU64::new(((at + len) / PAGE_BYTES * PAGE_BYTES).saturating_sub(at)) {
+            let _ = rustix::fs::fadvise(&self.0, at, Some(len), rustix::fs::Advice::DontNeed);
+        }
     }
 
     fn forget_clean(&self) {

@@ -9,10 +9,11 @@ use super::cgroup::Limits;
 const MEMORY_MIN_BYTES: u64 = 256 << 20;
 
 /// Each memory budget, the divisor of the limit that bounds its default, and its smallest default.
-const BUDGETS: [(&str, u64, u64); 3] = [
+const BUDGETS: [(&str, u64, u64); 4] = [
     ("log.cleaner.dedupe.buffer.size", 16, 1 << 20),
     ("ottla.remote.cache.bytes", 8, 0),
     ("ottla.service.memory.max.bytes", 4, 128 << 20),
+    ("ottla.journal.buffer.bytes", 16, 0),
 ];
 
 /// The result of [`fit`].
@@ -99,7 +100,7 @@ fn check_memory(config: &BrokerConfig, limit: u64) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn fitted(settings: &[(&str, &str)], cpus: Option<f64>, mebibytes: Option<u64>) -> (Fit, [u64; 3]) {
+    fn fitted(settings: &[(&str, &str)], cpus: Option<f64>, mebibytes: Option<u64>) -> (Fit, [u64; 4]) {
         let mut config = BrokerConfig::default();
         settings.iter().for_each(|(name, value)| config.set(name, value).unwrap());
         let result = fit(&mut config, Limits { cpus, memory_bytes: mebibytes.map(|count| count << 20) });
@@ -108,10 +109,11 @@ mod tests {
 
     #[test]
     fn defaults_shrink_and_never_grow() {
-        assert_eq!(fitted(&[], None, None).1, [128, 256, 1024]);
-        assert_eq!(fitted(&[], None, Some(65_536)).1, [128, 256, 1024]);
+        assert_eq!(fitted(&[], None, None).1, [128, 256, 1024, 64]);
+        assert_eq!(fitted(&[], None, Some(65_536)).1, [128, 256, 1024, 64]);
         let (small, budgets) = fitted(&[], Some(0.5), Some(1024));
-        assert_eq!((small.cores, budgets, small.warnings.len()), (1, [64, 128, 256], 0));
+        assert_eq!((small.cores, budgets, small.warnings.len()), (1, [64, 128, 256, 64], 0));
+        assert_eq!(fitted(&[], None, Some(512)).1[3], 32);
         assert!(small.summary.contains("ottla.remote.cache.bytes=134217728"), "{}", small.summary);
     }
 

@@ -2,12 +2,15 @@
 //! compacted.
 //!
 //! Checkpoints are written a second after a log's first records, then every `log.flush.offset.checkpoint.interval.ms` or 256
-//! MiB.
+//! MiB. While producers use the disk, both kinds are [paced](super::pace).
 
 use std::{
     collections::BTreeSet,
     io,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -18,7 +21,7 @@ use ottla_core::{
     types::{Offset, PartitionIndex},
 };
 
-use super::Flusher;
+use super::{Flusher, Inherited, pace::Pace};
 use crate::{
     common::NO_PANIC,
     storage::{original, partition::Partition},
@@ -26,10 +29,43 @@ use crate::{
 
 /// How long a log with its first records waits for a checkpoint.
 const YOUNG_PAUSE: Duration = Duration::from_secs(1);
+/// The time over which such a checkpoint is spread at most.
+const YOUNG_WITHIN: Duration = Duration::from_secs(2);
 /// For how many times as long as such a checkpoint or one of high watermarks took, none is written.
 const DISK_SHARE: u32 = 10;
 /// Partitions in a round of a checkpoint while the process is short of descriptors: writes need them too.
 const PARTITIONS_WHEN_SHORT: usize = 4;
+
+/// The state of a directory's checkpoint files.
+pub(super) struct Checkpoints<E: Env> {
+    /// How often a rewrite of all files has begun.
+    rewrites: AtomicU64,
+    /// The latest of these that is durable.
+    rewritten: AtomicU64,
+    /// Offsets from an earlier process's checkpoints, for partitions that were not opened yet.
+    inherited: Mutex<Inherited>,
+    /// The compacted offsets in the file; `None` before they are first written.
+    compacted: Mutex<Option<Offsets>>,
+    /// The partitions that a paced checkpoint has yet to cover. Any other checkpoint takes them over.
+    uncovered: Mutex<Vec<Arc<Partition<E>>>>,
+}
+
+impl<E: Env> Checkpoints<E> {
+    pub(super) fn new() -> Checkpoints<E> {
+        let (inherited, compacted, uncovered) = Default::default();
+        Checkpoints { rewrites: 0.into(), rewritten: 0.into(), inherited, compacted, uncovered }
+    }
+
+    pub(super) fn inherited(&self) -> MutexGuard<'_, Inherited> {
+        self.inherited.lock().expect(NO_PANIC)
+    }
+
+    fn take_uncovered(&self, count: usize) -> Vec<Arc<Partition<E>>> {
+        let mut uncovered = self.uncovered.lock().expect(NO_PANIC);
+        let kept = uncovered.len().saturating_sub(count);
+        uncovered.split_off(kept)
+    }
+}
 
 impl<E: Env> Flusher<E> {
     /// Removes the lines of these partitions from the checkpoints of earlier processes: new partitions get their names. Says
@@ -37,7 +73,7 @@ impl<E: Env> Flusher<E> {
     pub(crate) async fn forget(&self, gone: &[(String, PartitionIndex)]) -> bool {
         self.evidence.forget(gone);
         let mut is_named = false;
-        for offsets in self.inherited.lock().expect(NO_PANIC).values_mut() {
+        for offsets in self.checkpoints.inherited().values_mut() {
             for partition in gone {
                 is_named |= offsets.remove(partition).is_some();
             }
@@ -47,7 +83,7 @@ impl<E: Env> Flusher<E> {
 
     /// Gives the next checkpoints these lines for a partition that is about to move here. An offset of 0 removes the line.
     pub(crate) fn expect(&self, partition: &(String, PartitionIndex), lines: [(&'static str, Offset); 4]) {
-        let mut inherited = self.inherited.lock().expect(NO_PANIC);
+        let mut inherited = self.checkpoints.inherited();
         for (file, offset) in lines {
             let offsets = inherited.entry(file).or_default();
             offsets.remove(partition);
@@ -57,7 +93,7 @@ impl<E: Env> Flusher<E> {
 
     /// All partitions are opened: what earlier checkpoints say of others says nothing.
     pub(crate) fn opened_all(&self) {
-        self.inherited.lock().expect(NO_PANIC).clear();
+        self.checkpoints.inherited().clear();
         self.count_partitions();
     }
 
@@ -69,15 +105,23 @@ impl<E: Env> Flusher<E> {
     /// Writes a checkpoint whenever there is something to write and `interval` has passed, or much was
     /// written.
     pub(crate) async fn run_checkpoints(self: Arc<Self>, interval: Duration) {
+        let mut paced_for = Duration::ZERO;
         loop {
+            let ended = self.env.now();
             self.shared.queues.wake_checkpoint.notified().await;
-            until(self.env.sleep(interval), async {
+            // Records that came during the last checkpoint have waited already.
+            let waited = paced_for.saturating_sub(self.env.now().since(ended));
+            let woken = self.env.now();
+            until(self.env.sleep(interval.saturating_sub(waited)), async {
                 while self.shared.queues.synced_bytes.load(Ordering::Relaxed) < CHECKPOINT_EVERY_BYTES {
                     self.shared.queues.wake_checkpoint.notified().await;
                 }
             })
             .await;
-            self.checkpoint().await;
+            let began = self.env.now();
+            let within = (waited + began.since(woken)) / 2;
+            self.checkpoint_within(within).await;
+            paced_for = self.env.now().since(began).min(within);
         }
     }
 
@@ -88,12 +132,22 @@ impl<E: Env> Flusher<E> {
             self.shared.queues.wake_young.notified().await;
             // One checkpoint is enough for all that begin at about the same time.
             self.env.sleep(YOUNG_PAUSE).await;
-            let (young, began) = (self.shared.queues.young.take(), self.env.now());
-            // After a failure the partitions are noted again.
-            self.checkpoint_some(&young).await;
+            let young = self.shared.queues.young.take();
+            let mut pace = Pace::new(young.len(), YOUNG_WITHIN, self.env.now());
+            let (mut rest, mut worked) = (&young[..], Duration::ZERO);
+            while !rest.is_empty() {
+                let some;
+                (some, rest) = rest.split_at(self.next_step(&mut pace).await.min(rest.len()));
+                let (_turn, began) = (self.turn.lock().await, self.env.now());
+                // After a failure the partitions are noted again.
+                if self.cover(some).await && rest.is_empty() {
+                    let _ = self.write_recovery_points().await;
+                }
+                worked += self.env.now().since(began);
+            }
             young.iter().for_each(|partition| partition.end_first_checkpoint());
             // The disk is there for others, too.
-            self.env.sleep(DISK_SHARE * self.env.now().since(began)).await;
+            self.env.sleep(DISK_SHARE * worked).await;
         }
     }
 
@@ -131,29 +185,67 @@ impl<E: Env> Flusher<E> {
     /// Makes all that was written durable with its indexes, and writes down that recovery may begin there.
     pub(crate) async fn checkpoint(&self) -> bool {
         let _turn = self.turn.lock().await;
-        self.shared.queues.synced_bytes.store(0, Ordering::Relaxed);
-        self.count_partitions();
-        let (mut touched, mut seen) = (self.shared.queues.touched.take(), BTreeSet::new());
-        // A partition enters again after each checkpoint of its own.
-        touched.retain(|partition| seen.insert(Arc::as_ptr(partition).addr()));
+        let touched = self.take_touched();
         // Once the logs are covered, retiring the journal takes no further sync of a segment.
         let has_journal = self.seal_journal().await;
         let is_covered = self.cover(&touched).await;
         if has_journal {
             self.retire_journal_soon();
         }
-        if !is_covered {
-            return false;
-        }
-        let kept = self.write_checkpoints().await;
-        if kept.is_ok() {
+        let is_written = is_covered && self.write_all_files().await;
+        if is_written {
             touched.iter().for_each(|p| p.drop_snapshots());
         }
+        is_written
+    }
+
+    /// Does the same in small steps, between which truncations and other checkpoints have their turn.
+    async fn checkpoint_within(&self, within: Duration) {
+        let turn = self.turn.lock().await;
+        let touched = self.take_touched();
+        self.checkpoints.uncovered.lock().expect(NO_PANIC).clone_from(&touched);
+        drop(turn);
+        let mut pace = Pace::new(touched.len(), within, self.env.now());
+        let is_written = loop {
+            let count = self.next_step(&mut pace).await;
+            let _turn = self.turn.lock().await;
+            if !self.cover(&self.checkpoints.take_uncovered(count)).await {
+                break false;
+            } else if self.checkpoints.uncovered.lock().expect(NO_PANIC).is_empty() {
+                self.rotate_journal().await;
+                break self.write_all_files().await;
+            }
+        };
+        let (mut pace, mut rest) = (Pace::new(touched.len(), within / 8, self.env.now()), touched.iter());
+        while is_written && 0 < rest.len() {
+            let count = self.next_step(&mut pace).await;
+            rest.by_ref().take(count).for_each(|p| p.drop_snapshots());
+        }
+    }
+
+    async fn next_step(&self, pace: &mut Pace) -> usize {
+        pace.next(&self.env, &self.foreground, CHECKPOINT_PARTITIONS).await
+    }
+
+    /// Begins a checkpoint, and returns the partitions that it has to cover.
+    fn take_touched(&self) -> Vec<Arc<Partition<E>>> {
+        self.shared.queues.synced_bytes.store(0, Ordering::Relaxed);
+        self.count_partitions();
+        let (mut touched, mut seen) = (self.checkpoints.take_uncovered(usize::MAX), BTreeSet::new());
+        touched.extend(self.shared.queues.touched.take());
+        // A partition enters again after each checkpoint of its own.
+        touched.retain(|partition| seen.insert(Arc::as_ptr(partition).addr()));
+        touched
+    }
+
+    /// Ends a checkpoint, and returns whether its recovery points are durable.
+    async fn write_all_files(&self) -> bool {
+        let written = self.write_checkpoints().await;
         // The next checkpoint has it if this one fails.
         let _ = self.write_high_watermarks().await;
         self.note_unsynced().await;
         self.renew_original().await;
-        kept.is_ok()
+        written.is_ok()
     }
 
     /// Makes all that partitions have written durable with its indexes; says whether it is. Each round holds few
@@ -165,10 +257,11 @@ impl<E: Env> Flusher<E> {
         for some in partitions.chunks(at_once) {
             let mut left = some.to_vec();
             while !left.is_empty() {
+                let ordering = self.ordering.lock().await;
                 let sets: Vec<_> = left.iter().map(|p| p.checkpoint_set()).collect();
                 let goes_on: Vec<bool> =
                     sets.iter().map(|set| set.as_ref().is_some_and(|set| set.is_partial)).collect();
-                let is_synced = self.sync(&left, sets).await;
+                let is_synced = self.sync(&left, sets, ordering).await;
                 are_synced &= is_synced;
                 let mut goes_on = goes_on.into_iter();
                 left.retain(|_| goes_on.next() == Some(true) && is_synced);
@@ -179,20 +272,20 @@ impl<E: Env> Flusher<E> {
 
     /// How often all checkpoints were begun to be rewritten: what [`rewrite`](Flusher::rewrite) takes.
     pub(crate) fn rewrites(&self) -> u64 {
-        self.rewrites.load(Ordering::Relaxed)
+        self.checkpoints.rewrites.load(Ordering::Relaxed)
     }
 
     /// Rewrites all checkpoints without partitions that no longer exist, unless that has begun since so many times; says
     /// whether they are durable.
     pub(crate) async fn rewrite(&self, since: u64) -> bool {
         let _turn = self.turn.lock().await;
-        if since < self.rewritten.load(Ordering::Relaxed) {
+        if since < self.checkpoints.rewritten.load(Ordering::Relaxed) {
             return true;
         }
-        let this = self.rewrites.fetch_add(1, Ordering::Relaxed) + 1;
+        let this = self.checkpoints.rewrites.fetch_add(1, Ordering::Relaxed) + 1;
         let is_written = self.write_checkpoints().await.is_ok() && self.write_high_watermarks().await.is_ok();
         if is_written {
-            self.rewritten.store(this, Ordering::Relaxed);
+            self.checkpoints.rewritten.store(this, Ordering::Relaxed);
         }
         is_written
     }
@@ -241,11 +334,11 @@ impl<E: Env> Flusher<E> {
 
     async fn write_compacted(&self) -> io::Result<()> {
         let marks = self.checkpointed(checkpoint::COMPACTED_FILE, Partition::compacted_to)?;
-        if self.compacted.lock().expect(NO_PANIC).as_ref() == Some(&marks) {
+        if self.checkpoints.compacted.lock().expect(NO_PANIC).as_ref() == Some(&marks) {
             return Ok(());
         }
         self.write_offsets(checkpoint::COMPACTED_FILE, &marks).await?;
-        *self.compacted.lock().expect(NO_PANIC) = Some(marks);
+        *self.checkpoints.compacted.lock().expect(NO_PANIC) = Some(marks);
         Ok(())
     }
 
@@ -272,7 +365,7 @@ impl<E: Env> Flusher<E> {
         file: &'static str,
         offset: impl Fn(&Partition<E>) -> Offset,
     ) -> io::Result<Offsets> {
-        let mut offsets = self.inherited.lock().expect(NO_PANIC).get(file).cloned().unwrap_or_default();
+        let mut offsets = self.checkpoints.inherited().get(file).cloned().unwrap_or_default();
         // Of partitions that are no longer known nothing could be said: what stands there stays.
         let all = self.all().ok_or_else(|| io::Error::other("the broker has stopped"))?;
         for partition in all {

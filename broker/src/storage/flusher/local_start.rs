@@ -77,7 +77,7 @@ impl<E: Env> Flusher<E> {
         self.write_local_start(partition, start).await?;
         self.env.race("the local start is durable, and the log has not restarted").await;
         let set = partition.restart_from(start)?;
-        let is_synced = self.sync(std::slice::from_ref(partition), vec![Some(set)]).await;
+        let is_synced = self.sync_one(partition, set).await;
         if is_synced { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
     }
 

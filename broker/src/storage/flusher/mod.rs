@@ -5,14 +5,13 @@ mod checkpoints;
 mod evidence;
 mod journal;
 mod local_start;
+mod pace;
+mod writeback;
 
 use std::{
     collections::BTreeMap,
     io,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, Mutex, atomic::Ordering},
     time::Duration,
 };
 
@@ -27,6 +26,7 @@ use ottla_core::{
     log::{
         SyncSet,
         checkpoint::{HIGH_WATERMARK_FILE, Offsets},
+        journal::Format,
         unsynced::{UNSYNCED_FILE, Unsynced, cache_id},
     },
     planted,
@@ -34,7 +34,9 @@ use ottla_core::{
 };
 use tokio_util::sync::CancellationToken;
 
-use self::{evidence::Evidence, journal::Journal};
+use self::{
+    checkpoints::Checkpoints, evidence::Evidence, journal::Journal, pace::Foreground, writeback::Space,
+};
 use crate::{
     common::NO_PANIC,
     storage::{
@@ -65,15 +67,12 @@ pub(crate) struct Flusher<E: Env> {
     pub(crate) shared: Arc<Shared<E>>,
     /// One checkpoint or cut at a time: two would replace one file.
     turn: tokio::sync::Mutex<()>,
-    /// How often both checkpoints were begun to be rewritten.
-    rewrites: AtomicU64,
-    /// The latest of these that is durable.
-    rewritten: AtomicU64,
+    /// Held from the choice of a sync's files until the disk has it. A later set leaves out what an earlier one has, such as a
+    /// directory, and so must not overtake it.
+    ordering: tokio::sync::Mutex<()>,
+    foreground: Foreground,
+    checkpoints: Checkpoints<E>,
     registry: Mutex<Option<Registry<E>>>,
-    /// Offsets from an earlier process's checkpoints, for partitions that were not opened yet.
-    inherited: Mutex<Inherited>,
-    /// The marks of compactions that the directory has; `None` before they are first written.
-    compacted: Mutex<Option<Offsets>>,
     unsynced: tokio::sync::Mutex<Noted>,
     evidence: Evidence,
     pending: PendingSyncs<E>,
@@ -116,11 +115,10 @@ impl<E: Env> Flusher<E> {
             disk,
             sync_state,
             turn: tokio::sync::Mutex::new(()),
-            rewrites: 0.into(),
-            rewritten: 0.into(),
+            ordering: tokio::sync::Mutex::new(()),
+            foreground: Foreground::default(),
+            checkpoints: Checkpoints::new(),
             registry: Mutex::new(None),
-            inherited: Mutex::default(),
-            compacted: Mutex::default(),
             unsynced: tokio::sync::Mutex::default(),
             evidence: Evidence::default(),
             failed: CancellationToken::new(),
@@ -136,7 +134,7 @@ impl<E: Env> Flusher<E> {
         all: impl Fn() -> Option<Vec<Arc<Partition<E>>>> + Send + Sync + 'static,
     ) {
         self.evidence.hold(inherited.get(HIGH_WATERMARK_FILE).cloned().unwrap_or_default());
-        *self.inherited.lock().expect(NO_PANIC) = inherited;
+        *self.checkpoints.inherited() = inherited;
         let noted = self.unsynced.try_lock();
         *noted.expect("it does not run yet") = Noted { written: unsynced.clone(), inherited: unsynced };
         *self.registry.lock().expect(NO_PANIC) = Some(Arc::new(all));
@@ -262,6 +260,7 @@ impl<E: Env> Flusher<E> {
         must_write: bool,
     ) -> Result<(), ErrorCode> {
         let released = Some(partition.id());
+        planted!("journal/outlives-truncation", let _ = self.shared.buffer.drain(released.as_slice()).await;);
         planted!("journal/outlives-truncation": released = None);
         if let Err(e) = self.release_journal(released.as_slice()).await {
             let (topic, index) = (&partition.topic, partition.index);
@@ -279,7 +278,7 @@ impl<E: Env> Flusher<E> {
         let start = partition.checkpoint_offsets().1;
         let had_local_start = partition.has_local_start();
         let set = partition.truncate(epoch, to, reset, self.env.wall())?;
-        let is_synced = self.sync(std::slice::from_ref(partition), vec![Some(set)]).await;
+        let is_synced = self.sync_one(partition, set).await;
         if is_synced && had_local_start && !partition.has_local_start() {
             self.remove_local_start(partition).await?;
         }
@@ -327,17 +326,31 @@ impl<E: Env> Flusher<E> {
         let end = End(self);
         async move {
             let flusher = &end.0;
-            // None of the loops ends.
-            until(flusher.run_retirement(), until(flusher.run_bypass(), flusher.flush())).await;
+            // Neither loop ends.
+            until(flusher.run_bypass(), flusher.flush()).await;
         }
     }
 
+    /// Writes the buffer and retires journal files for as long as the node lives.
+    pub(crate) async fn run_background(self: Arc<Self>) {
+        until(self.run_writeback(), self.run_retirement()).await;
+    }
+
     async fn flush(&self) {
+        let mut space = Space::default();
         loop {
             let round = self.shared.queues.dirty.take();
             if round.is_empty() {
                 self.shared.queues.wake.notified().await;
-            } else if self.uses_journal(round.len()) {
+                continue;
+            }
+            self.foreground.note(self.env.now());
+            let format = self.journal_for(round.len());
+            // Only a journal with parity may have the only copy of records while the machine runs.
+            self.shared
+                .buffer
+                .set_open(format == Some(Format::Parity) && self.has_space_for_buffer(&mut space));
+            if format.is_some() {
                 self.journal_round(round).await;
             } else {
                 self.sync_round(&round).await;
@@ -347,8 +360,9 @@ impl<E: Env> Flusher<E> {
 
     /// Syncs the segments of these partitions.
     async fn sync_round(&self, round: &[Arc<Partition<E>>]) {
+        let ordering = self.ordering.lock().await;
         let sets: Vec<_> = round.iter().map(|p| p.sync_set()).collect();
-        let is_synced = self.sync(round, sets).await;
+        let is_synced = self.sync(round, sets, ordering).await;
         if is_synced && round.iter().any(|p| p.awaits_unsynced_listing()) {
             self.note_unsynced().await;
         }
@@ -357,8 +371,30 @@ impl<E: Env> Flusher<E> {
         }
     }
 
+    /// Syncs a log that was just truncated or restarted.
+    async fn sync_one(&self, partition: &Arc<Partition<E>>, set: SyncSet<E::Disk>) -> bool {
+        self.sync(std::slice::from_ref(partition), vec![Some(set)], self.ordering.lock().await).await
+    }
+
+    /// Writes what the partitions have buffered (BUFFER-1). Returns the indexes of those for which that has failed.
+    async fn write_buffered(&self, partitions: &[Arc<Partition<E>>]) -> Vec<usize> {
+        let (_under_way, mut failed) =
+            (self.shared.writes.as_ref().map(|writes| writes.begin(0, 0)), Vec::new());
+        planted!("buffer/is-left-out-of-syncs", return failed;);
+        for (at, partition) in partitions.iter().enumerate() {
+            failed.extend(self.shared.buffer.write_all_of(partition.id()).await.is_err().then_some(at));
+        }
+        failed
+    }
+
     /// Syncs the sets of partitions in one round and tells each; a failed sync is final for all of them.
-    async fn sync(&self, partitions: &[Arc<Partition<E>>], sets: Vec<Option<SyncSet<E::Disk>>>) -> bool {
+    async fn sync(
+        &self,
+        partitions: &[Arc<Partition<E>>],
+        mut sets: Vec<Option<SyncSet<E::Disk>>>,
+        ordering: tokio::sync::MutexGuard<'_, ()>,
+    ) -> bool {
+        let unwritten = self.write_buffered(partitions).await;
         let found = || sets.iter().flatten();
         let files: Vec<_> = found().flat_map(|s| s.files.iter().cloned()).collect();
         let mut dirs: Vec<&str> = found().flat_map(|s| s.dirs.iter().map(String::as_str)).collect();
@@ -367,7 +403,11 @@ impl<E: Env> Flusher<E> {
         planted!("flusher/syncs-no-directories", dirs.clear(););
         let under_way = self.pending.begin(found().map(|set| set.bytes).sum(), files.len() + dirs.len());
         let began = self.env.now();
-        let mut result = self.sync_state.sync(&files, &dirs).await;
+        let mut result = {
+            let sync = self.sync_state.begin_sync(&files, &dirs);
+            drop(ordering);
+            sync.await
+        };
         self.shared.node.times.sync.observe(self.env.now().since(began).as_secs_f64());
         drop(under_way);
         planted!("flusher/believes-failed-syncs", result = Ok(()););
@@ -382,6 +422,8 @@ impl<E: Env> Flusher<E> {
             self.sync_failed(partitions, e);
             return false;
         }
+        // Like a partition that could not open its files, these are not told, and stay queued.
+        unwritten.into_iter().for_each(|at| sets[at] = None);
         for (partition, set) in partitions.iter().zip(sets) {
             if let Some(set) = set {
                 partition.synced(&set);

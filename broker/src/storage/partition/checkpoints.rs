@@ -121,7 +121,10 @@ impl<E: Env> Partition<E> {
 
     /// Removes the producer snapshots that the checkpoint has made obsolete.
     pub(crate) fn drop_snapshots(&self) {
-        if let Ok(log) = &mut self.lock().log {
+        let Inner { log, checkpointed_recovery_point, .. } = &mut *self.lock();
+        if let Ok(log) = log
+            && log.recovery_point() <= *checkpointed_recovery_point
+        {
             log.drop_snapshots();
         }
     }

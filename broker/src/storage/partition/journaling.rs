@@ -8,19 +8,25 @@ use ottla_core::{
     types::Offset,
 };
 
-use super::{Partition, replication::Role};
+use super::{Inner, Partition, replication::Role};
 
 /// The most that one partition adds to a journal record. Writing more twice would take longer than a sync of its segment.
 const RANGE_MAX_BYTES: usize = 128 * 1024;
+
+impl<E: Env> Inner<E> {
+    pub(super) fn may_journal(&self) -> bool {
+        // The metadata log is opened before the journal is read.
+        let is_excluded = self.is_truncating || matches!(self.role, Role::Quorum { .. });
+        !is_excluded && self.log.as_ref().is_ok_and(|log| log.config().sync_each())
+    }
+}
 
 impl<E: Env> Partition<E> {
     /// Returns the range to add to the journal, and takes the partition off the flusher's queue. Returns `None` if its segments
     /// have to be synced instead. It then counts as queued until [`Partition::sync_set`].
     pub(crate) fn journal_range(&self) -> Option<Range<E::Disk>> {
         let inner = self.lock();
-        // The metadata log is opened before the journal is read.
-        let is_excluded = inner.is_truncating || matches!(inner.role, Role::Quorum { .. });
-        let log = inner.log.as_ref().ok().filter(|log| !is_excluded && log.config().sync_each())?;
+        let log = inner.log.as_ref().ok().filter(|_| inner.may_journal())?;
         let range = log.journal_range(RANGE_MAX_BYTES)?;
         // Writers queue the partition under the same lock, so none is missed.
         self.queued.clear();

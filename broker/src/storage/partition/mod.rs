@@ -420,10 +420,15 @@ impl<E: Env> Partition<E> {
         }
         let began = (inner.writes == 0).then(|| self.env.now());
         inner.writes = (inner.writes + 1) % 16;
-        let submitted = match &mut inner.log {
-            Ok(log) => log.submit(),
-            Err(_) => return,
-        };
+        // A partition that acknowledges unsynced records must get them into the page cache first (BUFFER-3).
+        let buffer = &self.shared.buffer;
+        let may_buffer = buffer.is_open() && inner.may_journal() && !inner.is_listed_unsynced;
+        ottla_core::planted!("buffer/holds-page-cache-topics": may_buffer = may_buffer || inner.is_listed_unsynced);
+        let Ok(log) = &mut inner.log else { return };
+        if may_buffer && let Some(buffered) = log.buffer_staged(&buffer.pool) {
+            buffer.add(self, buffered);
+        }
+        let submitted = log.submit();
         if let Some(began) = began {
             self.shared.node.times.write.observe(self.env.now().since(began).as_secs_f64());
         }

@@ -9,7 +9,9 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{env::Env, limits::CHECKPOINT_EVERY_BYTES, types::Mono};
+use ottla_core::{
+    config::BrokerConfig, env::Env, limits::CHECKPOINT_EVERY_BYTES, log::buffer::Pool, types::Mono,
+};
 use tokio::sync::Notify;
 
 use super::{
@@ -24,12 +26,15 @@ use crate::{
         descriptors::Descriptors,
         pending_syncs::PendingSyncs,
         room::Room,
+        write_buffer::WriteBuffer,
     },
 };
 
 /// The state that the partitions of all directories share.
 pub(crate) struct NodeWide<E: Env> {
     pub(crate) descriptors: Descriptors<E>,
+    /// The memory of the write buffers.
+    pub(crate) pool: Arc<Pool>,
     pub(crate) times: DiskTimes,
     pub(crate) alerts: Arc<Alerts>,
     /// The traffic of all partitions together.
@@ -39,10 +44,10 @@ pub(crate) struct NodeWide<E: Env> {
 }
 
 impl<E: Env> NodeWide<E> {
-    /// `lazy_above` is `ottla.lazy.partitions`.
-    pub(crate) fn new(env: E, lazy_above: usize) -> Arc<NodeWide<E>> {
+    pub(crate) fn new(env: E, config: &BrokerConfig) -> Arc<NodeWide<E>> {
         Arc::new(NodeWide {
-            descriptors: Descriptors::new(env, lazy_above),
+            descriptors: Descriptors::new(env, config.number("ottla.lazy.partitions") as usize),
+            pool: Arc::new(Pool::new(config.number("ottla.journal.buffer.bytes") as usize)),
             times: DiskTimes::default(),
             alerts: Arc::default(),
             traffic: Traffic::default(),
@@ -58,6 +63,7 @@ pub(crate) struct Shared<E: Env> {
     pub(crate) node: Arc<NodeWide<E>>,
     pub(crate) room: Room<E>,
     pub(crate) queues: Queues<E>,
+    pub(in crate::storage) buffer: WriteBuffer<E>,
     /// The writes in flight, if the disk is [isolated](Env::open_isolated_disk).
     pub(in crate::storage) writes: Option<PendingSyncs<E>>,
 }
@@ -72,7 +78,8 @@ impl<E: Env> Shared<E> {
         disk: E::Disk,
     ) -> Arc<Shared<E>> {
         let writes = dir.is_some_and(|dir| 0 < dir).then(|| PendingSyncs::new(env.clone()));
-        Arc::new(Shared { dir, node, room: Room::new(name, disk), queues: Queues::new(env), writes })
+        let buffer = WriteBuffer::new(disk.clone(), node.pool.clone());
+        Arc::new(Shared { buffer, dir, node, room: Room::new(name, disk), queues: Queues::new(env), writes })
     }
 
     /// See [`Descriptors::is_short`].

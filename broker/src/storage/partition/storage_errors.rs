@@ -186,6 +186,19 @@ impl<E: Env> Partition<E> {
         inner.role = Role::Follower(None);
         inner.fail(why);
         inner.journaled_files.clear();
+        self.shared.buffer.discard(self);
+    }
+
+    /// Handles a failed write of buffered records. On a full disk they are served from memory, unless somebody waits for their sync.
+    pub(crate) fn tail_write_failed(self: &Arc<Self>, e: &io::Error) {
+        let mut inner = self.lock();
+        let Ok(log) = &inner.log else { return };
+        if log.needs_sync() || Trouble::of(e) != Trouble::Full {
+            return inner.write_failed(e);
+        }
+        let what = format!("{}: writing failed: {e}; retrying", log.dir());
+        inner.errors.log(&what);
+        self.written(&inner);
     }
 
     /// Decides whether this replica retains the acknowledged records, starting at `from`, that its leader

@@ -146,7 +146,7 @@ impl<E: Env> Partition<E> {
             return Err(ErrorCode::OffsetMovedToTieredStorage);
         }
         let log = inner.log.as_ref().expect("it has positions");
-        if log.closed_end(from).is_some_and(|end| log.durable_end() < end) {
+        if log.closed_end(from).is_some_and(|end| log.durable_end() < end || log.has_buffered_below(end)) {
             // A topic that relies on the page cache would not sync the segment before the next checkpoint.
             self.shared.queues.enqueue(&self.queued, self);
         }

@@ -157,6 +157,17 @@ pub trait File: Clone + Send + Sync + 'static {
         Ok(())
     }
 
+    /// Starts to write a range to the device without waiting for it, so that dirty pages do not pile up. Promises nothing.
+    fn start_writeback(&self, at: u64, len: u64) {
+        let _ = (at, len);
+    }
+
+    /// Tells a simulation's checkers about bytes that the node holds in memory, to write them at position `at` later.
+    #[doc(hidden)]
+    fn note_buffered(&self, at: u64, slices: &[Bytes]) {
+        let _ = (at, slices);
+    }
+
     /// Makes reads go to the medium, but for what still waits to be written to it. After a failed sync the
     /// cache may show bytes that the medium never got and that no later sync will write.
     fn forget_clean(&self);

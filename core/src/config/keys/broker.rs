@@ -49,6 +49,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.journal.bytes", Long, Some("134217728"), AtLeast(0), false)
         .effect(Durability, "The size of each of the two journal files, with which one sync covers many partitions. A file takes \
             at most 1/64 of its volume. 0 turns the journal off, so that each partition is synced separately."),
+    row("ottla.journal.buffer.bytes", Long, Some("67108864"), AtLeast(0), false)
+        .effect(Durability, "The node's memory for small batches that are in a journal, and not yet in their segments. The default is \
+            at most 1/16 of a cgroup's memory limit. 0 writes each batch to its segment at once."),
     row("ottla.journal.min.partitions", Int, Some("4"), AtLeast(1), false)
         .effect(Durability, "The number of partitions that must wait for a sync at the same time before the journal is used."),
     row("ottla.kubernetes.node", String, Some(""), Any, false)

@@ -1,6 +1,7 @@
 //! The journal of a log directory, with which one sync makes records of many partitions durable.
 //!
-//! Records are always written to their segments first. Instead of syncing each segment, the flusher copies the new bytes of
+//! Records go to their segments, or to the [write buffer](super::buffer), first.
+//! Instead of syncing each segment, the flusher copies the new bytes of
 //! each log (a [`Range`]) into one journal record, and syncs only that. The segments are synced later, and the journal file is
 //! then *retired*. After a power loss, recovery appends the batches that the segments have lost ([`Log::replay`]).
 //!

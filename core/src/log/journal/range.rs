@@ -3,15 +3,15 @@
 use std::io;
 
 use crate::{
-    env::{Disk, File},
-    log::Log,
+    env::Disk,
+    log::{Log, buffer::SegmentReader},
     planted,
     types::{LeaderEpoch, Offset},
 };
 
 /// Whole batches at the end of a log's active segment, which include all that are not durable yet.
 pub struct Range<D: Disk> {
-    file: D::File,
+    file: SegmentReader<D::File>,
     position: u64,
     len: usize,
     /// The leader epoch of the batch before the range.
@@ -57,7 +57,7 @@ impl<D: Disk> Log<D> {
             return None;
         }
         Some(Range {
-            file: active.file(&self.disk).ok()?,
+            file: active.reader(&self.disk).ok()?,
             position: active.size - len,
             len: len as usize,
             follows: self.epochs.epoch_at(from + -1),

@@ -63,6 +63,7 @@ impl<E: Env> Flusher<E> {
                 self.journal.bypass(partition);
                 continue;
             };
+            pass.entries += 1;
             let covered = pass.covered.entry(partition.id());
             covered.or_insert_with(|| (partition.clone(), range.end())).1 = range.end();
             (cursor, bytes) = (Some(pass.cursor), bytes + range.len());
@@ -83,7 +84,12 @@ impl<E: Env> Flusher<E> {
             let partitions: Vec<_> = ranges.into_iter().map(|(partition, _)| partition).collect();
             return self.sync_failed(&partitions, &e);
         }
-        if !self.disk.holds(FILES[cursor.file], &file.handle, file.len) || file.handle.begins_with_hole() {
+        // A write at the end gives a file that was emptied its length back.
+        let has_grown =
+            self.journal.passes().files[cursor.file].as_ref().is_none_or(|before| before.len <= end);
+        if !self.disk.holds(FILES[cursor.file], &file.handle, file.len)
+            || has_grown && file.handle.begins_with_hole()
+        {
             self.journal.passes().files[cursor.file] = None;
             return self.abandon_pass(
                 cursor,
@@ -135,8 +141,9 @@ impl<E: Env> Flusher<E> {
     fn advance_pass(&self, cursor: Cursor, file: FileOf<E>, end: u64) {
         let mut passes = self.journal.passes();
         passes.files[cursor.file] = Some(file);
-        passes.live.back_mut().expect("the active pass is not retired").cursor.position = end;
-        if cursor.limit <= end {
+        let pass = passes.live.back_mut().expect("the active pass is not retired");
+        pass.cursor.position = end;
+        if 1.0 <= pass.fill() {
             passes.seal();
             self.journal.wake_retirement.notify_one();
         }

@@ -71,10 +71,12 @@ impl<E: Env> Flusher<E> {
         (passes.settings, passes.format) = (settings, format);
     }
 
-    /// Whether a round of so many partitions goes to the journal. Each partition in the journal holds a descriptor until its
-    /// segment is synced.
-    pub(super) fn uses_journal(&self, partitions: usize) -> bool {
-        !self.shared.is_short() && self.journal.passes().is_wanted(partitions, self.env.now())
+    /// Returns the journal's format if a round of so many partitions goes there. Each partition in the journal holds a
+    /// descriptor until its segment is synced.
+    pub(super) fn journal_for(&self, partitions: usize) -> Option<Format> {
+        let mut passes = self.journal.passes();
+        let format = passes.unsealed().map_or(passes.format, |pass| pass.cursor.format);
+        (!self.shared.is_short() && passes.is_wanted(partitions, self.env.now())).then_some(format)
     }
 
     /// Syncs the partitions that bypass the journal.

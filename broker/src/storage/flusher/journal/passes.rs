@@ -19,6 +19,8 @@ use crate::{common::settings::JournalSettings, storage::partition::Partition};
 const WANTED_FOR: Duration = Duration::from_secs(1);
 /// A file takes at most this part of its volume.
 const VOLUME_PART: u64 = 64;
+/// A pass also ends with so many entries, because recovery needs 32 bytes of memory for each.
+const ENTRIES_MAX: usize = 1 << 20;
 
 /// A journal file that this process has created.
 #[derive(Clone)]
@@ -46,6 +48,18 @@ pub(super) struct Pass<E: Env> {
     pub(super) is_sealed: bool,
     /// The partitions that may have entries, each with the end offset of its last one.
     pub(super) covered: BTreeMap<PartitionId, (Arc<Partition<E>>, Offset)>,
+    pub(super) began: Mono,
+    pub(super) entries: usize,
+    /// The retirement has synced the segments of the first so many partitions, up to this one.
+    pub(super) synced: (usize, Option<PartitionId>),
+}
+
+impl<E: Env> Pass<E> {
+    /// The used part of the pass's limits. It is full at 1.
+    pub(super) fn fill(&self) -> f64 {
+        (self.cursor.position as f64 / self.cursor.limit.max(1) as f64)
+            .max(self.entries as f64 / ENTRIES_MAX as f64)
+    }
 }
 
 pub(super) struct Passes<E: Env> {
@@ -106,9 +120,24 @@ impl<E: Env> Passes<E> {
                 position: 0,
                 limit,
             };
-            self.live.push_back(Pass { cursor, is_sealed: false, covered: BTreeMap::new() });
+            self.live.push_back(Pass {
+                cursor,
+                is_sealed: false,
+                covered: BTreeMap::new(),
+                began: env.now(),
+                entries: 0,
+                synced: (0, None),
+            });
         }
         self.live.back_mut()
+    }
+
+    pub(super) fn unsealed(&self) -> Option<&Pass<E>> {
+        self.live.back().filter(|pass| !pass.is_sealed)
+    }
+
+    pub(super) fn oldest_sealed(&self) -> Option<&Pass<E>> {
+        self.live.front().filter(|pass| pass.is_sealed)
     }
 
     /// Ends the active pass, and returns whether any pass now waits for its retirement. The caller holds the writer's lock.

@@ -1,6 +1,6 @@
 //! Retires journal files: syncs the segments that a file covers, and then replaces its header.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, ops::Bound, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::{Disk, Env},
@@ -9,10 +9,17 @@ use ottla_core::{
 };
 
 use super::passes::Cursor;
-use crate::storage::{flusher::Flusher, partition::Partition};
+use crate::storage::{
+    flusher::{Flusher, pace::Pace},
+    partition::Partition,
+};
 
 /// The partitions whose segments are synced at once. Other syncs of segments wait for one such round at most.
 const SYNCED_AT_ONCE: usize = 64;
+/// The longest time over which a retirement is spread.
+const RETIRED_WITHIN: Duration = Duration::from_secs(30);
+/// A retirement should end before the next pass is this full.
+const RETIRED_AT_FILL: f64 = 0.8;
 /// The pause after a retirement that has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -25,7 +32,7 @@ impl<E: Env> Flusher<E> {
         loop {
             self.journal.wake_retirement.notified().await;
             while !self.failed.is_cancelled()
-                && let Err(e) = self.settle_inherited().await.and(self.retire_sealed().await)
+                && let Err(e) = self.settle_inherited().await.and(self.retire_paced().await)
             {
                 tracing::warn!("the journal cannot be emptied: {e}; trying again");
                 self.env.sleep(RETRY_PAUSE).await;
@@ -39,17 +46,27 @@ impl<E: Env> Flusher<E> {
         self.journal.passes().seal()
     }
 
+    /// Ends the active pass and has it retired, unless the other file is still being retired and so cannot take over.
+    pub(in crate::storage::flusher) async fn rotate_journal(&self) {
+        let _writer = self.journal.writer.lock().await;
+        let mut passes = self.journal.passes();
+        if passes.oldest_sealed().is_none() && passes.seal() {
+            self.retire_journal_soon();
+        }
+    }
+
     /// Has the sealed files retired in the background.
     pub(in crate::storage::flusher) fn retire_journal_soon(&self) {
         self.journal.wake_retirement.notify_one();
     }
 
-    /// Retires all files that this process has written, if they have entries of one of these partitions. The caller must
-    /// prevent new entries: the partitions are being truncated, or are offline.
+    /// Writes what these partitions have buffered, and retires all files of this process if they have entries of one. The
+    /// caller must prevent new entries: the partitions are being truncated, or are offline.
     ///
     /// # Errors
     /// The disk fails.
     pub(crate) async fn retire_journal_of(&self, partitions: &[PartitionId]) -> io::Result<()> {
+        self.shared.buffer.drain(partitions).await?;
         if !partitions.iter().any(|partition| self.journal.passes().covers(*partition)) {
             return Ok(());
         }
@@ -80,31 +97,84 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn retire_sealed(&self) -> io::Result<()> {
-        let _retiring = self.journal.retiring.lock().await;
-        while let Some((file, cursor, covered)) = self.oldest_sealed() {
-            planted!("journal/retires-unsynced-segments": covered = Vec::new());
-            for some in covered.chunks(SYNCED_AT_ONCE) {
-                let mut segments = Vec::new();
-                for (partition, end) in some {
-                    segments.extend(partition.journaled_files(*end)?);
-                }
-                self.sync_files(&segments).await?;
-            }
-            if let Some(file) = file {
-                self.disk.submit(&file, 0, &mut vec![cursor.format.header(!cursor.salt, 0)]).await?;
-                self.sync_files(&[file]).await?;
-            }
-            self.journal.passes().live.pop_front();
+        while self.journal.passes().oldest_sealed().is_some() {
+            self.retire_step(SYNCED_AT_ONCE).await?;
         }
         Ok(())
     }
 
-    /// Returns the file and the partitions of the oldest pass, if that is sealed.
-    fn oldest_sealed(&self) -> Option<(Option<Handle<E>>, Cursor, Covered<E>)> {
+    /// Does the same over half of the time that each file has taken to fill, or sooner if the next one fills faster.
+    async fn retire_paced(&self) -> io::Result<()> {
+        while let Some((sequence, mut pace)) = self.plan_retirement() {
+            while let Some(overdue) = self.overdue_partitions(sequence) {
+                let count = match overdue {
+                    0 => pace.next(&self.env, &self.foreground, SYNCED_AT_ONCE).await,
+                    _ => overdue.min(SYNCED_AT_ONCE),
+                };
+                self.retire_step(count).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the sequence number of the next pass to retire, and the pace for it.
+    fn plan_retirement(&self) -> Option<(u64, Pace)> {
+        let (passes, now) = (self.journal.passes(), self.env.now());
+        let pass = passes.oldest_sealed()?;
+        // A checkpoint may have sealed it long before it was full.
+        let within = (now.since(pass.began).div_f64(pass.fill().clamp(0.001, 1.0)) / 2).min(RETIRED_WITHIN);
+        Some((pass.cursor.sequence, Pace::new(pass.covered.len(), within, now)))
+    }
+
+    /// Returns by how many partitions the retirement of this pass lags behind the next pass, or `None` once it is retired.
+    fn overdue_partitions(&self, sequence: u64) -> Option<usize> {
         let passes = self.journal.passes();
-        let pass = passes.live.front().filter(|pass| pass.is_sealed)?;
-        let file = passes.files[pass.cursor.file].as_ref().map(|file| file.handle.clone());
-        Some((file, pass.cursor, pass.covered.values().cloned().collect()))
+        let pass = passes.oldest_sealed().filter(|pass| pass.cursor.sequence == sequence)?;
+        // Without its file, the pass protects nothing.
+        if passes.files[pass.cursor.file].is_none() {
+            return Some(usize::MAX);
+        }
+        let fill = passes.live.get(1).map_or(0.0, |next| if next.is_sealed { 1.0 } else { next.fill() });
+        Some(((pass.covered.len() as f64 * fill / RETIRED_AT_FILL) as usize).saturating_sub(pass.synced.0))
+    }
+
+    /// Syncs the segments of up to `count` partitions of the oldest sealed pass, and retires it after the last.
+    async fn retire_step(&self, count: usize) -> io::Result<()> {
+        let _retiring = self.journal.retiring.lock().await;
+        let Some(some) = self.next_to_sync(count) else { return Ok(()) };
+        let mut segments = Vec::new();
+        for (partition, end) in &some {
+            segments.extend(partition.journaled_files(*end)?);
+            planted!("buffer/is-left-out-of-retirement", continue;);
+            self.shared.buffer.write_all_of(partition.id()).await?;
+        }
+        planted!("journal/retires-unsynced-segments", segments.clear(););
+        self.sync_files(&segments).await?;
+        let Some((file, cursor)) = self.note_synced(&some) else { return Ok(()) };
+        if let Some(file) = file {
+            self.disk.submit(&file, 0, &mut vec![cursor.format.header(!cursor.salt, 0)]).await?;
+            self.sync_files(&[file]).await?;
+        }
+        // Many partitions take a while to drop, so that happens without the lock.
+        let _retired = self.journal.passes().live.pop_front();
+        Ok(())
+    }
+
+    fn next_to_sync(&self, count: usize) -> Option<Covered<E>> {
+        let passes = self.journal.passes();
+        let pass = passes.oldest_sealed()?;
+        let rest =
+            pass.covered.range((pass.synced.1.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+        Some(rest.take(count).map(|(_, covered)| covered.clone()).collect())
+    }
+
+    /// Advances the oldest pass. Returns its file and its cursor once all its partitions are synced.
+    fn note_synced(&self, some: &Covered<E>) -> Option<(Option<Handle<E>>, Cursor)> {
+        let mut passes = self.journal.passes();
+        let pass = passes.live.front_mut()?;
+        pass.synced = (pass.synced.0 + some.len(), some.last().map(|(last, _)| last.id()).or(pass.synced.1));
+        let cursor = (pass.synced.0 == pass.covered.len()).then_some(pass.cursor)?;
+        Some((passes.files[cursor.file].as_ref().map(|file| file.handle.clone()), cursor))
     }
 
     async fn sync_files(&self, files: &[Handle<E>]) -> io::Result<()> {

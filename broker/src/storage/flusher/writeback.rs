@@ -1,0 +1,107 @@
+//! Writes the [buffer](crate::storage::write_buffer) to the segments at an even rate.
+//!
+//! A sweep visits the tails in turn. Writing each at a fixed age would not do, because a load starts on all partitions at once.
+
+use std::{io, time::Duration};
+
+use ottla_core::{
+    env::{Disk, Env, until},
+    types::Mono,
+};
+
+use super::Flusher;
+use crate::storage::write_buffer::Key;
+
+/// The duration of one sweep.
+const SWEEP: Duration = Duration::from_secs(10);
+/// The shortest and the longest pause between two steps.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+/// After so long without a tail, the buffer's memory is freed.
+const RELEASE_AFTER: Duration = Duration::from_secs(5);
+/// The buffer is used only while the disk has this much free space beyond the buffer's size, so that it can always be written.
+const SPARE_BYTES: u64 = 64 << 20;
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The progress of a sweep.
+struct Sweep {
+    last: Option<Key>,
+    /// The most tails that it has seen at once. They set the rate, so that it does not slow down as they become fewer.
+    tails: usize,
+    /// The time up to which its visits are done.
+    done_until: Mono,
+}
+
+/// Whether the disk had space for the buffer when it was last checked.
+#[derive(Default)]
+pub(super) struct Space {
+    is_enough: bool,
+    valid_until: Mono,
+}
+
+impl<E: Env> Flusher<E> {
+    pub(super) fn has_space_for_buffer(&self, known: &mut Space) -> bool {
+        let now = self.env.now();
+        if known.valid_until <= now {
+            let needed = SPARE_BYTES + self.shared.buffer.pool.capacity_bytes() as u64;
+            let is_enough = self.disk.volume().is_ok_and(|volume| needed <= volume.free_bytes);
+            *known = Space { is_enough, valid_until: now + SPACE_CHECK_INTERVAL };
+        }
+        known.is_enough
+    }
+
+    /// Writes tails for as long as the node lives.
+    pub(super) async fn run_writeback(&self) {
+        let buffer = &self.shared.buffer;
+        loop {
+            if until(self.env.sleep(RELEASE_AFTER), buffer.wake.notified()).await.is_none() {
+                buffer.pool.release();
+                buffer.wake.notified().await;
+            }
+            let mut sweep = Sweep { last: None, tails: 0, done_until: self.env.now() };
+            let mut space = Space::default();
+            while let tails @ 1.. = buffer.len() {
+                sweep.tails = sweep.tails.max(tails);
+                let interval = SWEEP / sweep.tails as u32;
+                let is_urgent = !self.has_space_for_buffer(&mut space);
+                match self.write_step(&mut sweep, interval, is_urgent).await {
+                    Ok(()) => {
+                        _ = until(self.env.sleep(interval.clamp(PAUSE.0, PAUSE.1)), buffer.wake.notified())
+                            .await
+                    }
+                    Err(_) => self.env.sleep(PAUSE.1).await,
+                }
+            }
+        }
+    }
+
+    /// Writes the large tails, and then one tail of the sweep for each `interval` that has passed.
+    async fn write_step(&self, sweep: &mut Sweep, interval: Duration, is_urgent: bool) -> io::Result<()> {
+        let (buffer, now) = (&self.shared.buffer, self.env.now());
+        for key in buffer.take_due() {
+            self.write_tail(key).await?;
+        }
+        // The time in which there were fewer tails, or the disk hung, must not turn into a burst.
+        if 4 * interval.max(PAUSE.0) < now.since(sweep.done_until) {
+            sweep.done_until = now;
+        }
+        for _ in 0..sweep.tails {
+            if sweep.done_until + interval <= now {
+                sweep.done_until = sweep.done_until + interval;
+            } else if !is_urgent && !buffer.is_crowded() {
+                break;
+            }
+            sweep.last = buffer.next_after(sweep.last).or_else(|| {
+                sweep.tails = 0;
+                buffer.next_after(None)
+            });
+            let Some(key) = sweep.last else { break };
+            self.write_tail(key).await?;
+        }
+        Ok(())
+    }
+
+    async fn write_tail(&self, key: Key) -> io::Result<()> {
+        let _under_way = self.shared.writes.as_ref().map(|writes| writes.begin(0, 0));
+        self.shared.buffer.write(key).await
+    }
+}

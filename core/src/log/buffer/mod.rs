@@ -1,0 +1,91 @@
+//! The write buffer keeps recent small batches in memory, so that their segments can be written later and in larger pieces.
+//!
+//! A segment's buffered bytes are its [`Tail`], whose pages come from the node's [`Pool`]. They can be read like any completed
+//! write, and the [journal](super::journal) makes them durable. The end of the process loses them, so the caller must write a
+//! tail to its file before it syncs the segment (BUFFER-1), and before it truncates or reopens the log (BUFFER-2).
+
+mod pool;
+mod reader;
+mod tail;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+pub(super) use self::reader::SegmentReader;
+pub use self::{pool::Pool, tail::Tail};
+use super::{Log, lookup::Slice};
+use crate::{
+    env::{Disk, File},
+    types::Offset,
+};
+
+/// A larger append is written at once, because one write call is then cheaper than a further copy.
+const APPEND_MAX_BYTES: usize = 16 * 1024;
+/// A tail of this size is worth a write of its own.
+pub const DUE_BYTES: usize = 64 * 1024;
+/// An append to a tail of this size writes it, because the background writer has fallen behind.
+const TAIL_MAX_BYTES: usize = 8 * DUE_BYTES;
+
+/// A tail that has become non-empty or due, and the file that it belongs to.
+pub struct Buffered<D: Disk> {
+    /// The segment's base offset.
+    pub segment: Offset,
+    /// The segment's file.
+    pub file: D::File,
+    /// The bytes that the file lacks.
+    pub tail: Arc<Tail>,
+    /// Whether the tail has reached [`DUE_BYTES`].
+    pub is_due: bool,
+}
+
+impl<D: Disk> Log<D> {
+    /// Moves the staged batches to the active segment's tail, if they are small, the journal could take them, and the pool has
+    /// room. Otherwise they stay staged for [`Log::submit`]. Returns the tail if its writer has to hear of it.
+    #[doc(hidden)]
+    pub fn buffer_staged(&mut self, pool: &Arc<Pool>) -> Option<Buffered<D>> {
+        let (bytes, active) = (self.staged.iter().map(Bytes::len).sum(), self.segments.last_mut()?);
+        let is_small = (1..=APPEND_MAX_BYTES).contains(&bytes);
+        if !is_small || self.journal_start.0 <= active.base || !self.writes.is_empty() {
+            return None;
+        }
+        let file = active.file(&self.disk).ok()?;
+        let tail = active.tail.get_or_insert_with(|| Arc::new(Tail::new(pool.clone())));
+        let before = tail.push(self.staged_at, &self.staged, TAIL_MAX_BYTES)?;
+        file.note_buffered(self.staged_at, &self.staged);
+        self.staged.clear();
+        (active.readable, self.completed_end) = (active.size, self.log_end);
+        let is_due = before < DUE_BYTES && DUE_BYTES <= before + bytes;
+        (before == 0 || is_due).then(|| Buffered { segment: active.base, file, tail: tail.clone(), is_due })
+    }
+
+    /// Whether a segment that begins below `end` has bytes that its file lacks.
+    #[doc(hidden)]
+    pub fn has_buffered_below(&self, end: Offset) -> bool {
+        let mut unsynced = self.segments.iter().rev().take_while(|segment| self.synced_end < segment.end);
+        unsynced.any(|segment| segment.base < end && segment.buffered_from().is_some())
+    }
+
+    /// Puts the active segment's tail before the staged batches, so that their write leaves no hole in the file.
+    pub(super) fn stage_tail(&mut self) {
+        // A write in flight has taken the tail along already.
+        let tail = self.segments.last().and_then(|active| active.tail.as_ref());
+        if let Some((at, bytes)) = tail.filter(|_| self.writes.is_empty()).and_then(|tail| tail.contents()) {
+            crate::planted!("buffer/is-overtaken", return;);
+            self.staged.insert(0, bytes);
+            self.staged_at = at;
+        }
+    }
+}
+
+impl<D: Disk> Slice<D> {
+    /// Splits the range into the part that is in its file, and the part that is buffered and so has no [region](Slice::region).
+    #[doc(hidden)]
+    pub fn split_buffered(&self) -> (Slice<D>, Slice<D>) {
+        let end = self.at + self.len;
+        let split = self.file.buffered_from().map_or(end, |from| from.clamp(self.at, end));
+        (self.part(self.at..split), self.part(split..end))
+    }
+}

@@ -1,0 +1,28 @@
+//! Reads a segment, wherever its bytes are.
+
+use std::{io, sync::Arc};
+
+use super::tail::Tail;
+use crate::env::File;
+
+/// A segment's file together with its tail.
+#[derive(Clone)]
+pub(in crate::log) struct SegmentReader<F> {
+    pub(in crate::log) file: F,
+    pub(in crate::log) tail: Option<Arc<Tail>>,
+}
+
+impl<F: File> SegmentReader<F> {
+    /// Works like [`File::read_at`].
+    pub(in crate::log) fn read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
+        let Some(tail) = &self.tail else { return self.file.read_at(at, buf) };
+        let buffered = tail.read(at, buf);
+        let read = if buffered.start == 0 { 0 } else { self.file.read_at(at, &mut buf[..buffered.start])? };
+        Ok(if read == buffered.start { buffered.end } else { read })
+    }
+
+    /// The position from which the file lacks the segment's bytes, if it lacks any.
+    pub(in crate::log) fn buffered_from(&self) -> Option<u64> {
+        self.tail.as_ref()?.start()
+    }
+}
