@@ -10,7 +10,7 @@ use ottla_core::{
 };
 use ottla_net::wire::Str;
 
-use super::follower_session::{Follower, Tracking};
+use super::session_tracking::{Tracked, Tracking};
 use crate::storage::partition::subscriptions::Changes;
 
 /// The positions of a partition in an answer.
@@ -44,6 +44,8 @@ pub(crate) struct FetchPartition {
     pub(crate) given: (i64, u32),
     /// The number of the session's last fetch that looked at it.
     pub(crate) selected_in: u64,
+    /// Its place in the order of the session.
+    pub(crate) rank: u64,
 }
 
 /// One session.
@@ -51,8 +53,11 @@ pub(crate) struct FetchPartition {
 struct FetchSession {
     epoch: i32,
     uses_ids: bool,
-    /// Present if a follower has the session. Consumers then give way to it (KIP-227).
-    tracking: Option<Tracking<FetchKey>>,
+    /// Consumers give way to a follower's session (KIP-227).
+    is_of_follower: bool,
+    tracking: Tracking<FetchKey>,
+    /// The highest rank of a partition.
+    last_rank: u64,
     /// The number of fetches so far.
     fetches: u64,
     last_used: Mono,
@@ -64,14 +69,10 @@ struct FetchSession {
 }
 
 impl FetchSession {
-    fn is_of_follower(&self) -> bool {
-        self.tracking.is_some()
-    }
-
-    /// Adds the partitions that this fetch must look at to `selected`: all of them, or for a follower those that are
-    /// not quiet. None is added twice in one fetch.
+    /// Adds the partitions that this fetch must look at to `selected`: all of them, or those that are not quiet. None is added
+    /// twice in one fetch.
     fn select(&mut self, all: bool, selected: &mut Vec<FetchPartition>) {
-        let FetchSession { tracking, partitions, fetches, .. } = self;
+        let FetchSession { tracking, partitions, fetches, uses_ids, .. } = self;
         let mut select = |partition: &mut FetchPartition| {
             if std::mem::replace(&mut partition.selected_in, *fetches) != *fetches {
                 selected.push(partition.clone());
@@ -80,13 +81,19 @@ impl FetchSession {
         if all {
             partitions.values_mut().for_each(&mut select);
         }
-        let Some(tracking) = tracking else { return };
         let mut select_key = |key: FetchKey| partitions.get_mut(&key).into_iter().for_each(&mut select);
         tracking.unserved.drain(..).for_each(&mut select_key);
-        tracking
-            .changes
-            .drain(|id| select_key(FetchKey { topic_id: id.topic, topic: Str::new(), index: id.index }));
+        tracking.changes.drain(|id, name| {
+            select_key(FetchKey {
+                topic_id: if *uses_ids { id.topic } else { Uuid::ZERO },
+                topic: name,
+                index: id.index,
+            });
+        });
         tracking.served.drain(..).for_each(select_key);
+        if !self.is_of_follower {
+            selected.sort_unstable_by_key(|partition| partition.rank);
+        }
     }
 }
 
@@ -118,8 +125,8 @@ fn bytes_of(key: &FetchKey) -> usize {
     size_of::<(FetchKey, FetchPartition)>() + key.topic.len()
 }
 
-fn owned(partition: &FetchPartition) -> FetchPartition {
-    let mut owned = partition.clone();
+fn owned(partition: &FetchPartition, rank: u64) -> FetchPartition {
+    let mut owned = FetchPartition { rank, ..partition.clone() };
     owned.key.topic = Str::from(partition.key.topic.to_string());
     owned
 }
@@ -143,7 +150,7 @@ impl FetchSessions {
 
     /// Finds out what a request with this session id and epoch means. The partitions that it names are in
     /// `partitions`; those that are to be served are left there. `uses_ids` says that it names topics by id.
-    /// The fetch of a `follower` leaves out the partitions that are [quiet](super::follower_session).
+    /// A `tracked` fetch leaves out the partitions that are [quiet](super::session_tracking).
     ///
     /// # Errors
     /// There is no such session, its epoch is another, or it began with the other kind of names.
@@ -154,14 +161,14 @@ impl FetchSessions {
         uses_ids: bool,
         partitions: &mut Vec<FetchPartition>,
         forgotten: impl Iterator<Item = FetchKey>,
-        follower: Option<Follower>,
+        tracked: Option<&Tracked>,
         now: Mono,
     ) -> Result<Context, ErrorCode> {
         if matches!(epoch, 0 | -1) {
             self.sessions.remove(&id);
             return Ok(if epoch == 0 { Context::Full } else { Context::Sessionless });
         }
-        if let Some(session) = self.sessions.get(&id).filter(|session| !session.is_of_follower())
+        if let Some(session) = self.sessions.get(&id).filter(|session| !session.is_of_follower)
             && let added @ 1.. = partitions
                 .iter()
                 .map(|new| &new.key)
@@ -183,9 +190,7 @@ impl FetchSessions {
         // One that empties its session ends it, and is answered by itself.
         let asked = if forgotten.peek().is_some() { partitions.clone() } else { Vec::new() };
         for new in partitions.drain(..) {
-            if let Some(tracking) = &mut session.tracking {
-                tracking.served.push(new.key.clone());
-            }
+            session.tracking.served.push(new.key.clone());
             match session.partitions.get_mut(&new.key) {
                 Some(known) => {
                     let FetchPartition {
@@ -198,13 +203,15 @@ impl FetchSessions {
                         told: _,
                         given: _,
                         selected_in: _,
+                        rank: _,
                     } = new;
                     (known.fetch_offset, known.leader_epoch) = (fetch_offset, leader_epoch);
                     (known.last_fetched_epoch, known.max_bytes) = (last_fetched_epoch, max_bytes);
                     known.log_start = log_start;
                 }
                 None => {
-                    let new = owned(&new);
+                    session.last_rank += 1;
+                    let new = owned(&new, session.last_rank);
                     session.bytes += bytes_of(&new.key);
                     session.partitions.insert(new.key.clone(), new);
                 }
@@ -216,8 +223,7 @@ impl FetchSessions {
         session.epoch = if epoch == i32::MAX { 1 } else { epoch + 1 };
         session.last_used = now;
         session.fetches += 1;
-        let follower = follower.filter(|_| uses_ids);
-        let all = session.tracking.as_mut().is_none_or(|tracking| tracking.begin(follower, now));
+        let all = session.tracking.begin(tracked, now);
         session.select(all, partitions);
         if session.partitions.is_empty() {
             self.sessions.remove(&id);
@@ -227,22 +233,22 @@ impl FetchSessions {
         Ok(Context::Incremental(id))
     }
 
-    /// Returns where the partitions of a follower's session report their changes.
-    pub(crate) fn changes(&self, id: i32) -> Option<Arc<Changes>> {
-        Some(self.sessions.get(&id)?.tracking.as_ref()?.changes.clone())
+    /// Returns where the partitions of a session report their changes, and how many it has.
+    pub(crate) fn changes(&self, id: i32) -> Option<(Arc<Changes>, usize)> {
+        self.sessions.get(&id).map(|session| (session.tracking.changes.clone(), session.partitions.len()))
     }
 
-    /// Adds the partitions that have changed during a follower's fetch to those that it looks at.
+    /// Adds the partitions that have changed during a tracked fetch to those that it looks at.
     pub(crate) fn select_changed(&mut self, id: i32, partitions: &mut Vec<FetchPartition>) {
         if let Some(session) = self.sessions.get_mut(&id) {
             session.select(false, partitions);
         }
     }
 
-    /// Ends a follower's fetch. The partitions that are not quiet come with whether they got records.
+    /// Ends a tracked fetch. The partitions that are not quiet come with whether they got records.
     pub(crate) fn answered(&mut self, id: i32, unsettled: impl Iterator<Item = (FetchKey, bool)>) {
-        if let Some(tracking) = self.sessions.get_mut(&id).and_then(|session| session.tracking.as_mut()) {
-            tracking.end(unsettled);
+        if let Some(session) = self.sessions.get_mut(&id) {
+            session.tracking.end(unsettled);
         }
     }
 
@@ -262,7 +268,7 @@ impl FetchSessions {
         }
         if self.slots <= self.sessions.len() {
             let gives_way = |session: &FetchSession| {
-                EVICTION <= now.since(session.last_used) || is_of_follower && !session.is_of_follower()
+                EVICTION <= now.since(session.last_used) || is_of_follower && !session.is_of_follower
             };
             let others = self.sessions.iter().filter(|(_, session)| gives_way(session));
             let Some(id) = others.min_by_key(|(_, session)| session.last_used).map(|(id, _)| *id) else {
@@ -276,17 +282,18 @@ impl FetchSessions {
                 break id;
             }
         };
-        let partitions = partitions.into_iter().map(owned);
+        let partitions = partitions.into_iter().zip(1..).map(|(partition, rank)| owned(partition, rank));
         let mut by_key =
             LinkedHashMap::with_capacity_and_hasher(partitions.size_hint().0, RandomState::new());
         for partition in partitions {
             by_key.insert(partition.key.clone(), partition);
         }
-        let tracking = is_of_follower.then(Tracking::new);
         let session = FetchSession {
             epoch: 1,
             uses_ids,
-            tracking,
+            is_of_follower,
+            tracking: Tracking::new(),
+            last_rank: by_key.len() as u64,
             fetches: 0,
             last_used: now,
             bytes,
@@ -308,6 +315,8 @@ impl FetchSessions {
         let (from, times) = partition.given;
         let times = if from == partition.fetch_offset { times.saturating_add(1) } else { 1 };
         partition.given = (partition.fetch_offset, times);
+        session.last_rank += 1;
+        partition.rank = session.last_rank;
         session.partitions.to_back(key);
         times
     }
@@ -318,6 +327,7 @@ mod tests {
     use ottla_core::types::BrokerEpoch;
 
     use super::*;
+    use crate::broker::session_tracking::Reader;
 
     fn key(index: PartitionIndex) -> FetchKey {
         FetchKey { topic: Str::from_static("t"), topic_id: Uuid::ZERO, index }
@@ -335,6 +345,7 @@ mod tests {
             told: None,
             given: (-1, 0),
             selected_in: 0,
+            rank: 0,
         }
     }
 
@@ -382,12 +393,14 @@ mod tests {
         assert_eq!(sessions.open(&all, true, true, Mono(0), || 7), 7);
         let mut epoch = 0;
         let mut fetch = |at_ns, broker_epoch, named: &[usize], due: Option<&[usize]>| {
-            let follower =
-                Follower { epoch: BrokerEpoch(broker_epoch), scan_interval: Duration::from_nanos(100) };
+            let follower = Tracked {
+                reader: Reader::Follower(BrokerEpoch(broker_epoch)),
+                scan_interval: Duration::from_nanos(100),
+            };
             let mut selected: Vec<_> = named.iter().map(|at| all[*at].clone()).collect();
             epoch += 1;
             sessions
-                .begin(7, epoch, true, &mut selected, [].into_iter(), Some(follower), Mono(at_ns))
+                .begin(7, epoch, true, &mut selected, [].into_iter(), Some(&follower), Mono(at_ns))
                 .unwrap();
             if let Some(due) = due {
                 sessions.answered(7, due.iter().map(|at| (all[*at].key.clone(), *at == 1)));
@@ -401,6 +414,29 @@ mod tests {
         assert_eq!(fetch(4, 6, &[], Some(&[])).len(), 4, "the follower has registered again");
         assert_eq!(fetch(103, 6, &[], Some(&[])).len(), 0);
         assert_eq!(fetch(104, 6, &[], Some(&[])).len(), 4);
+    }
+
+    #[test]
+    fn a_consumer_fetches_in_the_order_of_its_session_and_everything_after_a_change_of_the_metadata() {
+        let mut sessions = FetchSessions::new(1);
+        let all = [0, 1, 2, 3].map(|index| partition(PartitionIndex(index)));
+        assert_eq!(sessions.open(&all, false, false, Mono(0), || 7), 7);
+        let (images, mut epoch) = ([Arc::default(), Arc::default()], 0);
+        let mut fetch = |image: usize, isolation_level, named: &[usize]| {
+            let reader = Reader::Consumer { metadata: Arc::downgrade(&images[image]), isolation_level };
+            let tracked = Tracked { reader, scan_interval: Duration::MAX };
+            let mut selected: Vec<_> = named.iter().map(|at| all[*at].clone()).collect();
+            epoch += 1;
+            sessions.begin(7, epoch, false, &mut selected, [].into_iter(), Some(&tracked), Mono(0)).unwrap();
+            sessions.told(7, &all[0].key, None, true);
+            sessions.answered(7, [].into_iter());
+            selected.iter().map(|p| p.key.index.0).collect::<Vec<_>>()
+        };
+        assert_eq!(fetch(0, 0, &[]), [0, 1, 2, 3]);
+        assert_eq!(fetch(0, 0, &[0, 3, 1]), [1, 3, 0]);
+        assert_eq!(fetch(0, 0, &[]), [0; 0]);
+        assert_eq!(fetch(1, 0, &[]), [1, 2, 3, 0]);
+        assert_eq!(fetch(1, 1, &[]), [1, 2, 3, 0]);
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The parts of a broker, put together for those who answer requests.
 
 pub(crate) mod fetch_session;
-pub(crate) mod follower_session;
 pub(crate) mod pages;
+pub(crate) mod session_tracking;
 
 use std::sync::{Arc, Mutex, atomic::AtomicBool};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
-    types::{LeaderEpoch, NodeId, Offset, PartitionIndex},
+    types::{LeaderEpoch, NodeId, Offset, PartitionId, PartitionIndex},
 };
 use ottla_net::{messages::generated::fetch::FetchRequest, wire::Str};
 
@@ -62,6 +62,13 @@ impl<E: Env> Answer<E> {
         !self.error.is_none() || self.diverging.is_some() || self.nearer.is_some()
     }
 
+    /// Whether a consumer has nothing to read or to learn until the partition reports a change.
+    pub(super) fn is_at_end(&self, fetched: &FetchPartition, is_stable: bool) -> bool {
+        ottla_core::planted!("fetch/forgets-unserved-partitions", return !self.redirects(););
+        !self.redirects()
+            && fetched.fetch_offset == if is_stable { self.last_stable } else { self.high_watermark }
+    }
+
     /// Whether there is no such partition.
     pub(super) fn is_absent(&self) -> bool {
         matches!(
@@ -84,6 +91,15 @@ impl<E: Env> Answer<E> {
     }
 }
 
+/// See [`FetchBuffers::tracked`].
+pub(super) struct TrackedSession {
+    pub(super) id: i32,
+    /// Where its partitions report their changes.
+    pub(super) changes: Arc<Changes>,
+    /// The number of its partitions, quiet ones included.
+    pub(super) partitions: usize,
+}
+
 /// The buffers that a connection reuses from fetch to fetch.
 pub(crate) struct FetchBuffers<E: Env> {
     pub(super) request: FetchRequest,
@@ -93,9 +109,12 @@ pub(crate) struct FetchBuffers<E: Env> {
     pub(super) answers: Vec<Answer<E>>,
     /// The indexes of the partitions that the response lists.
     pub(super) listed: Vec<usize>,
-    /// For a follower's incremental fetch, its session and where that session's partitions report their changes.
-    pub(super) tracked: Option<(i32, Arc<Changes>)>,
-    /// The indexes of that fetch's partitions that are not quiet.
+    /// The session of an incremental fetch that leaves out quiet partitions.
+    pub(super) tracked: Option<TrackedSession>,
+    /// Where the partitions of any other fetch report their changes, and those that have done so since the last look, in order.
+    pub(super) own_changes: Arc<Changes>,
+    pub(super) changed: Vec<PartitionId>,
+    /// The indexes of a tracked fetch's partitions that are not quiet.
     pub(super) unsettled: Vec<usize>,
     /// These outlast a request.
     pub(super) loads: Loads,
@@ -110,6 +129,8 @@ impl<E: Env> Default for FetchBuffers<E> {
             answers,
             listed,
             tracked: None,
+            own_changes: Arc::default(),
+            changed: Vec::new(),
             unsettled: Vec::new(),
             loads: Loads::default(),
         }
@@ -146,6 +167,7 @@ impl<E: Env> FetchBuffers<E> {
                 told: None,
                 given: (-1, 0),
                 selected_in: 0,
+                rank: 0,
             }));
         }
         let (partitions, order) = (&mut self.partitions, &mut self.listed);
@@ -171,10 +193,20 @@ impl<E: Env> FetchBuffers<E> {
 const REPEATED: Option<Told> = Some(Told { high_watermark: i64::MIN, log_start: i64::MIN });
 
 impl<E: Env> FetchBuffers<E> {
-    /// Finds the partitions that are not quiet after this response to a follower.
-    pub(super) fn find_unsettled(&mut self, follower: NodeId) {
+    /// Collects the partitions that have reported to [`FetchBuffers::own_changes`].
+    pub(super) fn take_own_changes(&mut self) {
+        self.changed.clear();
+        self.own_changes.drain(|partition, _| self.changed.push(partition));
+        self.changed.sort_unstable();
+    }
+
+    /// Finds the partitions that are not quiet after this response, which is to a consumer unless it is to a `follower`.
+    pub(super) fn find_unsettled(&mut self, follower: Option<NodeId>) {
         let (partitions, answers) = (&self.partitions, &self.answers);
         let is_quiet = |at: &usize| {
+            let Some(follower) = follower else {
+                return answers[*at].is_at_end(&partitions[*at], self.request.isolation_level == 1);
+            };
             let partition = answers[*at].partition.as_ref().filter(|_| !answers[*at].redirects());
             partition.is_some_and(|partition| {
                 partition.is_caught_up(follower, Offset(partitions[*at].fetch_offset))

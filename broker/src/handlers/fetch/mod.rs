@@ -14,11 +14,12 @@ use std::{
 
 use ottla_core::{
     acl::Operation,
-    env::{Env, ready, until},
+    env::{Env, until},
     errors::ErrorCode,
     quota::QuotaKind,
     types::{Mono, NodeId, Offset, PartitionIndex, Uuid},
 };
+use ottla_net::wire::Str;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -29,14 +30,14 @@ use self::{
 };
 use super::{
     caller::Caller,
-    fetch_buffers::{Answer, FetchBuffers},
+    fetch_buffers::{Answer, FetchBuffers, TrackedSession},
     request::{Close, Origin, Reply, Request},
 };
 use crate::{
     broker::{
         Broker,
         fetch_session::{Context, FetchKey, FetchPartition, FetchSessions},
-        follower_session::Follower,
+        session_tracking::{Reader, Tracked},
     },
     common::{NO_PANIC, published::Published, settings::Settings},
     controller::Channel,
@@ -44,7 +45,7 @@ use crate::{
     remote::read::{Reads, Records},
     replication::{in_sync::InSync, throttles::ReplicaThrottle},
     storage::{
-        partition::{Partition, ReadMode},
+        partition::{Partition, ReadMode, subscriptions::WakeOn},
         replicas::ReplicaManager,
     },
 };
@@ -60,6 +61,8 @@ const FILES_AT_ONCE: usize = 32;
 
 /// How often within `replica.lag.time.max.ms` a follower's fetch looks at its quiet partitions too.
 const SCANS_PER_LAG: u32 = 10;
+/// How often a consumer's fetch does so.
+const CONSUMER_SCAN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One look at all partitions of a fetch.
 struct Round {
@@ -150,15 +153,17 @@ impl<E: Env> FetchApi<'_, E> {
             t.partitions.iter().map(key)
         });
         let (id, epoch) = (request.session_id, request.session_epoch);
-        let follower = replica.and_then(|replica| replica.counted_epoch()).map(|epoch| Follower {
-            epoch,
-            scan_interval: self.settings.latest().replication.lag_max / SCANS_PER_LAG,
-        });
+        let tracking = self.tracking(replica, request.isolation_level);
         let context = {
             let mut sessions = self.sessions.lock().expect(NO_PANIC);
-            let context = sessions.begin(id, epoch, uses_ids, partitions, forgotten, follower, began);
-            if let (Ok(Context::Incremental(id)), Some(_)) = (context, follower) {
-                *tracked = sessions.changes(id).map(|changes| (id, changes));
+            let context =
+                sessions.begin(id, epoch, uses_ids, partitions, forgotten, tracking.as_ref(), began);
+            if let (Ok(Context::Incremental(id)), Some(_)) = (context, &tracking) {
+                *tracked = sessions.changes(id).map(|(changes, partitions)| TrackedSession {
+                    id,
+                    changes,
+                    partitions,
+                });
             }
             context
         };
@@ -190,6 +195,21 @@ impl<E: Env> FetchApi<'_, E> {
         self.wait_for_bytes(buffers, r.version, replica, began, origin, signal).await;
         self.answer(context, buffers, r, &origin.listener, replica, reply);
         Ok(())
+    }
+
+    /// Returns how a fetch is tracked, or `None` if it has to look at all its partitions.
+    fn tracking(&self, replica: Option<Replica>, isolation_level: i8) -> Option<Tracked> {
+        match replica {
+            Some(replica) => Some(Tracked {
+                reader: Reader::Follower(replica.counted_epoch()?),
+                scan_interval: self.settings.latest().replication.lag_max / SCANS_PER_LAG,
+            }),
+            None if self.channel.reach.is_deposed() => None,
+            None => Some(Tracked {
+                reader: Reader::Consumer { metadata: Arc::downgrade(&self.quorum.image()), isolation_level },
+                scan_interval: CONSUMER_SCAN_INTERVAL,
+            }),
+        }
     }
 
     /// Keeps a consumer from escaping `consumer_byte_rate` with a node's client id or a replica id.
@@ -232,55 +252,45 @@ impl<E: Env> FetchApi<'_, E> {
         // A long wait must not return records that were written after the session has ended.
         let deadline = deadline.min(origin.session_end);
         let is_follower = replica.is_some_and(|replica| replica.is_trusted);
+        buffers.take_own_changes();
+        let metadata = Arc::downgrade(&self.quorum.image());
         let mut round = self.look(buffers, version, replica, signal).await;
         // Before it waits: when more has come, what it has told is behind that.
         if let Some(replica) = replica.filter(|replica| replica.is_trusted) {
             self.heard_of_follower(buffers, replica);
         }
-        let (absent, has_any) = (round.absent, round.absent < buffers.partitions.len());
+        let count = buffers.tracked.as_ref().map_or(buffers.partitions.len(), |session| session.partitions);
+        let (absent, has_any) = (round.absent, round.absent < count);
         let enough = |round: &Round| round.is_urgent || wanted <= round.bytes || absent < round.absent;
         // A follower that has more to say is not kept waiting.
         let is_hurried = || is_follower && origin.has_more.load(std::sync::atomic::Ordering::Relaxed);
         let is_over = || deadline <= self.env.now() || self.stopping.is_cancelled() || is_hurried();
         while (has_any || is_follower) && !enough(&round) && !is_over() {
-            if let Some((session, changes)) = buffers.tracked.clone() {
-                // Each look subscribes first, so no change since then is missed.
-                self.wait(deadline, signal, Some(&changes.wake)).await;
-                self.sessions.lock().expect(NO_PANIC).select_changed(session, &mut buffers.partitions);
-                round = self.look(buffers, version, replica, signal).await;
-                continue;
+            // Each look subscribes first, so no change since then is missed.
+            if let Some(session) = &buffers.tracked {
+                self.wait(deadline, signal, &session.changes.wake).await;
+                self.sessions.lock().expect(NO_PANIC).select_changed(session.id, &mut buffers.partitions);
+            } else {
+                self.wait(deadline, signal, &buffers.own_changes.wake).await;
+                buffers.take_own_changes();
             }
-            // The partitions of an earlier wait may have told the signal since. The next look sees that too.
-            ready(&mut pin!(signal.notified()));
-            // Told once any of them grows; then all are looked at again.
-            let waits_for_commits = !is_follower || self.settings.latest().reads_by_rack;
-            for partition in buffers.answers.iter().flat_map(|answer| &answer.partition) {
-                if is_follower {
-                    partition.wait_for_written(signal);
-                }
-                if waits_for_commits {
-                    partition.wait_for_data(signal);
-                }
+            let is_same_metadata = std::ptr::eq(metadata.as_ptr(), &*self.quorum.image());
+            if buffers.tracked.is_some()
+                || replica.is_some()
+                || !is_same_metadata
+                || self.channel.reach.is_deposed()
+            {
+                buffers.answers.clear();
             }
-            round = self.look(buffers, version, replica, signal).await;
-            if enough(&round) || is_over() {
-                break;
-            }
-            self.wait(deadline, signal, None).await;
             round = self.look(buffers, version, replica, signal).await;
         }
     }
 
     /// Waits until the connection or the session is notified, the deadline has passed, or the broker stops.
-    async fn wait(&self, deadline: Mono, connection: &Notify, session: Option<&Notify>) {
+    async fn wait(&self, deadline: Mono, connection: &Notify, session: &Notify) {
         // Each connection has room for this future. `until` would hold each part twice if it were not pinned here.
         let signalled = pin!(connection.notified());
-        let changed = pin!(async {
-            match session {
-                Some(session) => session.notified().await,
-                None => std::future::pending().await,
-            }
-        });
+        let changed = pin!(session.notified());
         let woken = pin!(self.stopping.run_until_cancelled(until(signalled, changed)));
         until(pin!(self.env.sleep_until(deadline)), woken).await;
     }
@@ -311,7 +321,7 @@ impl<E: Env> FetchApi<'_, E> {
     }
 
     /// Looks at the partitions in order: the first that has data gives at least one whole batch, later ones
-    /// what fits (KIP-74).
+    /// what fits (KIP-74). The answer of an earlier look stays if its consumer is at the end of an unchanged partition.
     async fn look(
         &self,
         buffers: &mut FetchBuffers<E>,
@@ -319,7 +329,7 @@ impl<E: Env> FetchApi<'_, E> {
         replica: Option<Replica>,
         signal: &Arc<Notify>,
     ) -> Round {
-        let FetchBuffers { request, partitions, answers, tracked, loads, .. } = buffers;
+        let FetchBuffers { request, partitions, answers, tracked, own_changes, changed, loads, .. } = buffers;
         let settings = self.settings.latest();
         let rack = Some(&*request.rack_id).filter(|rack| replica.is_none() && !rack.is_empty());
         // A negative limit is an error where there is something to read, for the first partition.
@@ -335,9 +345,20 @@ impl<E: Env> FetchApi<'_, E> {
         let is_deposed = replica.is_none() && self.channel.reach.is_deposed();
         let (has_few_files, mut files) = (self.replicas.node_wide().descriptors.is_short(), 0);
         let is_exceeded = replica.is_some() && self.throttle.is_exceeded();
-        answers.clear();
+        let wake_on = match replica {
+            None => WakeOn::Commit,
+            Some(_) if settings.reads_by_rack => WakeOn::Both,
+            Some(_) => WakeOn::Write,
+        };
+        let is_unchanged = |partition: &Arc<Partition<E>>| changed.binary_search(&partition.id()).is_err();
+        let mut looks = 0usize;
         for (at, p) in partitions.iter().enumerate() {
-            if (at + 1).is_multiple_of(LOOKS_AT_ONCE) {
+            let earlier = answers.get(at).filter(|earlier| earlier.is_at_end(p, mode.is_stable));
+            if earlier.is_some_and(|earlier| earlier.partition.as_ref().is_some_and(is_unchanged)) {
+                continue;
+            }
+            looks += 1;
+            if looks.is_multiple_of(LOOKS_AT_ONCE) {
                 self.env.yield_now().await;
             }
             let allowed = match replica {
@@ -347,8 +368,15 @@ impl<E: Env> FetchApi<'_, E> {
             };
             let partition = allowed.ok().and_then(|()| self.partition_of(&p.key));
             round.absent += usize::from(partition.is_none());
-            if let (Some(partition), Some((_, changes))) = (&partition, &*tracked) {
-                partition.subscribe(changes, settings.reads_by_rack);
+            match (&partition, &*tracked) {
+                (Some(partition), Some(session)) => {
+                    partition.subscribe(&session.changes, p.key.topic.clone(), wake_on)
+                }
+                (Some(partition), None) if (round.bytes as i64) < request.min_bytes.into() => {
+                    partition.subscribe(own_changes, Str::new(), wake_on);
+                }
+                // The fetch will not wait for this partition.
+                _ => {}
             }
             let answer = match &partition {
                 None if let Err(code) = allowed => Answer::error(code),
@@ -391,7 +419,11 @@ impl<E: Env> FetchApi<'_, E> {
             // the new leader, the partition stays with the old one and is never read again.
             let may_name = !(settings.reads_by_rack && rack.is_some());
             let leader = self.other_leader(&p.key, answer.error).filter(|_| may_name);
-            answers.push(Answer { leader, partition, ..answer });
+            let answer = Answer { leader, partition, ..answer };
+            match answers.get_mut(at) {
+                Some(earlier) => *earlier = answer,
+                None => answers.push(answer),
+            }
         }
         round
     }
@@ -487,8 +519,8 @@ impl<E: Env> FetchApi<'_, E> {
             Context::Incremental(session) => {
                 buffers.list(|p, a| 0 < a.len() || a.redirects() || p.told != a.told());
                 // This locks partitions, so it comes before the lock that all fetches share.
-                if let Some(follower) = follower.filter(|_| buffers.tracked.is_some()) {
-                    buffers.find_unsettled(NodeId(follower.node));
+                if buffers.tracked.is_some() {
+                    buffers.find_unsettled(follower.map(|follower| NodeId(follower.node)));
                 }
                 let mut sessions = self.sessions.lock().expect(NO_PANIC);
                 for at in &buffers.listed {

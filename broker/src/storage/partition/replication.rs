@@ -15,11 +15,12 @@ use ottla_core::{
     situations::{Situation, reached},
     types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, Timestamp},
 };
+use ottla_net::wire::Str;
 use tokio::sync::Notify;
 
 use super::{
     Inner, Partition, Positions,
-    subscriptions::{Changes, Subscription},
+    subscriptions::{Changes, Subscription, WakeOn},
     waiters::Reached,
 };
 
@@ -316,11 +317,11 @@ impl<E: Env> Partition<E> {
         inner.waiters.wait(Reached::Written, at, signal);
     }
 
-    /// Reports the next change that concerns a follower to `changes`. Call this before looking at the partition.
-    pub(crate) fn subscribe(&self, changes: &Arc<Changes>, wakes_on_commit: bool) {
+    /// Reports the next change that concerns a fetch to `changes`. Call this before looking at the partition.
+    pub(crate) fn subscribe(&self, changes: &Arc<Changes>, name: Str, wake_on: WakeOn) {
         let mut inner = self.lock();
         let written = inner.log.as_ref().map_or(Offset(0), |log| log.completed_end());
-        inner.waiters.sessions.renew(Subscription::new(changes, self.id(), written, wakes_on_commit));
+        inner.waiters.sessions.renew(Subscription::new(changes, self.id(), name, written, wake_on));
     }
 
     /// Calls [`Leader::note_damage`] if this broker leads.

@@ -1,32 +1,51 @@
-//! Tells followers' fetch sessions which partitions have changed, so that a fetch need not look at the others.
+//! Tells fetches which partitions have changed, so that they need not look at the others.
 
-use std::sync::{Arc, Mutex, Weak};
+use std::{
+    pin::pin,
+    sync::{Arc, Mutex, Weak},
+};
 
-use ottla_core::types::{Offset, PartitionId};
+use ottla_core::{
+    env::ready,
+    types::{Offset, PartitionId},
+};
+use ottla_net::wire::Str;
 use tokio::sync::Notify;
 
 use crate::common::NO_PANIC;
 
-/// The partitions of one fetch session that have changed since it last subscribed to them.
+/// The partitions of one fetch session, or of a connection without one, that have changed since it last subscribed to them.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
-    partitions: Mutex<Vec<PartitionId>>,
+    partitions: Mutex<Vec<(PartitionId, Str)>>,
     /// Notified after a change that may end the wait of a fetch.
     pub(crate) wake: Notify,
 }
 
 impl Changes {
-    /// Passes each changed partition to `visit`. The caller must subscribe to it again before it looks at it.
-    pub(crate) fn drain(&self, visit: impl FnMut(PartitionId)) {
-        self.partitions.lock().expect(NO_PANIC).drain(..).for_each(visit);
+    /// Passes each changed partition to `visit`, with the topic name of its subscription. The caller must subscribe to it again
+    /// before it looks at it.
+    pub(crate) fn drain(&self, mut visit: impl FnMut(PartitionId, Str)) {
+        ready(&mut pin!(self.wake.notified()));
+        self.partitions.lock().expect(NO_PANIC).drain(..).for_each(|(id, name)| visit(id, name));
     }
+}
+
+/// What wakes a fetch, besides a change of the partition's role or log start.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WakeOn {
+    Write,
+    Commit,
+    Both,
 }
 
 /// A session's interest in one partition. It reports a change once, and ends when it has woken the session.
 pub(super) struct Subscription {
     changes: Weak<Changes>,
     partition: PartitionId,
-    /// The end of the written records when it was renewed.
+    /// The topic's name, for a session that does not use ids.
+    name: Str,
+    /// Written records beyond this offset wake the session.
     written: Offset,
     /// Whether a higher high watermark wakes the session. Otherwise it goes with the next response.
     wakes_on_commit: bool,
@@ -37,18 +56,27 @@ impl Subscription {
     pub(super) fn new(
         changes: &Arc<Changes>,
         partition: PartitionId,
+        name: Str,
         written: Offset,
-        wakes_on_commit: bool,
+        wake_on: WakeOn,
     ) -> Subscription {
+        let written = if wake_on == WakeOn::Commit { Offset(i64::MAX) } else { written };
         let changes = Arc::downgrade(changes);
-        Subscription { changes, partition, written, wakes_on_commit, is_reported: false }
+        Subscription {
+            changes,
+            partition,
+            name,
+            written,
+            wakes_on_commit: wake_on != WakeOn::Write,
+            is_reported: false,
+        }
     }
 
     /// Reports a change, and returns whether the subscription goes on.
     fn report(&mut self, wakes: bool) -> bool {
         let Some(changes) = self.changes.upgrade() else { return false };
         if !std::mem::replace(&mut self.is_reported, true) {
-            changes.partitions.lock().expect(NO_PANIC).push(self.partition);
+            changes.partitions.lock().expect(NO_PANIC).push((self.partition, std::mem::take(&mut self.name)));
         }
         if wakes {
             changes.wake.notify_one();
@@ -65,7 +93,7 @@ impl Subscriptions {
     /// Adds a subscription, or renews that of the same session.
     pub(super) fn renew(&mut self, new: Subscription) {
         self.0.retain(|old| 0 < old.changes.strong_count() && !old.changes.ptr_eq(&new.changes));
-        // A partition has few followers, and a broker many partitions.
+        // A partition has few readers, and a broker many partitions.
         self.0.reserve_exact(1);
         self.0.push(new);
     }
@@ -88,12 +116,7 @@ impl Subscriptions {
 
 #[cfg(test)]
 mod tests {
-    use std::pin::pin;
-
-    use ottla_core::{
-        env::ready,
-        types::{PartitionIndex, Uuid},
-    };
+    use ottla_core::types::{PartitionIndex, Uuid};
 
     use super::*;
 
@@ -101,15 +124,15 @@ mod tests {
 
     /// How often the partition was reported, and whether the session was woken.
     fn seen(changes: &Changes) -> (usize, bool) {
-        let mut count = 0;
-        changes.drain(|partition| count += usize::from(partition == ID));
-        (count, ready(&mut pin!(changes.wake.notified())).is_some())
+        let (mut count, is_woken) = (0, ready(&mut pin!(changes.wake.notified())).is_some());
+        changes.drain(|partition, _| count += usize::from(partition == ID));
+        (count, is_woken)
     }
 
     #[test]
     fn a_write_wakes_the_session_although_a_commit_was_reported_before() {
         let (changes, mut subscriptions) = (Arc::new(Changes::default()), Subscriptions::default());
-        subscriptions.renew(Subscription::new(&changes, ID, Offset(5), false));
+        subscriptions.renew(Subscription::new(&changes, ID, Str::new(), Offset(5), WakeOn::Write));
         subscriptions.written(Offset(5));
         assert_eq!(seen(&changes), (0, false));
         subscriptions.committed();
@@ -120,8 +143,8 @@ mod tests {
         subscriptions.written(Offset(7));
         assert_eq!(seen(&changes), (0, false), "the session has not looked since");
 
-        subscriptions.renew(Subscription::new(&changes, ID, Offset(7), false));
-        subscriptions.renew(Subscription::new(&changes, ID, Offset(7), true));
+        subscriptions.renew(Subscription::new(&changes, ID, Str::new(), Offset(7), WakeOn::Write));
+        subscriptions.renew(Subscription::new(&changes, ID, Str::new(), Offset(7), WakeOn::Both));
         subscriptions.committed();
         assert_eq!(seen(&changes), (1, true));
         assert!(subscriptions.0.is_empty());
