@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ottla_harness::{Server, ask, assert_accepted, batch, fetch, produce, read_answer};
+use ottla_harness::{Server, ask, assert_accepted, batch, fetch, load::send, produce, read_answer};
 use rustix::fs::{Advice, fadvise, major, minor};
 
 use crate::{
@@ -25,9 +25,11 @@ use crate::{
 
 const READERS: i32 = 4;
 const READ_BYTES_PER_S: u64 = 100_000_000;
-const BATCH_BYTES: usize = 1_000_000;
-/// The batches of each reader: more than its share of the disk in [`MEASURED`].
-const BATCHES: i64 = 128;
+const BATCH_BYTES: [usize; 2] = [16_000, 1_000_000];
+/// The clients' default, with which a response ends inside a batch.
+const FETCH_BYTES: usize = 1 << 20;
+/// The backlog of each reader: more than its share of the disk in [`MEASURED`].
+const BACKLOG_BYTES: usize = 128_000_000;
 const MEASURED: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(2);
 
@@ -76,37 +78,47 @@ pub(crate) fn load(options: &Options, all: &[Deployment], report: &mut Report) {
             );
         }
     };
+    BATCH_BYTES.into_iter().for_each(|bytes| measure(options, all, bytes, report));
+}
+
+fn measure(options: &Options, all: &[Deployment], batch_bytes: usize, report: &mut Report) {
     create_topics(all, READERS + 1, true);
-    let (large, records) = batch(1_000, BATCH_BYTES);
+    let (large, records) = batch(1_000, batch_bytes);
+    let records = records * (FETCH_BYTES / large.len());
     for deployment in all {
-        let mut stream = connect(&deployment.nodes[0]);
         for request in (0..READERS).map(|partition| produce(partition, &large)) {
-            (0..BATCHES).for_each(|_| assert_accepted(&ask(&mut stream, &request)));
+            send(&deployment.nodes[0], &request, (BACKLOG_BYTES / large.len()) as u64, 1, 32);
         }
     }
     let results = options.in_rounds(all, |deployment| {
         let node = &deployment.nodes[0];
         evict(node).expect("the segments can be opened");
-        let (alone, is_done) = (producer_p50(node), &AtomicBool::new(false));
+        let (alone, is_done) = (producer_latency(node), &AtomicBool::new(false));
         thread::scope(|scope| {
             let read = |partition| scope.spawn(move || read(node, partition, records as i64, is_done));
             let (began, readers) = (Instant::now(), Vec::from_iter((0..READERS).map(read)));
-            let beside = producer_p50(node);
+            let beside = producer_latency(node);
             is_done.store(true, Ordering::Relaxed);
             let bytes: usize = readers.into_iter().map(|reader| reader.join().expect("it reads")).sum();
-            [alone, beside, bytes as f64 / 1e6 / began.elapsed().as_secs_f64()]
+            [alone[0], alone[1], beside[0], beside[1], bytes as f64 / 1e6 / began.elapsed().as_secs_f64()]
         })
     });
     all.iter().for_each(Deployment::delete_topic);
     for (at, figure) in [
         "p50 in ms of a producer alone",
+        "p99 in ms of a producer alone",
         "p50 in ms of a producer beside four cold readers",
+        "p99 in ms of a producer beside four cold readers",
         "MB/s of those readers",
     ]
     .into_iter()
     .enumerate()
     {
-        report.row(figure, column(&results, at), Vec::new());
+        report.row(
+            &format!("batches of {} KB: {figure}", batch_bytes / 1_000),
+            column(&results, at),
+            Vec::new(),
+        );
     }
 }
 
@@ -128,19 +140,21 @@ fn evict(node: &Server) -> io::Result<()> {
     Ok(())
 }
 
-/// Fetches one batch after the other, and returns their bytes.
+/// Fetches so many `records` at a time, and returns the bytes.
 fn read(node: &Server, partition: i32, records: i64, is_done: &AtomicBool) -> usize {
     let (mut stream, mut response) = (connect(node), vec![0; 64 * 1024]);
-    let one = |batch: i64| {
+    let one = |number: usize| {
         // The partition begins with one small record.
-        stream.write_all(&fetch(partition, 1 + batch * records, BATCH_BYTES as i32)).expect("the node reads");
+        stream
+            .write_all(&fetch(partition, 1 + number as i64 * records, FETCH_BYTES as i32))
+            .expect("the node reads");
         read_answer(&mut stream, &mut response)
     };
-    (0..BATCHES).take_while(|_| !is_done.load(Ordering::Relaxed)).map(one).sum()
+    (0..BACKLOG_BYTES / FETCH_BYTES).take_while(|_| !is_done.load(Ordering::Relaxed)).map(one).sum()
 }
 
 /// Writes one record at a time to the partition without a consumer.
-fn producer_p50(node: &Server) -> f64 {
+fn producer_latency(node: &Server) -> [f64; 2] {
     let (mut stream, request) = (connect(node), produce(READERS, &batch(1_000, 0).0));
     let (began, mut times) = (Instant::now(), Vec::new());
     while began.elapsed() < MEASURED {
@@ -149,5 +163,5 @@ fn producer_p50(node: &Server) -> f64 {
         assert_accepted(&ask(&mut stream, &request));
         times.push(sent.elapsed());
     }
-    percentiles(times)[0]
+    percentiles(times)
 }

@@ -27,6 +27,13 @@ pub(crate) enum Product {
 }
 
 impl Product {
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Product::Kafka(_) => format!("Kafka {}", kafka::KAFKA),
+            Product::Ottla(program) => program.file_name().unwrap_or_default().display().to_string(),
+        }
+    }
+
     fn start(&self, address: String, dir: TempDir) -> Server {
         let file = dir.path().join("server.properties");
         let mut command;
@@ -112,6 +119,19 @@ impl Deployment {
             wait_for("a node to listen", || TcpStream::connect(&node.address).ok());
         }
         Deployment { product: product.clone(), tool: tool.to_owned(), nodes, tls_address }
+    }
+
+    pub(crate) fn name(&self) -> String {
+        self.product.name()
+    }
+
+    /// The read and write calls of all nodes so far, as `/proc/PID/io` counts them.
+    pub(crate) fn io_calls(&self) -> f64 {
+        let counts: String = self.nodes.iter().map(|node| node.proc("io")).collect();
+        counts
+            .lines()
+            .filter_map(|line| line.strip_prefix("sysc")?.split(' ').nth(1)?.parse::<f64>().ok())
+            .sum()
     }
 
     pub(crate) fn is_kafka(&self) -> bool {

@@ -4,6 +4,7 @@
 mod backlog;
 mod deployment;
 mod latency;
+mod machine;
 mod partitions;
 mod plot;
 mod real_client;
@@ -11,6 +12,7 @@ mod replicated;
 mod report;
 mod scale;
 mod single;
+mod steady;
 mod tls;
 
 use std::{
@@ -28,7 +30,7 @@ use self::{
     report::Report,
 };
 
-/// Measures Ottla beside Apache Kafka on this machine. Needs Java 17 and Maven; takes about an hour.
+/// Measures Ottla beside Apache Kafka on this machine. Needs Java 17, Maven and Go; takes about two hours.
 #[derive(Parser)]
 #[command(name = "cargo compare")]
 struct Options {
@@ -47,6 +49,9 @@ struct Options {
     /// Runs only these parts.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
+    /// The numbers of partitions in the part `steady`.
+    #[arg(long, value_delimiter = ',', default_value = "1,100,1000,5000", value_parser = clap::value_parser!(i32).range(1..=10_000))]
+    partitions: Vec<i32>,
     /// Leaves Kafka out.
     #[arg(long, conflicts_with = "plot")]
     without_kafka: bool,
@@ -65,6 +70,8 @@ enum Part {
     Failover,
     Wide,
     Partitions,
+    Steady,
+    Rate,
     Backlog,
     Scale,
     Idle,
@@ -123,6 +130,8 @@ fn compare(options: &Options) -> Result<(), String> {
         eprint!("{}", String::from_utf8_lossy(&version.stdout));
         products.push(Product::Ottla(program.clone()));
     }
+    let load =
+        (options.has(Part::Steady) || options.has(Part::Rate)).then(steady::Load::build).transpose()?;
     let jars = (!options.without_kafka).then(kafka::jars).transpose()?;
     if let Some(jars) = &jars {
         products.insert(0, Product::Kafka(jars.clone()));
@@ -145,6 +154,12 @@ fn compare(options: &Options) -> Result<(), String> {
     }
     if options.has(Part::Partitions) {
         partitions::steady_load(options, &start(3, &[Part::Partitions]), jars.as_deref(), &mut report);
+    }
+    if let Some(load) = load.as_ref().filter(|_| options.has(Part::Steady)) {
+        load.latency(options, &products, tool, &mut report);
+    }
+    if let Some(load) = load.as_ref().filter(|_| options.has(Part::Rate)) {
+        load.highest_rate(options, &products, tool, &report);
     }
     if options.has(Part::Backlog) {
         backlog::load(options, &start(1, &[Part::Backlog]), &mut report);

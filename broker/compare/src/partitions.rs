@@ -1,7 +1,14 @@
 //! Small writes to many partitions, with each product's default flushing: Ottla syncs before it acknowledges, and Kafka
 //! does not.
 
-use std::{fs::File, io::Write, net::TcpStream, path::Path, thread, time::Duration};
+use std::{
+    fs::File,
+    io::Write,
+    net::TcpStream,
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
 
 use ottla_harness::{batch, directory, kafka, produce_each, read_answer};
 
@@ -9,6 +16,7 @@ use crate::{
     Options,
     deployment::Deployment,
     latency::{column, of_calls},
+    machine::Cores,
     real_client,
     report::Report,
 };
@@ -18,7 +26,7 @@ const RECORDS_PER_S: usize = 5_000;
 /// The measured seconds of a round of steady load.
 const SECONDS: usize = 5;
 /// Ottla checkpoints new partitions a second after their first records.
-const SETTLE: Duration = Duration::from_secs(5);
+pub(crate) const SETTLE: Duration = Duration::from_secs(5);
 
 pub(crate) fn create_topics(all: &[Deployment], partitions: i32, has_defaults: bool) {
     for deployment in all {
@@ -74,25 +82,41 @@ pub(crate) fn ask_all(stream: &mut TcpStream, request: &[u8], partitions: usize)
 /// Java's producer one for each broker. That producer runs only if there are `jars`.
 pub(crate) fn steady_load(options: &Options, all: &[Deployment], jars: Option<&Path>, report: &mut Report) {
     for partitions in [1, 100, 1_000] {
-        let name = |figure: &str, how: &str| format!("three nodes: {figure}, {partitions} partitions, {how}");
-        let librdkafka = |deployment: &Deployment| {
-            real_client::steady(deployment, partitions, &[b'x'; RECORD_BYTES], RECORDS_PER_S, SECONDS)
+        let mut measure = |client: &str, load: &dyn Fn(&Deployment) -> [f64; 4]| {
+            let results = options.in_rounds(all, load);
+            let figures = ["p50 in ms", "p99 in ms", "cores"].into_iter().enumerate();
+            let rows = figures.map(|(at, figure)| (figure, column(&results, at)));
+            report.rows_with_idle(
+                &format!("three nodes, {partitions} partitions, {client}"),
+                rows,
+                column(&results, 3),
+            );
+        };
+        let librdkafka = |is_idempotent| {
+            move |to: &Deployment| {
+                real_client::steady(
+                    to,
+                    partitions,
+                    &[b'x'; RECORD_BYTES],
+                    RECORDS_PER_S,
+                    SECONDS,
+                    is_idempotent,
+                )
+            }
         };
         create_topics(all, partitions, true);
-        let results = options.in_rounds(all, librdkafka);
-        for (at, figure) in ["p50 in ms", "p99 in ms", "cores"].into_iter().enumerate() {
-            report.row(&name(figure, "librdkafka"), column(&results, at), Vec::new());
-        }
+        measure("librdkafka", &librdkafka(false));
+        measure("idempotent librdkafka", &librdkafka(true));
         if let Some(jars) = jars {
-            let results = options.in_rounds(all, |deployment| java(jars, deployment));
-            for (at, figure) in ["p50 in ms", "p99 in ms"].into_iter().enumerate() {
-                report.row(&name(figure, "Java"), column(&results, at), Vec::new());
-            }
+            measure("Java", &|deployment| {
+                let (began, cores, mut ms) = (Instant::now(), Cores::now(), [0.0; 2]);
+                let cpu = deployment.cost(|| ms = java(jars, deployment));
+                [ms[0], ms[1], cpu / began.elapsed().as_secs_f64(), cores.idle_since()]
+            });
         }
         all.iter().for_each(Deployment::delete_topic);
         create_topics(all, partitions, false);
-        let results = options.in_rounds(all, librdkafka);
-        report.row(&name("cores", "librdkafka, page cache"), column(&results, 2), Vec::new());
+        measure("librdkafka, page cache", &librdkafka(false));
         all.iter().for_each(Deployment::delete_topic);
     }
 }

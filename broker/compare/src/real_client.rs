@@ -1,4 +1,4 @@
-//! Load from librdkafka, with its default configuration. All but the steady load add idempotence.
+//! Load from librdkafka, with its default configuration. Unless stated, it is idempotent.
 
 use std::{
     sync::{
@@ -18,7 +18,7 @@ use rdkafka::{
 };
 use rustix::process::Signal;
 
-use crate::{deployment::Deployment, latency::percentiles};
+use crate::{deployment::Deployment, latency::percentiles, machine::Cores};
 
 pub(crate) const PARTITIONS: i32 = 3;
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -112,16 +112,17 @@ pub(crate) fn carry(bootstrap: &str, lines: &[&[u8]]) {
 
 /// Sends records to the partitions in turn at a fixed rate, whether or not the brokers keep up. After a second of warm-up, it
 /// measures the p50 and p99 in milliseconds from the time when each record was due, and the cores that the brokers use. All
-/// three are infinite if the brokers fall a minute behind.
+/// three are infinite if the brokers fall a minute behind. The fourth figure is the machine's idle share.
 pub(crate) fn steady(
     deployment: &Deployment,
     partitions: i32,
     value: &[u8],
     per_s: usize,
     seconds: usize,
-) -> [f64; 3] {
+    is_idempotent: bool,
+) -> [f64; 4] {
     // With idempotence, librdkafka has only five requests, and so five partitions, in flight to a broker.
-    let writer = Writer::with(&deployment.bootstrap(), false);
+    let writer = Writer::with(&deployment.bootstrap(), is_idempotent);
     let send = |count: usize| {
         let began = Instant::now();
         for n in 0..count {
@@ -131,12 +132,13 @@ pub(crate) fn steady(
         }
         writer.0.flush(TIMEOUT).ok().map(|()| writer.flush())
     };
+    let cores = Cores::now();
     let is_warm = send(per_s).is_some();
     let (began, mut waits) = (Instant::now(), None);
     let cpu = deployment.cost(|| waits = is_warm.then(|| send(per_s * seconds)).flatten());
-    let Some(waits) = waits else { return [f64::INFINITY; 3] };
+    let Some(waits) = waits else { return [f64::INFINITY, f64::INFINITY, f64::INFINITY, cores.idle_since()] };
     let [p50, p99] = percentiles(waits);
-    [p50, p99, cpu / began.elapsed().as_secs_f64()]
+    [p50, p99, cpu / began.elapsed().as_secs_f64(), cores.idle_since()]
 }
 
 /// Kills the leader of partition 0 under load, and restarts it. Returns the longest wait for an acknowledgement, in seconds.

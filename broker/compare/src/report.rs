@@ -1,8 +1,8 @@
 //! The results as a Markdown table, printed row by row.
 
-use ottla_harness::{kafka::KAFKA, median};
+use ottla_harness::median;
 
-use crate::deployment::Product;
+use crate::{deployment::Product, machine::SATURATED_BELOW};
 
 pub(crate) struct Report {
     has_kafka: bool,
@@ -12,11 +12,7 @@ pub(crate) struct Report {
 
 impl Report {
     pub(crate) fn begin(products: &[Product]) -> Report {
-        let name = |product: &Product| match product {
-            Product::Kafka(_) => format!("Kafka {KAFKA}"),
-            Product::Ottla(program) => program.file_name().unwrap_or_default().display().to_string(),
-        };
-        let names: Vec<String> = products.iter().map(name).collect();
+        let names: Vec<String> = products.iter().map(Product::name).collect();
         println!("| figure | {} | plain loop | ÷ Kafka | ÷ loop |", names.join(" | "));
         println!("|---|{}", "---:|".repeat(names.len() + 3));
         Report { has_kafka: matches!(products[0], Product::Kafka(_)), ratios: Vec::new() }
@@ -27,6 +23,37 @@ impl Report {
         let cells: Vec<String> =
             self.has_kafka.then(String::new).into_iter().chain(values.map(rounded)).collect();
         println!("| {name} | {} |  |  |  |", cells.join(" | "));
+    }
+
+    /// Prints a figure of each product that is no cost.
+    pub(crate) fn row_without_ratio(&self, name: &str, values: impl Iterator<Item = f64>) {
+        println!("| {name} | {} |  |  |  |", values.map(rounded).collect::<Vec<_>>().join(" | "));
+    }
+
+    /// Prints the figures of one load, and the share of the machine that it has left `idle`. If a product has saturated the
+    /// machine, its cells say so and the rows have no ratio.
+    pub(crate) fn rows_with_idle<'a>(
+        &mut self,
+        load: &str,
+        rows: impl Iterator<Item = (&'a str, Vec<Vec<f64>>)>,
+        idle: Vec<Vec<f64>>,
+    ) {
+        let idle: Vec<f64> = idle.into_iter().map(|mut shares| median(&mut shares)).collect();
+        for (figure, results) in rows {
+            if idle.iter().all(|share| SATURATED_BELOW <= *share) {
+                self.row(&format!("{load}: {figure}"), results, Vec::new());
+                continue;
+            }
+            let cell = |(mut values, share): (Vec<f64>, &f64)| {
+                rounded(median(&mut values)) + if *share < SATURATED_BELOW { " (saturated)" } else { "" }
+            };
+            let cells: Vec<String> = results.into_iter().zip(&idle).map(cell).collect();
+            println!("| {load}: {figure} | {} |  |  |  |", cells.join(" | "));
+        }
+        self.row_without_ratio(
+            &format!("{load}: idle % of the machine"),
+            idle.iter().map(|share| 100.0 * share),
+        );
     }
 
     /// Prints the medians of each product's results and of the plain loop's, which may have none.

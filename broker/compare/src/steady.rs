@@ -1,0 +1,139 @@
+//! The latency from a producer to a consumer at a fixed rate, and the highest rate at which it stays low. The client is the Go
+//! program in `load`. One product runs at a time.
+
+use std::{
+    io::{BufRead, BufReader},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    thread,
+};
+
+use ottla_harness::directory;
+use tempfile::TempDir;
+
+use crate::{
+    Options,
+    deployment::{Deployment, Product},
+    latency::column,
+    machine::Cores,
+    partitions::SETTLE,
+    report::Report,
+};
+
+const RECORDS_PER_S: usize = 2_000;
+/// Longer than the interval of checkpoints, together with the warm-up.
+const SECONDS: usize = 70;
+/// The search for the highest rate: its partitions, the seconds of each attempt, its bound on the p99, and its rates.
+const RATE_PARTITIONS: i32 = 100;
+const RATE_SECONDS: usize = 15;
+const RATE_P99_MS: f64 = 25.0;
+const RATES: [usize; 15] = [
+    100, 200, 500, 1_000, 2_000, 3_000, 5_000, 7_000, 10_000, 15_000, 20_000, 30_000, 50_000, 70_000, 100_000,
+];
+
+const FIGURES: [&str; 5] =
+    ["p50 in ms", "p99 in ms", "p99.9 in ms", "the brokers' cores", "read and write calls for each record"];
+
+/// The compiled client.
+pub(crate) struct Load(TempDir);
+
+impl Load {
+    pub(crate) fn build() -> Result<Load, String> {
+        let (load, source) = (Load(directory()), concat!(env!("CARGO_MANIFEST_DIR"), "/load"));
+        let mut go = Command::new("go");
+        match go.args(["build", "-buildvcs=false", "-o"]).arg(load.program()).current_dir(source).status() {
+            Ok(status) if status.success() => Ok(load),
+            Ok(_) => Err(format!("go cannot build {source}")),
+            Err(e) => Err(format!("go: {e}; install Go, or leave the parts steady and rate out with --only")),
+        }
+    }
+
+    fn program(&self) -> PathBuf {
+        self.0.path().join("load")
+    }
+
+    /// Returns the [`FIGURES`] and the machine's idle share, and prints the worst latency of each second.
+    fn run(&self, options: &Options, to: &Deployment, shape: Shape) -> [f64; 6] {
+        let Shape { partitions, syncs, rate, seconds } = shape;
+        to.create_topic(partitions, if syncs { &["--config", "flush.messages=1"] } else { &[] });
+        thread::sleep(SETTLE);
+        let (brokers, per_tick, warm_up) = (to.bootstrap(), rate / 100, options.warm_up.max(2));
+        let arguments = format!(
+            "-brokers {brokers} -partitions {partitions} -per-tick {per_tick} -warm-up {warm_up} -seconds {seconds}"
+        );
+        let mut client = Command::new(self.program())
+            .args(arguments.split(' '))
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("the client starts");
+        let mut lines = BufReader::new(client.stdout.take().expect("it is piped")).lines();
+        let mut line = || lines.next().and_then(Result::ok).expect("the client reports");
+        assert_eq!(line(), "begin");
+        let (cores, calls) = (Cores::now(), to.io_calls());
+        let cpu = to.cost(|| assert_eq!(line(), "end"));
+        let (idle, calls) = (cores.idle_since(), to.io_calls() - calls);
+        let ms: Vec<f64> = line().split(' ').flat_map(str::parse).collect();
+        eprintln!(
+            "{}, {partitions} partitions, {rate} records/s: worst ms of each second: {}",
+            to.name(),
+            line()
+        );
+        client.wait().expect("the client ends");
+        [ms[0], ms[1], ms[2], cpu / seconds as f64, calls / (rate * seconds) as f64, idle]
+    }
+
+    /// Three nodes with each product's default flushing.
+    pub(crate) fn latency(&self, options: &Options, products: &[Product], tool: &Path, report: &mut Report) {
+        for &partitions in &options.partitions {
+            let measure = |product| {
+                let deployment = Deployment::start(product, 3, tool, None);
+                let shape = Shape {
+                    partitions,
+                    syncs: !deployment.is_kafka(),
+                    rate: RECORDS_PER_S,
+                    seconds: SECONDS,
+                };
+                vec![self.run(options, &deployment, shape)]
+            };
+            let results: Vec<_> = products.iter().map(measure).collect();
+            let rows = FIGURES.into_iter().enumerate().map(|(at, figure)| (figure, column(&results, at)));
+            report.rows_with_idle(
+                &format!("steady load, {partitions} partitions"),
+                rows,
+                column(&results, FIGURES.len()),
+            );
+        }
+    }
+
+    /// Bisects [`RATES`] for each product, on one node and on three, with and without syncs.
+    pub(crate) fn highest_rate(&self, options: &Options, products: &[Product], tool: &Path, report: &Report) {
+        for (nodes, syncs) in [(1, true), (1, false), (3, true), (3, false)] {
+            let search = |product| {
+                let deployment = Deployment::start(product, nodes, tool, None);
+                let holds = |&rate: &usize| {
+                    let shape = Shape { partitions: RATE_PARTITIONS, syncs, rate, seconds: RATE_SECONDS };
+                    let [_, p99, ..] = self.run(options, &deployment, shape);
+                    deployment.delete_topic();
+                    p99 < RATE_P99_MS
+                };
+                if deployment.is_kafka() {
+                    // The first attempt decides the most, and must not meet a cold JVM.
+                    holds(&RECORDS_PER_S);
+                }
+                RATES[..RATES.partition_point(holds)].last().map_or(0.0, |rate| *rate as f64)
+            };
+            let flushing = if syncs { "synced" } else { "page cache" };
+            let name = format!("most records/s with a p99 under {RATE_P99_MS} ms, {nodes} nodes, {flushing}");
+            report.row_without_ratio(&name, products.iter().map(search));
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Shape {
+    partitions: i32,
+    syncs: bool,
+    /// Records a second, a multiple of 100.
+    rate: usize,
+    seconds: usize,
+}
