@@ -27,6 +27,7 @@ use ottla_base::env::{
 
 pub use crate::image::DiskFaults;
 use crate::{
+    cache::Thread,
     env::SimEnv,
     image::{DiskState, Entry, Inode, NameChange, PendingWrite, SECTOR},
     observer::Step,
@@ -110,9 +111,15 @@ impl SimDisk {
 
     fn probe_cache(&self) -> io::Result<()> {
         match self.draw_for_cache(COLD_ONE_IN) {
-            None => Err(io::ErrorKind::Unsupported.into()),
             Some(0) => Err(io::ErrorKind::WouldBlock.into()),
-            Some(_) => Ok(()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Reports that the running task waits for the device, unless its thread may.
+    fn note_wait(&self, path: &str) {
+        if let Thread::Serving(task) = Thread::current() {
+            self.observe(Step::Blocked { task, path });
         }
     }
 
@@ -130,7 +137,7 @@ impl SimDisk {
     }
 
     fn observe(&self, step: Step<'_>) {
-        self.env_world.observe(&self.life.node, step);
+        Thread::Outside.run(|| self.env_world.observe(&self.life.node, step));
     }
 
     fn trace(&self, event: std::fmt::Arguments<'_>) {
@@ -210,10 +217,26 @@ impl Region for SimRegion {
 
     fn read(&self) -> io::Result<Bytes> {
         let mut bytes = vec![0; self.len as usize];
-        if self.file.read_at(self.at, &mut bytes)? < bytes.len() {
+        // A response may be sent long after its records were loaded, and the cache of this model forgets quickly.
+        if Thread::Outside.run(|| self.file.read_at(self.at, &mut bytes))? < bytes.len() {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         Ok(bytes.into())
+    }
+}
+
+impl SimFile {
+    /// Uses a range of the file, and returns the file's name if the cache lacks some of it. With `loads`, it has all afterwards.
+    fn miss(&self, at: u64, len: usize, loads: bool) -> io::Result<Option<Arc<str>>> {
+        self.disk.with(|disk, _, now| {
+            let inode = &mut disk.inodes[self.inode];
+            let bytes = at..(at + len as u64).min(inode.cached.len() as u64);
+            let is_cached = !inode.dirty.is_empty() || inode.residency.has(bytes.clone(), now);
+            if is_cached || loads {
+                inode.residency.touch(bytes, now);
+            }
+            Ok((!is_cached).then(|| inode.path.clone()))
+        })
     }
 }
 
@@ -229,6 +252,7 @@ impl File for SimFile {
             count(disk, false)?;
             disk.settle(0, disk.next_number);
             disk.inodes[self.inode].set_len(len as usize);
+            disk.inodes[self.inode].buffered_end = (0, 0);
             Ok(disk.inodes[self.inode].path.clone())
         })?;
         self.disk.observe(Step::Truncate { path: &path, len });
@@ -236,6 +260,11 @@ impl File for SimFile {
     }
 
     fn read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
+        if Thread::current() != Thread::Outside
+            && let Some(path) = self.miss(at, buf.len(), true)?
+        {
+            self.disk.note_wait(&path);
+        }
         self.disk.with(|disk, counts, _| {
             count(disk, true)?;
             if disk.draws.chance(disk.faults.read_fails) {
@@ -256,7 +285,37 @@ impl File for SimFile {
 
     fn try_read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
         self.disk.probe_cache()?;
-        self.read_at(at, buf)
+        if self.miss(at, buf.len(), false)?.is_some() {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        // The faults of the device are left to the reads that follow.
+        self.disk.with(|disk, _, _| {
+            io::Read::read(&mut disk.inodes[self.inode].cached.get(at as usize..).unwrap_or_default(), buf)
+        })
+    }
+
+    fn note_buffered(&self, at: u64, slices: &[Bytes]) {
+        let (inode, bytes) = (self.inode, Bytes::from(slices.concat()));
+        let path = self.disk.with(|disk, _, _| {
+            disk.inodes[inode].buffered_end = (at + bytes.len() as u64, self.disk.life.incarnation);
+            Ok(disk.inodes[inode].path.clone())
+        });
+        if let Ok(path) = path {
+            self.disk.env_world.trace_numbers(&self.disk.life.node, &[inode as u64, at], || {
+                format!(
+                    "buffer inode={inode} at={at} len={}  {}",
+                    bytes.len(),
+                    written::with_offsets(path.to_string(), &bytes)
+                )
+            });
+            self.disk.observe(Step::Write { path: &path, inode, at, bytes: &bytes });
+        }
+    }
+
+    fn begins_with_hole(&self) -> bool {
+        // No other program writes to a simulated disk, but the check is a read.
+        self.miss(0, 1, false).into_iter().flatten().for_each(|path| self.disk.note_wait(&path));
+        false
     }
 
     fn region(&self, at: u64, len: u64) -> SimRegion {
@@ -318,6 +377,9 @@ impl Disk for SimDisk {
     }
 
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<SimFile> {
+        if mode == OpenMode::Truncate {
+            self.note_wait(path);
+        }
         let mut is_emptied = false;
         let inode = self.with(|disk, _, _| {
             check_names(path)?;
@@ -332,6 +394,7 @@ impl Disk for SimDisk {
                 (Some(id), OpenMode::Truncate) => {
                     disk.settle(0, disk.next_number);
                     disk.inodes[id].set_len(0);
+                    disk.inodes[id].buffered_end = (0, 0);
                     is_emptied = true;
                     return Ok(id);
                 }
@@ -351,14 +414,25 @@ impl Disk for SimDisk {
 
     fn try_open(&self, path: &str) -> io::Result<SimFile> {
         self.probe_cache()?;
-        Disk::open(self, path, OpenMode::Existing)
+        self.with(|disk, _, _| match disk.names.get(path) {
+            Some(Entry::File(inode)) => Ok(SimFile { disk: self.clone(), inode: *inode }),
+            _ => Err(not_found(path)),
+        })
+    }
+
+    fn create_later(
+        &self,
+        path: &str,
+        first: impl FnOnce(&Self) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<SimFile> {
+        Thread::Background.run(|| first(self).and_then(|()| Disk::open(self, path, OpenMode::Truncate)))
     }
 
     async fn run_blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         if let Some(wait_us) = self.draw_for_cache(COLD_READ_MAX_US) {
             SimSleep::until(&self.env_world, self.env_world.now_ns() + 1_000 * wait_us).await;
         }
-        work()
+        Thread::Background.run(work)
     }
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
@@ -472,11 +546,20 @@ impl Disk for SimDisk {
                 due_ns,
             });
             disk.settle(now, 0);
-            Ok((due_ns, number, disk.inodes[inode].path.clone()))
+            let Inode { path, residency, buffered_end: (end, incarnation), .. } = &mut disk.inodes[inode];
+            residency.touch(at..at + len as u64, now);
+            let buffered = if *incarnation == self.life.incarnation { end.saturating_sub(at) } else { 0 };
+            Ok((due_ns, number, path.clone(), len.min(buffered as usize)))
         });
         match submitted {
-            Ok((due_ns, number, path)) => {
-                self.observe(Step::Write { path: &path, inode, at, bytes: &bytes });
+            Ok((due_ns, number, path, buffered)) => {
+                let (at, bytes) = (at + buffered as u64, &bytes.slice(buffered..));
+                let is_known = 0 < buffered && bytes.is_empty();
+                self.observe(if is_known {
+                    Step::WriteBuffered(&path)
+                } else {
+                    Step::Write { path: &path, inode, at, bytes }
+                });
                 self.ticket(due_ns, What::Write(number))
             }
             Err(e) => self.ticket(0, What::Failed(Some(e))),

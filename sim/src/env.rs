@@ -11,6 +11,7 @@ use ottla_base::{
 };
 
 use crate::{
+    cache::Thread,
     disk::{SimDisk, SimRegion},
     net::SimNetwork,
     objects::SimStore,
@@ -78,8 +79,14 @@ impl Env for SimEnv {
     }
 
     fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let _ = name;
-        self.world.spawn_of(&self.life, Box::pin(task));
+        // A task stays on the thread that has spawned it.
+        let thread =
+            if Thread::current() == Thread::Background { Thread::Background } else { Thread::Serving(name) };
+        self.world.spawn_of(&self.life, thread.host(Box::pin(task)));
+    }
+
+    fn spawn_beside(&self, _: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.world.spawn_of(&self.life, Thread::Background.host(Box::pin(task)));
     }
 
     fn cores(&self) -> usize {
@@ -88,7 +95,7 @@ impl Env for SimEnv {
 
     fn spawn_on(&self, core: usize, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let _ = core;
-        self.spawn(name, task);
+        self.world.spawn_of(&self.life, Thread::Serving(name).host(Box::pin(task)));
     }
 
     fn open_disk(&self, dir: &str) -> io::Result<SimDisk> {

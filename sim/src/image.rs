@@ -73,6 +73,9 @@ pub(crate) struct Inode {
     pub(crate) len_dirty: bool,
     /// Sectors that the medium cannot read, until they are written again.
     pub(crate) unreadable: BTreeSet<usize>,
+    pub(crate) residency: crate::cache::Residency,
+    /// The end of the bytes that were reported as buffered, and the incarnation of the node that did so.
+    pub(crate) buffered_end: (u64, u64),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -282,6 +285,16 @@ impl DiskState {
             }
         }
         found
+    }
+
+    pub(crate) fn zero(&mut self, path: &str, at: usize, len: usize) -> bool {
+        let Some(Entry::File(id)) = self.names.get(path) else { return false };
+        let Inode { cached, durable, .. } = &mut self.inodes[*id];
+        [cached, durable]
+            .into_iter()
+            .flat_map(|image| image.iter_mut().skip(at).take(len))
+            .for_each(|byte| *byte = 0);
+        true
     }
 
     fn sector_of(&mut self, path: &str, at: u64) -> Option<(&mut BTreeSet<usize>, usize)> {

@@ -10,6 +10,7 @@ compile_error!(
 );
 
 mod bucket;
+mod cache;
 pub mod disk;
 pub mod draw;
 pub mod durability;

@@ -48,7 +48,7 @@ pub enum Delivery {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Step<'a> {
-    /// The node has submitted a write.
+    /// The node has submitted a write, or has buffered the bytes for one.
     Write {
         /// The file's present name.
         path: &'a Arc<str>,
@@ -58,6 +58,15 @@ pub enum Step<'a> {
         at: u64,
         /// The data.
         bytes: &'a Bytes,
+    },
+    /// The node has submitted bytes of this file that [`Step::Write`] has reported when they were buffered.
+    WriteBuffered(&'a str),
+    /// A task on a thread that serves connections has created a file, or has read what the page cache lacks.
+    Blocked {
+        /// The task's name.
+        task: &'static str,
+        /// The file.
+        path: &'a str,
     },
     /// The node has started a sync of these files and directories.
     Sync(&'a [Arc<str>]),

@@ -578,7 +578,7 @@ impl World {
         }
     }
 
-    /// From now on some reads of all nodes miss the page cache, and take time.
+    /// From now on loads into the page cache take time, and some probes of it miss even what was just used.
     pub fn enable_cold_reads(&self) {
         let mut state = self.state();
         state.cold_reads = Some(state.draws.long_stream("cold reads", 0));
@@ -587,6 +587,11 @@ impl World {
     /// Changes a byte of a file, in the cache and on the medium; says whether the file has it.
     pub fn corrupt(&self, name: &str, path: &str, at: u64) -> bool {
         self.disks_of(name, |disk| disk.corrupt(path, at))
+    }
+
+    /// Overwrites a range of a file with zeros, in the cache and on the medium; says whether there is such a file.
+    pub fn zero(&self, name: &str, path: &str, at: u64, len: usize) -> bool {
+        self.disks_of(name, |disk| disk.zero(path, at as usize, len))
     }
 
     /// From now on a sector of a file cannot be read, until it is written again; says whether the file has it.

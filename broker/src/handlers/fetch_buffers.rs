@@ -64,7 +64,6 @@ impl<E: Env> Answer<E> {
 
     /// Whether a consumer has nothing to read or to learn until the partition reports a change.
     pub(super) fn is_at_end(&self, fetched: &FetchPartition, is_stable: bool) -> bool {
-        ottla_core::planted!("fetch/forgets-unserved-partitions", return !self.redirects(););
         !self.redirects()
             && fetched.fetch_offset == if is_stable { self.last_stable } else { self.high_watermark }
     }

@@ -2,10 +2,7 @@
 //! partitions of the same fetch.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -21,11 +18,20 @@ use crate::storage::partition::Partition;
 const LOADS_MAX: usize = 8;
 /// A finished load that was not fetched releases its slot this long after it began.
 const KEPT_FOR: Duration = Duration::from_secs(5);
+/// For so long after a load, its records count as cached.
+const FRESH_FOR: Duration = Duration::from_millis(500);
 
 struct Load {
     partition: PartitionId,
+    from: Offset,
     began: Mono,
-    is_done: Arc<AtomicBool>,
+    ended: Arc<OnceLock<Mono>>,
+}
+
+impl Load {
+    fn is_fresh(&self, from: Offset, now: Mono) -> bool {
+        self.from == from && self.ended.get().is_some_and(|at| now.since(*at) < FRESH_FOR)
+    }
 }
 
 /// The loads of one connection.
@@ -42,13 +48,15 @@ impl Loads {
         max_bytes: u64,
         signal: &Arc<Notify>,
     ) -> bool {
-        let is_done = |load: &Load| load.is_done.load(Ordering::Acquire);
+        let is_done = |load: &Load| load.ended.get().is_some();
         if let Some(at) = self.0.iter().position(|load| load.partition == partition.id()) {
-            let is_ready = is_done(&self.0[at]);
-            if is_ready {
-                self.0.swap_remove(at);
+            if !is_done(&self.0[at]) {
+                return false;
             }
-            return is_ready;
+            // Records that are evicted again at once are read anyway, or the follower would never get them.
+            if self.0.swap_remove(at).is_fresh(from, env.now()) {
+                return true;
+            }
         }
         if !partition.is_cold(from, max_bytes) {
             return true;
@@ -56,11 +64,12 @@ impl Loads {
         let now = env.now();
         self.0.retain(|load| !is_done(load) || now.since(load.began) < KEPT_FOR);
         if self.0.len() < LOADS_MAX {
-            let (partition, signal, done) = (partition.clone(), signal.clone(), Arc::<AtomicBool>::default());
-            self.0.push(Load { partition: partition.id(), began: now, is_done: done.clone() });
+            let (partition, signal, ended, clock) =
+                (partition.clone(), signal.clone(), Arc::new(OnceLock::new()), env.clone());
+            self.0.push(Load { partition: partition.id(), began: now, from, ended: ended.clone() });
             env.spawn("load-for-follower", async move {
                 partition.load(from, max_bytes).await;
-                done.store(true, Ordering::Release);
+                ended.get_or_init(|| clock.now());
                 signal.notify_one();
             });
         }

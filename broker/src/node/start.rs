@@ -651,11 +651,11 @@ impl<E: Env> Broker<E> {
         for dir in &self.replicas.dirs {
             dir.spawn_background(dir.flusher.clone().run_checkpoints(intervals.checkpoint));
             dir.spawn_background(dir.flusher.clone().run_first_checkpoints());
+            dir.spawn_background(self.clone().watch_logs(dir.clone()));
             dir.spawn("aging", dir.flusher.clone().run_aging());
             dir.spawn_background(dir.flusher.clone().run_high_watermarks(intervals.high_watermarks));
         }
         self.env.spawn("watch-directory", self.clone().watch_directory());
-        self.env.spawn("watch-logs", self.clone().watch_logs());
         self.env.spawn("retention", self.clone().run_retention(clock, intervals.retention));
         for dir in &self.replicas.dirs {
             let (env, replicas, quorum) = (self.env.clone(), self.replicas.clone(), self.quorum.clone());

@@ -15,10 +15,8 @@ use crate::{
         Running,
         disk_watch::{EVERY, find_loss},
     },
+    storage::{log_dir::LogDir, replicas::watching::LogWatch},
 };
-
-/// So many logs are looked for at once.
-const LOGS_AT_ONCE: usize = 100;
 
 impl<E: Env> Broker<E> {
     /// Returns once the directory is lost.
@@ -31,14 +29,14 @@ impl<E: Env> Broker<E> {
         }
     }
 
-    /// Looks for the logs in turn: somebody may remove one of them, and what is written there then is lost.
-    pub(crate) async fn watch_logs(self: Arc<Self>) {
-        let mut next = 0;
+    /// Checks the logs of a directory in turn, on its background thread.
+    pub(crate) async fn watch_logs(self: Arc<Self>, dir: Arc<LogDir<E>>) {
+        let mut watch = LogWatch::new();
         while self.stopping.run_until_cancelled(self.env.next_tick(EVERY)).await.is_some() {
-            let has_more = self.replicas.check_active_segments(next, LOGS_AT_ONCE);
-            next = if has_more { next + LOGS_AT_ONCE } else { 0 };
-            self.quorum.partition().check_active_segment();
-            self.quorum.mend_soon();
+            watch.step(&self.replicas, &dir);
+            if dir.is_primary() {
+                self.quorum.mend_soon();
+            }
         }
     }
 

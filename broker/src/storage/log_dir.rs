@@ -91,8 +91,8 @@ pub(crate) struct LogDir<E: Env> {
     /// Held while logs of the directory are compacted.
     pub(crate) compacting: tokio::sync::Mutex<()>,
     health: watch::Sender<Health>,
-    /// The checks that wait for the thread of a secondary directory.
-    checks: PendingSyncs<E>,
+    /// The checks that wait for the disk, or for the thread of a secondary directory.
+    pub(super) checks: PendingSyncs<E>,
     /// Each [blocking](LogDir::blocking) call holds a clone.
     at_work: Arc<()>,
     /// Leads to the thread of a secondary directory.
@@ -213,14 +213,12 @@ impl<E: Env> LogDir<E> {
         drop(self.background.send(Box::pin(task)));
     }
 
-    /// Runs `work` as a task of [`LogDir::spawn`]. Returns `None` if the directory is offline, or goes offline meanwhile; the work then goes on.
+    /// Runs `work` on a thread that serves no connections. Returns `None` if the directory is offline, or goes offline meanwhile;
+    /// the work then goes on.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        if self.is_primary() {
-            return Some(work.await);
-        }
         self.unless_offline(self.call_anyway(work)).await?
     }
 
@@ -230,7 +228,8 @@ impl<E: Env> LogDir<E> {
         work: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
         let (sender, result) = oneshot::channel();
-        self.spawn("log-dir-call", async move { drop(sender.send(work.await)) });
+        let job = Box::pin(async move { drop(sender.send(work.await)) });
+        drop(self.jobs.as_ref().unwrap_or(&self.background).send(job));
         result.await.ok()
     }
 

@@ -158,6 +158,7 @@ impl<E: Env> WriteBuffer<E> {
     /// # Errors
     /// Fails like [`WriteBuffer::write`].
     pub(super) async fn drain(&self, partitions: &[PartitionId]) -> io::Result<()> {
+        planted!("buffer/outlives-its-log", return Ok(()););
         for partition in partitions {
             self.write_all_of(*partition).await?;
         }

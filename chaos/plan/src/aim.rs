@@ -116,7 +116,7 @@ pub enum File {
     MetadataSnapshot,
     /// `quorum-state`, which holds the node's vote.
     Vote,
-    /// Any other file, or a directory.
+    /// Any other file, or a directory. For the fault `Corrupt`, a file of the journal.
     Other,
 }
 
@@ -182,7 +182,9 @@ impl File {
     /// index has no checksum.
     pub fn reveals(self, damage: Damage) -> bool {
         match self {
-            File::Compacted | File::Other => false,
+            File::Compacted => false,
+            // A changed byte of the journal is repaired, and any crash may bring that about.
+            File::Other => damage != Damage::Flip,
             File::TimeIndex => damage != Damage::Flip,
             File::Vote | File::LogStarts | File::RecoveryPoints | File::MetadataSegment => {
                 damage == Damage::Flip

@@ -193,6 +193,10 @@ impl Plan {
             self.settings.push(("ottla.journal.min.partitions".into(), pick(draw, &["1", "1", "2"]).into()));
             self.settings
                 .push(("ottla.journal.bytes".into(), pick(draw, &["16384", "65536", "1048576"]).into()));
+            self.settings.push((
+                "ottla.journal.buffer.bytes".into(),
+                pick(draw, &["0", "16384", "262144", "262144"]).into(),
+            ));
         }
     }
 

@@ -18,7 +18,7 @@ const PROBE_EVERY_BYTES: usize = 256 * 1024;
 /// A read also checks the headers around its range.
 const MARGIN_BYTES: u64 = 32 * 1024;
 /// The longest walk from an index entry to a batch that is covered.
-const WALK_MAX_BYTES: u64 = 2 << 20;
+const WALK_MAX_BYTES: u64 = 16 << 20;
 /// What a search by timestamp reads from the batch at which it begins.
 const SEARCH_BYTES: u64 = 1 << 20;
 const LOAD_STEP_BYTES: u64 = 128 * 1024;
@@ -53,8 +53,7 @@ impl<D: Disk> Log<D> {
     /// Returns the first range for which a read of `max_bytes` at `from` would wait: its index, or else its records. Never waits
     /// for the device itself.
     pub fn cold_read(&self, from: Offset, max_bytes: u64) -> Option<ColdRange<D>> {
-        // The kernel keeps what it has not written yet.
-        if from < self.local_start() || self.synced_end <= from {
+        if from < self.local_start() || self.completed_end <= from {
             return None;
         }
         let segment = &self.segments[self.segment_of(from)];
@@ -62,16 +61,29 @@ impl<D: Disk> Log<D> {
             Ok(entries) => entries,
             Err(e) => return self.cold_index(&e, &segment.offsets),
         };
-        let at = floor.map_or(0, |entry| u64::from(entry.position));
-        let walk_end = after.map_or(at + self.config.index_interval_bytes, |entry| entry.position.into());
-        let end = walk_end.min(at + WALK_MAX_BYTES).saturating_add(max_bytes).saturating_add(MARGIN_BYTES);
-        let end = Some(end.min(segment.readable)).filter(|end| at < *end)?;
-        let probed = segment.try_file(&self.disk).and_then(|file| {
-            // The last byte comes first, because a sequential reader misses it first.
-            let mut positions = [end - 1].into_iter().chain((at..end).step_by(PROBE_EVERY_BYTES));
-            positions.try_for_each(|position| file.try_read_at(position, &mut [0]).map(drop))
-        });
-        self.cold_range(&probed.err()?, segment.log_path(), at, end)
+        let end_of =
+            |at: u64, bytes: u64| at.saturating_add(bytes).saturating_add(MARGIN_BYTES).min(segment.readable);
+        let found = segment
+            .try_reader(&self.disk)
+            .and_then(|file| Ok((segment.find_between(&file, (floor, after), from)?, file)));
+        let (first, file) = match found {
+            Ok((first, file)) => (first?, file),
+            Err(e) => {
+                let at = floor.map_or(0, |entry| u64::from(entry.position));
+                let walk_end =
+                    after.map_or(at + self.config.index_interval_bytes, |entry| entry.position.into());
+                let end = end_of(walk_end.min(at + WALK_MAX_BYTES), max_bytes);
+                return self.cold_range(&e, segment.log_path(), at, end.max(at));
+            }
+        };
+        // The first batch is sent whole, whatever the limit is.
+        let (at, end) =
+            (first.position, end_of(first.position, max_bytes.max(first.size)).min(segment.file_bytes()));
+        let last = (at..end).next_back()?;
+        // The last byte comes first, because a sequential reader misses it first.
+        let mut positions = [last].into_iter().chain((at..end).step_by(PROBE_EVERY_BYTES).skip(1));
+        let missed = positions.find_map(|position| file.read_at(position, &mut [0]).err())?;
+        self.cold_range(&missed, segment.log_path(), at, end)
     }
 
     /// Does the same for [`Log::search_time`]. A `timestamp` beyond all records stands for [`Log::search_latest`].

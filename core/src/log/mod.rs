@@ -393,6 +393,13 @@ impl<D: Disk> Log<D> {
         self.segments.last().expect("a log has an active segment").is_in_place(&self.disk)
     }
 
+    /// Returns the active segment's path, its file if that is open, and the file's size, for a check without the log.
+    #[doc(hidden)]
+    pub fn active_file(&self) -> (&str, Option<D::File>, u64) {
+        let active = self.segments.last().expect("a log has an active segment");
+        (active.log_path(), active.open_file(), active.file_bytes())
+    }
+
     /// Returns the active segment's base offset if it has lost records because its file was emptied between two writes.
     pub fn hole(&self) -> Option<Offset> {
         self.segments.last().filter(|s| s.has_hole()).map(|s| s.base)
@@ -491,7 +498,8 @@ impl<D: Disk> Log<D> {
         let mut limits = self.config.roll_limits(&self.dir, base);
         limits.bytes = limits.bytes.min(self.disk.file_max_bytes());
         if self.active().is_full(&placed, now, &limits) {
-            self.roll(now)?;
+            // A write that is retried needs a file that exists.
+            if self.retries_when_full { self.roll(now) } else { self.roll_for_append(now) }?;
             placed.position = 0;
         }
         if self.staged.is_empty() {
@@ -642,6 +650,40 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
+    /// Does the same without waiting for the disk. The write that follows reports it if the files cannot be created.
+    fn roll_for_append(&mut self, now: Timestamp) -> io::Result<()> {
+        planted!("log/rolls-on-the-serving-thread", return self.roll(now););
+        self.submit()?;
+        self.active().index_max_timestamp();
+        // The next checkpoint writes these entries, but opens all their files at once.
+        if self
+            .segments
+            .iter()
+            .rev()
+            .nth(UNWRITTEN_TXNINDEXES_MAX)
+            .is_some_and(|s| self.recovery_point < s.end)
+        {
+            self.persist_aborted()?;
+        }
+        let (base, is_new) = (self.log_end, self.snapshots.last() != Some(&self.log_end));
+        let snapshot = is_new.then(|| self.producers.snapshot(&self.aborted.summary(&self.segments)));
+        let snapshot_path = segment::path(&self.dir, base, "snapshot");
+        let file = self.disk.create_later(&segment::path(&self.dir, base, "log"), move |disk| {
+            let Some(snapshot) = snapshot else { return Ok(()) };
+            begin_write(disk, &disk.open(&snapshot_path, OpenMode::Truncate)?, 0, snapshot.into())
+        });
+        if file.is_err() && is_new {
+            // A truncation would not remove a snapshot that the log does not know of.
+            let _ = self.disk.remove(&segment::path(&self.dir, base, "snapshot"));
+        }
+        let file = file?;
+        self.snapshots.extend(is_new.then_some(base));
+        self.snapshot_dirty |= is_new;
+        self.segments.push(Segment::empty(file, &self.dir, base, now));
+        (self.entries_dirty, self.reserved) = (true, 0);
+        Ok(())
+    }
+
     /// Writes new entries of the aborted transaction index and adds the files to the next sync.
     fn persist_aborted(&mut self) -> io::Result<()> {
         let segments = &self.segments;
@@ -678,6 +720,9 @@ impl<D: Disk> Log<D> {
 fn base_of<D: Disk>(segments: &[Segment<D>], offset: Offset) -> Offset {
     segments[segments.partition_point(|s| s.base <= offset).saturating_sub(1)].base
 }
+
+/// A roll leaves the aborted transactions of so many segments to the next checkpoint.
+const UNWRITTEN_TXNINDEXES_MAX: usize = 2;
 
 /// The space preallocated for a log that must stay writable on a full disk.
 const PREALLOCATE_BYTES: u64 = 1024 * 1024;

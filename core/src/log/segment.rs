@@ -137,9 +137,13 @@ impl<D: Disk> Segment<D> {
     /// # Errors
     /// A disk operation fails.
     pub fn create(disk: &D, dir: &str, base: Offset, now: Timestamp) -> io::Result<Segment<D>> {
+        Ok(Segment::empty(disk.open(&path(dir, base, "log"), OpenMode::Truncate)?, dir, base, now))
+    }
+
+    /// Describes a segment whose empty file was just created.
+    pub(super) fn empty(file: D::File, dir: &str, base: Offset, now: Timestamp) -> Segment<D> {
         let path = path(dir, base, "log");
-        let file = disk.open(&path, OpenMode::Truncate)?;
-        Ok(Segment {
+        Segment {
             base,
             end: base,
             size: 0,
@@ -156,7 +160,7 @@ impl<D: Disk> Segment<D> {
             path,
             file: Mutex::new(Some(file)),
             tail: None,
-        })
+        }
     }
 
     /// Describes an existing segment whose indexes the caller has validated.
@@ -267,7 +271,7 @@ impl<D: Disk> Segment<D> {
 
     /// Returns a reader of the file and the tail.
     pub(super) fn reader(&self, disk: &D) -> io::Result<SegmentReader<D::File>> {
-        Ok(SegmentReader { file: self.file(disk)?, tail: self.tail.clone() })
+        Ok(SegmentReader { file: self.file(disk)?, tail: self.tail.clone(), may_wait: true })
     }
 
     /// The position from which the file lacks the readable bytes, if it lacks any.
@@ -287,9 +291,14 @@ impl<D: Disk> Segment<D> {
             .map_or((self.readable, self.end.min(completed_end)), |first| (first.position, first.base_offset))
     }
 
-    /// Returns the open file, or a temporary handle from [`Disk::try_open`].
-    pub(super) fn try_file(&self, disk: &D) -> io::Result<D::File> {
-        self.held().clone().map_or_else(|| disk.try_open(&self.path), Ok)
+    /// Returns a reader that fails instead of waiting for the device. A closed file stays closed.
+    pub(super) fn try_reader(&self, disk: &D) -> io::Result<SegmentReader<D::File>> {
+        let file = self.open_file().map_or_else(|| disk.try_open(&self.path), Ok)?;
+        Ok(SegmentReader { file, tail: self.tail.clone(), may_wait: false })
+    }
+
+    pub(super) fn open_file(&self) -> Option<D::File> {
+        self.held().clone()
     }
 
     /// The path of the `.log` file.
@@ -416,7 +425,18 @@ impl<D: Disk> Segment<D> {
         if let Some(buffered) = self.tail.as_ref().and_then(|tail| tail.find(offset, floor)) {
             return Ok(Some(buffered));
         }
-        let (floor, after) = self.offsets.around(disk, relative)?;
+        let around = self.offsets.around(disk, relative)?;
+        self.find_between(&self.reader(disk)?, around, offset)
+    }
+
+    /// Does that with the index entries around `offset`.
+    pub(super) fn find_between(
+        &self,
+        file: &SegmentReader<D::File>,
+        (floor, after): (Option<OffsetEntry>, Option<OffsetEntry>),
+        offset: Offset,
+    ) -> io::Result<Option<Placed>> {
+        let relative = (offset - self.base).max(0);
         let from = floor.map_or(0, |entry| entry.position.into());
         // Batches larger than the index interval each have an entry. The next entry then points at the wanted batch,
         // which saves reading the batch before it.
@@ -426,7 +446,7 @@ impl<D: Disk> Segment<D> {
             && floor.is_none_or(|f| i64::from(f.relative) < relative)
         {
             let mut header = [0; HEADER_BYTES];
-            let read = self.reader(disk)?.read_at(after.position.into(), &mut header)?;
+            let read = file.read_at(after.position.into(), &mut header)?;
             let placed = self.placed(&header[..read], after.position.into())?.1;
             if placed.base_offset <= offset && placed.last_offset == self.base + i64::from(after.relative) {
                 return Ok(Some(placed));
@@ -434,7 +454,7 @@ impl<D: Disk> Segment<D> {
         }
         let mut indexed = floor.map(|entry| self.base + i64::from(entry.relative));
         let (mut next, mut last) = (self.base, None);
-        self.walk(disk, from, |view, placed| {
+        self.walk_in(file, from, |view, placed| {
             next = indexed.take().unwrap_or(next + i64::from(view.last_offset_delta())) + 1;
             last = Some(*placed);
             next <= offset
@@ -458,9 +478,17 @@ impl<D: Disk> Segment<D> {
         &self,
         disk: &D,
         from: u64,
+        visit: impl FnMut(&BatchView<'_>, &Placed) -> bool,
+    ) -> io::Result<()> {
+        self.walk_in(&self.reader(disk)?, from, visit)
+    }
+
+    fn walk_in(
+        &self,
+        file: &SegmentReader<D::File>,
+        from: u64,
         mut visit: impl FnMut(&BatchView<'_>, &Placed) -> bool,
     ) -> io::Result<()> {
-        let file = self.reader(disk)?;
         let mut window = [0; WALK_WINDOW_BYTES];
         let (mut window_at, mut window_len) = (from, 0);
         let mut position = from;
@@ -468,7 +496,9 @@ impl<D: Disk> Segment<D> {
             let wanted = ((HEADER_BYTES + MARKER_BYTES_MAX) as u64).min(self.readable - position);
             if position < window_at || window_at + (window_len as u64) < position + wanted {
                 window_at = position;
-                window_len = file.read_at(position, &mut window)?;
+                // A read beyond the end of the file would take a second system call.
+                let left = (self.readable - position).min(WALK_WINDOW_BYTES as u64);
+                window_len = file.read_at(position, &mut window[..left as usize])?;
             }
             let header = &window[(position - window_at) as usize..window_len];
             let (view, placed) = self.placed(header, position)?;

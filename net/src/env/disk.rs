@@ -1,38 +1,35 @@
 //! Real files. Writes are made where they are called: the page cache takes them in less time than a
 //! thread takes to wake. Syncs go to one flusher thread per directory, which merges those that wait. A second thread takes
-//! those that must not wait for them. An isolated disk also has a thread for the writes to its segments.
+//! those that must not wait for them. A third creates new segments, and writes all segments of an isolated disk.
 
 use std::{
     fs, io,
-    num::NonZeroU64,
-    os::{
-        fd::AsFd,
-        unix::fs::{FileExt, OpenOptionsExt},
-    },
+    os::{fd::AsFd, unix::fs::OpenOptionsExt},
     path::{Path, PathBuf},
     pin::Pin,
-    sync::{Arc, OnceLock, mpsc},
+    sync::{Arc, OnceLock, atomic::Ordering, mpsc},
     task::{Context, Poll},
-    time::UNIX_EPOCH,
 };
 
 use bytes::Bytes;
 use ottla_base::{
     env::{
-        Chunk, Disk, File, OpenMode, Region,
+        Disk, OpenMode,
         disk::{Volume, parent},
     },
-    types::{METADATA_TOPIC, Timestamp},
+    types::METADATA_TOPIC,
 };
 use rustix::{
-    fs::{FallocateFlags, OFlags},
-    io::{Errno, ReadWriteFlags},
+    fs::OFlags,
+    io::Errno,
     process::{Resource, getrlimit},
 };
 use tokio::sync::{Semaphore, oneshot};
 
 use super::{
+    creation::{Creations, Handle},
     descriptors::{Reserve, is_exhausted},
+    file::{Kind, TokioFile, TokioRegion},
     home::Home,
     removal::Remover,
     room::{Claim, Room},
@@ -43,128 +40,8 @@ use super::{
 
 /// Slices in one system call.
 const SLICES_MAX: usize = 64;
-const PAGE_BYTES: u64 = 4096;
 /// The threads that may wait for reads of one disk.
 const READERS_MAX: usize = 16;
-
-/// An open file.
-#[derive(Clone, Debug)]
-pub struct TokioFile(Arc<fs::File>, Claim, Kind);
-
-/// Whether an isolated disk's writer thread writes to a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    Segment,
-    Other,
-}
-
-/// A range of a file, which stays open with it.
-#[derive(Clone, Debug)]
-pub struct TokioRegion {
-    pub(super) file: Arc<fs::File>,
-    pub(super) at: u64,
-    pub(super) len: u64,
-}
-
-impl Region for TokioRegion {
-    fn read_front(&self, buf: &mut [u8]) -> io::Result<Chunk<TokioRegion>> {
-        self.file.read_exact_at(buf, self.at)?;
-        let count = buf.len() as u64;
-        Ok(Chunk::Region(TokioRegion { at: self.at + count, len: self.len - count, ..self.clone() }))
-    }
-
-    fn len(&self) -> u64 {
-        self.len
-    }
-
-    fn read(&self) -> io::Result<Bytes> {
-        let mut bytes = vec![0; self.len as usize];
-        self.file.read_exact_at(&mut bytes, self.at)?;
-        Ok(bytes.into())
-    }
-}
-
-impl File for TokioFile {
-    type Region = TokioRegion;
-
-    fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
-    }
-
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
-    }
-
-    fn read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
-        let mut read = 0;
-        while read < buf.len() {
-            match self.0.read_at(&mut buf[read..], at + read as u64) {
-                Ok(0) => break,
-                Ok(n) => read += n,
-                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                Err(e) => return Err(e),
-            }
-        }
-        Ok(read)
-    }
-
-    fn modified(&self) -> io::Result<Option<Timestamp>> {
-        // One before 1970 comes from a clock that was not set.
-        let since = self.0.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-        Ok(Some(Timestamp(since.as_millis() as i64)))
-    }
-
-    fn begins_with_hole(&self) -> bool {
-        let mut first = [0; 16];
-        self.0.read_exact_at(&mut first, 0).is_ok() && first == [0; 16]
-    }
-
-    fn reserve(&self, until: u64) -> bool {
-        let reserve = || rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, 0, until);
-        rustix::io::retry_on_intr(reserve).is_ok()
-    }
-
-    fn region(&self, at: u64, len: u64) -> TokioRegion {
-        TokioRegion { file: self.0.clone(), at, len }
-    }
-
-    fn made_at(&self) -> Option<u64> {
-        let made = self.0.metadata().ok()?.created().ok()?;
-        Some(made.duration_since(std::time::UNIX_EPOCH).ok()?.as_nanos() as u64)
-    }
-
-    fn prefetch(&self, at: u64, len: u64) {
-        // Without it the range is read as it is needed.
-        let _ = rustix::fs::fadvise(&self.0, at, NonZeroU64::new(len), rustix::fs::Advice::WillNeed);
-    }
-
-    fn read_cached(&self, at: u64, buf: &mut [u8]) -> bool {
-        let wanted = buf.len();
-        rustix::io::preadv2(&self.0, &mut [io::IoSliceMut::new(buf)], at, ReadWriteFlags::NOWAIT)
-            == Ok(wanted)
-    }
-
-    fn try_read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
-        Ok(rustix::io::preadv2(&self.0, &mut [io::IoSliceMut::new(buf)], at, ReadWriteFlags::NOWAIT)?)
-    }
-
-    fn write_back(&self) -> io::Result<()> {
-        self.0.sync_data()
-    }
-
-    fn start_writeback(&self, at: u64, len: u64) {
-        // This advice starts the writeback of dirty pages, and they stay cached because it does not wait for them. The last page
-        // is left out: the next append changes it, and on some devices would have to wait for its write.
-        if let Some(len) = NonZeroU64::new(((at + len) / PAGE_BYTES * PAGE_BYTES).saturating_sub(at)) {
-            let _ = rustix::fs::fadvise(&self.0, at, Some(len), rustix::fs::Advice::DontNeed);
-        }
-    }
-
-    fn forget_clean(&self) {
-        // Where the file system cannot, the cache is all there is.
-        let _ = rustix::fs::fadvise(&self.0, 0, None, rustix::fs::Advice::DontNeed);
-    }
-}
 
 /// A write or a sync.
 #[derive(Debug)]
@@ -205,8 +82,10 @@ pub struct TokioDisk {
     /// Limits the threads of [`Disk::run_blocking`], so that a disk that hangs leaves some for the others.
     readers: Arc<Semaphore>,
     file_max_bytes: u64,
-    /// Only an isolated disk has one.
-    writer: Option<Writer>,
+    is_isolated: bool,
+    /// It is started on demand, unless the disk is isolated. `None` if the process may start no further thread.
+    writer: Arc<OnceLock<Option<Writer>>>,
+    creations: Arc<Creations>,
 }
 
 // Programs may rely on these. The locks inside lack them, but a caller's panic cannot leave their contents half changed.
@@ -243,21 +122,49 @@ impl TokioDisk {
             home,
             reserve,
             room,
-            remover: Remover::default(),
+            remover: Remover::new(turns.clone()),
             turns,
             readers: Arc::new(Semaphore::new(READERS_MAX)),
             file_max_bytes,
-            writer: None,
+            is_isolated: false,
+            writer: Arc::default(),
+            creations: Arc::default(),
         })
     }
 
     /// Makes it an isolated disk.
     pub(super) fn with_writer(self) -> io::Result<TokioDisk> {
-        Ok(TokioDisk { writer: Some(Writer::spawn()?), ..self })
+        Ok(TokioDisk { is_isolated: true, writer: Arc::new(Some(Writer::spawn()?).into()), ..self })
     }
 
+    fn writer(&self) -> Option<&Writer> {
+        self.writer.get()?.as_ref()
+    }
+
+    /// Returns the absolute path, once no file is being created there.
     fn path(&self, path: &str) -> PathBuf {
+        self.creations.wait_for(path);
         self.root.join(path)
+    }
+
+    fn open_file(&self, path: &str, mode: OpenMode) -> io::Result<fs::File> {
+        if mode != OpenMode::Existing {
+            self.home.check()?;
+            if is_partition(parent(path)) {
+                self.room.spare_inode(&self.path(path))?;
+            }
+        }
+        let mut options = fs::OpenOptions::new();
+        options
+            .read(true)
+            .write(true)
+            .create(mode != OpenMode::Existing)
+            .truncate(mode == OpenMode::Truncate);
+        // A link in a log directory is none of ours.
+        options.custom_flags(OFlags::NOFOLLOW.bits() as i32);
+        let (claim, path) = (claim_of(parent(path)), self.path(path));
+        let open = || self.reserve.open(|| options.open(&path));
+        self.room.give(claim, open).map_err(|e| no_file(&path, e))
     }
 
     fn request_sync(
@@ -268,10 +175,10 @@ impl TokioDisk {
     ) -> TokioTicket {
         let (answer, waiting) = oneshot::channel();
         let files = files.iter().map(|f| f.0.clone()).collect();
-        let dirs = dirs.iter().map(|dir| self.path(dir)).collect();
+        let dirs = dirs.iter().map(|dir| self.root.join(dir)).collect();
         let request = SyncRequest { files, dirs, answer };
         // A request that is dropped fails its ticket.
-        match &self.writer {
+        match self.writer().filter(|writer| writer.is_busy()) {
             Some(writer) => {
                 let thread = thread.clone();
                 writer.run(move || drop(thread.send(request)));
@@ -330,31 +237,36 @@ impl Disk for TokioDisk {
     }
 
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<TokioFile> {
-        if mode != OpenMode::Existing {
-            self.home.check()?;
-            if is_partition(parent(path)) {
-                self.room.spare_inode(&self.path(path))?;
-            }
-        }
-        let mut options = fs::OpenOptions::new();
-        options
-            .read(true)
-            .write(true)
-            .create(mode != OpenMode::Existing)
-            .truncate(mode == OpenMode::Truncate);
-        // A link in a log directory is none of ours.
-        options.custom_flags(OFlags::NOFOLLOW.bits() as i32);
         let kind = if path.ends_with(".log") { Kind::Segment } else { Kind::Other };
-        let (claim, path) = (claim_of(parent(path)), self.path(path));
-        let open = || self.reserve.open(|| options.open(&path));
-        self.room
-            .give(claim, open)
-            .map(|file| TokioFile(Arc::new(file), claim, kind))
-            .map_err(|e| no_file(&path, e))
+        Ok(TokioFile(Arc::new(Handle::of(self.open_file(path, mode)?)), claim_of(parent(path)), kind))
+    }
+
+    fn create_later(
+        &self,
+        path: &str,
+        first: impl FnOnce(&Self) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<TokioFile> {
+        // In a shortage the caller needs the error at once: it can try again, whereas a failed write makes it reopen its log.
+        let has_plenty = self.room.is_plentiful() && self.reserve.is_full();
+        let Some(writer) = self.writer.get_or_init(|| Writer::spawn().ok()).as_ref().filter(|_| has_plenty)
+        else {
+            return first(self).and_then(|()| Disk::open(self, path, OpenMode::Truncate));
+        };
+        let file = TokioFile(Arc::default(), claim_of(parent(path)), Kind::Segment);
+        let (handle, creations, path) = (file.0.clone(), self.creations.clone(), path.to_owned());
+        // The job must not wait for itself.
+        let disk = TokioDisk { creations: Arc::default(), ..self.clone() };
+        handle.queued.fetch_add(1, Ordering::Relaxed);
+        creations.begin(&path);
+        writer.run(move || {
+            handle.created(first(&disk).and_then(|()| disk.open_file(&path, OpenMode::Truncate)));
+            creations.end(&path);
+        });
+        Ok(file)
     }
 
     fn try_open(&self, path: &str) -> io::Result<TokioFile> {
-        Ok(TokioFile(Arc::new(self.home.open_cached(path)?), claim_of(parent(path)), Kind::Other))
+        Ok(TokioFile(Arc::new(Handle::of(self.home.open_cached(path)?)), claim_of(parent(path)), Kind::Other))
     }
 
     async fn run_blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
@@ -422,14 +334,21 @@ impl Disk for TokioDisk {
     }
 
     fn submit(&self, file: &TokioFile, at: u64, slices: &mut Vec<Bytes>) -> TokioTicket {
-        if let Some(writer) = self.writer.as_ref().filter(|_| file.2 == Kind::Segment) {
+        let is_queued =
+            self.is_isolated && file.2 == Kind::Segment || 0 < file.0.queued.load(Ordering::Acquire);
+        if let Some(writer) = self.writer().filter(|_| is_queued) {
             let ((answer, waiting), room) = (oneshot::channel(), self.room.clone());
             let (file, slices) = (file.clone(), std::mem::take(slices));
-            writer.run(move || drop(answer.send(room.give(file.1, || write_all(&file.0, at, &slices)))));
+            file.0.queued.fetch_add(1, Ordering::Relaxed);
+            writer.run(move || {
+                let result = file.0.get().and_then(|open| room.give(file.1, || write_all(open, at, &slices)));
+                file.0.queued.fetch_sub(1, Ordering::Release);
+                drop(answer.send(result));
+            });
             return TokioTicket::Waiting(waiting);
         }
         // Bytes that were written before the disk was full are written again.
-        let result = self.room.give(file.1, || write_all(&file.0, at, slices));
+        let result = file.0.get().and_then(|open| self.room.give(file.1, || write_all(open, at, slices)));
         slices.clear();
         TokioTicket::Done(Some(result))
     }
@@ -451,7 +370,8 @@ impl Disk for TokioDisk {
     }
 
     fn holds(&self, path: &str, file: &TokioFile, bytes: u64) -> bool {
-        self.home.holds(path, &file.0, bytes)
+        // A file that could not be created has lost nothing, and its write reports the error.
+        file.0.get().map_or(true, |open| self.home.holds(path, open, bytes))
     }
 
     fn sync_foreign(&self) -> io::Result<()> {

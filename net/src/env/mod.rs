@@ -7,8 +7,10 @@
 #![allow(clippy::disallowed_methods)]
 
 mod beside;
+mod creation;
 mod descriptors;
 mod disk;
+mod file;
 mod home;
 mod names;
 mod network;
@@ -31,7 +33,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-pub use disk::{TokioDisk, TokioFile, TokioRegion, TokioTicket};
+pub use disk::{TokioDisk, TokioTicket};
+pub use file::{TokioFile, TokioRegion};
 pub use network::{TokioIncoming, TokioListener, TokioNetwork, TokioStream};
 use ottla_base::{
     env::{

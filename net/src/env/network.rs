@@ -116,7 +116,7 @@ impl TokioStream {
 
     fn send_file(&self, queue: &mut OutQueue<TokioRegion>, mut region: TokioRegion) -> io::Result<u64> {
         let (mut at, most) = (region.at, region.len.min(SENDFILE_MAX) as usize);
-        let sent = match rustix::fs::sendfile(self.0.get_ref(), &region.file, Some(&mut at), most) {
+        let sent = match rustix::fs::sendfile(self.0.get_ref(), region.file.get()?, Some(&mut at), most) {
             // Not every file system can (sendfile(2)): its files go through memory.
             Err(Errno::INVAL | Errno::NOSYS) => {
                 read_front(queue)?;

@@ -10,7 +10,7 @@ use std::{
 
 use tokio::sync::oneshot;
 
-use super::beside;
+use super::{beside, turns::Turns};
 
 /// Files from this size on are freed by the thread.
 const LARGE_BYTES: u64 = 16 * 1024 * 1024;
@@ -18,8 +18,8 @@ const LARGE_BYTES: u64 = 16 * 1024 * 1024;
 const UNLINKED_MAX: usize = 32;
 
 /// Files and directories to be removed, and the thread that removes them while there are any.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Remover(Arc<Mutex<Queue>>);
+#[derive(Clone, Debug)]
+pub(super) struct Remover(Arc<Mutex<Queue>>, Arc<Turns>);
 
 #[derive(Debug, Default)]
 struct Queue {
@@ -36,6 +36,10 @@ fn remove(path: &Path) -> io::Result<()> {
 }
 
 impl Remover {
+    pub(super) fn new(turns: Arc<Turns>) -> Remover {
+        Remover(Arc::default(), turns)
+    }
+
     fn queue(&self) -> MutexGuard<'_, Queue> {
         self.0.lock().expect("no thread panics with the lock")
     }
@@ -95,10 +99,10 @@ impl Remover {
                 }
                 (unlinked, next)
             };
-            drop(unlinked);
+            unlinked.into_iter().for_each(|file| self.1.paced(|| drop(file)));
             if let Some((path, answer)) = next {
                 // The caller that asked may have ended.
-                let _ = answer.send(remove(&path));
+                let _ = self.1.paced(|| answer.send(remove(&path)));
             }
         }
     }

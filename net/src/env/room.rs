@@ -37,6 +37,8 @@ const REFUSED: Duration = Duration::from_secs(30);
 const SLACK_FILES: u64 = 192;
 /// Free inodes that the files of partitions leave to votes, checkpoints and the metadata log.
 const LAST_FILES: u64 = 16;
+/// See [`Room::is_plentiful`].
+const PLENTIFUL_FILES: u64 = 10_000;
 
 /// Whether files can be made beside those that records need. A file system that counts no inodes makes them as it needs
 /// them (btrfs).
@@ -66,6 +68,8 @@ pub(super) struct Room {
     unasked: AtomicI64,
     /// The reserve is known to be whole.
     is_whole: AtomicBool,
+    /// Blocks and inodes were far from running out when the file system was last asked.
+    is_plentiful: AtomicBool,
     /// The lock for making or giving up the reserve; and until when nothing fits, whatever the file system says.
     turn: Mutex<Option<Instant>>,
 }
@@ -80,6 +84,7 @@ impl Room {
             path: root.join(FILE),
             unasked: AtomicI64::new(0),
             is_whole: AtomicBool::new(false),
+            is_plentiful: AtomicBool::new(false),
             turn: Mutex::default(),
         }
     }
@@ -92,6 +97,11 @@ impl Room {
             return true;
         }
         self.ask(bytes as u64)
+    }
+
+    /// Whether a new file is very likely to fit.
+    pub(super) fn is_plentiful(&self) -> bool {
+        self.is_plentiful.load(Ordering::Relaxed) && self.is_whole.load(Ordering::Relaxed)
     }
 
     /// A write of records found no room. Where the file system has some, a quota stands in the way: nobody can tell when that
@@ -125,6 +135,8 @@ impl Room {
         }
         let Ok(now) = statvfs(root) else { return true };
         let free = (now.f_bavail * now.f_frsize).checked_sub(bytes.saturating_add(SLACK_BYTES));
+        let has_many_files = now.f_files == 0 || PLENTIFUL_FILES < now.f_favail;
+        self.is_plentiful.store(has_many_files && Some(UNASKED_MAX_BYTES) < free, Ordering::Relaxed);
         let Some(left) = free.filter(|_| has_files(&now)) else {
             self.unasked.store(0, Ordering::Relaxed);
             return false;

@@ -15,7 +15,7 @@ use std::{
 use ottla_base::env::disk::Trouble;
 use tokio::sync::oneshot;
 
-use super::{descriptors::Reserve, home::Home, turns::Turns};
+use super::{creation::Handle, descriptors::Reserve, home::Home, turns::Turns};
 
 /// Threads that sync files of one round side by side.
 const SYNC_THREADS: usize = 8;
@@ -27,7 +27,7 @@ const EXHAUSTED_PAUSES_EXPECTED: u64 = 64;
 const EXHAUSTED_PAUSES_MAX: u64 = 4;
 
 pub(super) struct SyncRequest {
-    pub(super) files: Vec<Arc<fs::File>>,
+    pub(super) files: Vec<Arc<Handle>>,
     pub(super) dirs: Vec<PathBuf>,
     pub(super) answer: oneshot::Sender<io::Result<()>>,
 }
@@ -58,7 +58,7 @@ impl Syncer {
             turns.begin_sync();
             let mut round = vec![first];
             round.extend(requests.try_iter());
-            let mut files: Vec<Arc<fs::File>> = Vec::new();
+            let mut files: Vec<Arc<Handle>> = Vec::new();
             let mut dirs: Vec<PathBuf> = Vec::new();
             for request in &mut round {
                 files.append(&mut request.files);
@@ -96,7 +96,7 @@ fn for_good(e: &io::Error) -> io::Error {
 /// Syncs files and directories: a few threads take one after the other, so that a slow one holds up no other. A sync of the
 /// whole file system covers all of them.
 fn sync_all(
-    files: &[Arc<fs::File>],
+    files: &[Arc<Handle>],
     dirs: &[PathBuf],
     root: &Path,
     reserve: &Reserve,
@@ -109,7 +109,8 @@ fn sync_all(
         while !is_all_synced.load(Ordering::Relaxed) {
             let at = next.fetch_add(1, Ordering::Relaxed);
             match files.get(at) {
-                Some(file) => file.sync_data()?,
+                // A file that could not be created has no completed write.
+                Some(file) => file.get().map_or(Ok(()), fs::File::sync_data)?,
                 None if at < count => {
                     if sync_dir(&dirs[at - files.len()], root, reserve, home)? == Synced::FileSystem {
                         is_all_synced.store(true, Ordering::Relaxed);

@@ -10,6 +10,8 @@ use std::{
 const WAIT_PER_WORK: u32 = 2;
 /// The longest wait, and the most time for waiting that the work saves up.
 const WAIT_MAX: Duration = Duration::from_millis(10);
+/// A disk counts as busy for so long after a sync.
+const BUSY_FOR: Duration = Duration::from_millis(100);
 const NO_PANIC: &str = "no thread panics with the lock";
 
 /// The turns of the flusher and of one worker in the background.
@@ -82,6 +84,17 @@ impl Turns {
             drop(rhythm);
             self.synced.notify_all();
         }
+    }
+
+    /// Runs a step of a thread that has no hurry. While the disk is being synced, the thread then rests, so that one commit of the
+    /// file system never has many steps to complete.
+    pub(super) fn paced<T>(&self, step: impl FnOnce() -> T) -> T {
+        let (began, result) = (Instant::now(), step());
+        let is_busy = self.rhythm().synced_at.elapsed() < BUSY_FOR;
+        if is_busy {
+            std::thread::sleep((WAIT_PER_WORK * began.elapsed()).min(BUSY_FOR));
+        }
+        result
     }
 
     /// Holds the worker's thread while its next step would meet a sync.

@@ -45,6 +45,13 @@ impl Arrivals {
         self.0.iter().rfind(|(_, at)| age <= now.since(*at)).map_or(Offset(0), |(end, _)| *end)
     }
 
+    /// Whether the record at `offset` is known to have arrived within the last two seconds.
+    pub(super) fn is_recent(&self, offset: Offset, now: Mono) -> bool {
+        let recent =
+            self.0.windows(2).rev().take_while(|pair| now.0.saturating_sub(pair[1].1.0) < RESOLUTION_NS);
+        recent.last().is_some_and(|pair| pair[0].0 <= offset)
+    }
+
     /// The time by which the record at `offset` had arrived.
     pub(super) fn of(&self, offset: Offset) -> Option<Mono> {
         self.0.iter().find(|(end, _)| offset < *end).map(|(_, at)| *at)

@@ -5,35 +5,48 @@ use std::sync::Arc;
 
 use ottla_core::{
     env::{Env, until},
-    log::{Log, cold::ColdRange},
+    log::cold::ColdRange,
     types::Offset,
 };
 use tokio::sync::Notify;
 
-use super::{Partition, waiters::Reached};
+use super::{Inner, Partition, waiters::Reached};
 
-/// A read needs at most two indexes and one range of records. If they are evicted again at once, it goes ahead anyway.
-const LOADS_MAX: usize = 3;
+/// A read needs at most two indexes, and two ranges at each of its ends. If they are evicted again at once, it goes ahead anyway.
+const LOADS_MAX: usize = 6;
+
+impl<E: Env> Inner<E> {
+    fn cold_read(&self, env: &E, from: Offset, max_bytes: u64) -> Option<ColdRange<E::Disk>> {
+        ottla_core::planted!("fetch/reads-cold-records", return None;);
+        let log = self.log.as_ref().ok().filter(|log| from < log.completed_end())?;
+        let (from, now) = (from.max(log.log_start()), env.now());
+        let cold = |from, bytes| (!self.arrivals.is_recent(from, now)).then(|| log.cold_read(from, bytes))?;
+        // A consumer's read also looks up the batch at which it has to stop.
+        let limits = [self.high_watermark, log.last_stable(self.high_watermark)];
+        cold(from, max_bytes)
+            .or_else(|| limits.into_iter().filter(|limit| from < *limit).find_map(|limit| cold(limit, 0)))
+    }
+}
 
 impl<E: Env> Partition<E> {
     /// Whether a read of `max_bytes` at `from` would wait for the disk.
     pub(crate) fn is_cold(&self, from: Offset, max_bytes: u64) -> bool {
-        self.lock().log.as_ref().is_ok_and(|log| log.cold_read(from, max_bytes).is_some())
+        self.lock().cold_read(&self.env, from, max_bytes).is_some()
     }
 
     /// Prepares a read of `max_bytes` at `from`.
     pub(crate) async fn load(&self, from: Offset, max_bytes: u64) {
-        self.load_all(|log| log.cold_read(from.max(log.log_start()), max_bytes)).await;
+        self.load_all(|inner| inner.cold_read(&self.env, from, max_bytes)).await;
     }
 
     /// Prepares [`Partition::search_time`], or with `i64::MAX` [`Partition::search_latest`].
     pub(crate) async fn load_for_search(&self, timestamp: i64, from: Offset) {
-        self.load_all(|log| log.cold_search(timestamp, from)).await;
+        self.load_all(|inner| inner.log.as_ref().ok()?.cold_search(timestamp, from)).await;
     }
 
-    async fn load_all(&self, next: impl Fn(&Log<E::Disk>) -> Option<ColdRange<E::Disk>>) {
+    async fn load_all(&self, next: impl Fn(&Inner<E>) -> Option<ColdRange<E::Disk>>) {
         for _ in 0..LOADS_MAX {
-            let range = self.lock().log.as_ref().ok().and_then(&next);
+            let range = next(&self.lock());
             let Some(range) = range else { return };
             // Boxed, or each connection would have room for it.
             Box::pin(until(self.goes_offline(), range.load())).await;

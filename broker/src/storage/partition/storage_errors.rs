@@ -22,7 +22,7 @@ use std::{
 };
 
 use ottla_core::{
-    env::{Env, disk::Trouble},
+    env::{Disk, Env, File, OpenMode, disk::Trouble},
     errors::ErrorCode,
     log::{
         Log,
@@ -236,8 +236,21 @@ impl<E: Env> Partition<E> {
     }
 
     /// Checks that the active segment has not been removed or emptied, because writes to a removed file are
-    /// lost.
-    pub(crate) fn check_active_segment(&self) {
+    /// lost. `path` is a buffer.
+    pub(crate) fn check_active_segment(&self, disk: &E::Disk, path: &mut String) {
+        let (open, bytes) = match self.lock().log.as_ref().map(Log::active_file) {
+            Ok((own, open, bytes)) => {
+                own.clone_into(path);
+                (open, bytes)
+            }
+            Err(_) => return,
+        };
+        let has_hole = 0 < bytes && open.as_ref().is_some_and(File::begins_with_hole);
+        let file = open.map_or_else(|| disk.open(path, OpenMode::Existing), Ok);
+        if !has_hole && file.is_ok_and(|file| disk.holds(path, &file, bytes)) {
+            return;
+        }
+        // The log may have changed meanwhile. What the second check needs is cached by now.
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return };
         let (found, hole, last) = (log.is_in_place(), log.hole(), log.completed_end() + -1);

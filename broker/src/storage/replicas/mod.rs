@@ -15,6 +15,7 @@ mod reopening;
 mod retention;
 mod tiering;
 mod topic_id;
+pub(crate) mod watching;
 
 use std::{
     collections::BTreeMap,
@@ -258,15 +259,6 @@ impl<E: Env> ReplicaManager<E> {
             Arc::make_mut(&mut config).segment_bytes = config.segment_bytes.min(INTERNAL_SEGMENT_MAX_BYTES);
         }
         config
-    }
-
-    /// Looks whether the files of some partitions are in their places, from the one of that number on; says whether there are
-    /// more behind them. It runs all the time, and allocates nothing.
-    pub(crate) fn check_active_segments(&self, from: usize, count: usize) -> bool {
-        let table = self.table.read().expect(NO_PANIC);
-        let mut rest = table.by_name.values().flat_map(BTreeMap::values).skip(from);
-        rest.by_ref().take(count).for_each(|partition| partition.check_active_segment());
-        rest.next().is_some()
     }
 
     /// The partitions that are offline. This costs nothing while there are none.

@@ -163,6 +163,7 @@ impl Run<'_> {
         if self.world.is_up(&name(node)) {
             self.world.crash(&name(node), how).await;
         }
+        self.damage_journal_block(node);
         self.monitor.watch().errors.restarted(node);
         self.set_disk_faults(node, self.losses.failing.get(&node).copied().unwrap_or_default());
     }

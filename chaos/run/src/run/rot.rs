@@ -1,6 +1,13 @@
 //! Files that are damaged on a disk, and who may not be harmed until that is repaired.
 
-use ottla_core::{env::disk::parent, log::checkpoint, types::PartitionIndex};
+use ottla_core::{
+    env::disk::parent,
+    log::{
+        checkpoint,
+        journal::{self, BLOCK_BYTES},
+    },
+    types::PartitionIndex,
+};
 use ottla_sim::{Crash, durability::Durability};
 
 use super::{Run, monitor::errors::Ailment, name, state::Rotten};
@@ -59,6 +66,29 @@ impl Run<'_> {
         }
     }
 
+    /// May damage one block in each journal file of a node that has just gone down. That must cost nothing, so it excuses nothing.
+    pub(super) fn damage_journal_block(&mut self, node: usize) {
+        let (used, name) = (self.monitor.watch().writes.journals.take_used(node), name(node));
+        for (path, blocks) in used {
+            // The header and the last record are the hardest cases.
+            let block = match self.image_draws.below(4) {
+                0 => continue,
+                1 => 0,
+                2 => blocks - 2,
+                _ => self.image_draws.below(blocks),
+            };
+            let at = block * BLOCK_BYTES as u64;
+            let is_damaged = match self.image_draws.below(3) {
+                0 => self.world.corrupt(&name, &path, at + self.image_draws.below(100)),
+                1 => self.world.zero(&name, &path, at, 512),
+                _ => self.world.zero(&name, &path, at, BLOCK_BYTES),
+            };
+            if is_damaged {
+                self.world.trace(&name, format_args!("block {block} of {path} is damaged"));
+            }
+        }
+    }
+
     /// Notes that a fault has damaged a file.
     pub(super) fn note_damage(&mut self, node: usize, path: &str) {
         self.monitor.watch().errors.afflict(node, Ailment::Corruption);
@@ -74,6 +104,9 @@ impl Run<'_> {
         let name = name(node);
         if !matches!(file, File::Segment | File::MetadataSegment) {
             let is_in_use = |path: &str| {
+                if file == File::Other {
+                    return journal::FILES.contains(&path);
+                }
                 !path.ends_with(".tmp") && !path.ends_with(".deleted") && !parent(path).contains('.')
             };
             let files = self

@@ -102,6 +102,7 @@ pub(crate) fn settings(
         // Clocks jump by hours: a broker that refuses timestamps for it is right, and is not what is judged.
         ("log.message.timestamp.after.max.ms", "9223372036854775807".to_owned()),
         ("log.segment.bytes", "1048576".to_owned()),
+        ("ottla.journal.buffer.bytes", "262144".to_owned()),
         ("ottla.journal.bytes", "262144".to_owned()),
         ("log.retention.check.interval.ms", "1000".to_owned()),
         ("log.index.interval.bytes", "1024".to_owned()),

@@ -213,6 +213,21 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// The file does not exist, or the disk refuses.
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Self::File>;
 
+    /// Runs `first`, which may use the same directory, and creates an empty file. A disk may do both on another thread. Writes and
+    /// syncs then queue behind that, and other calls on the directory wait for it.
+    ///
+    /// # Errors
+    /// Either step fails. If it was deferred, each write to the file returns its error instead.
+    #[doc(hidden)]
+    fn create_later(
+        &self,
+        path: &str,
+        first: impl FnOnce(&Self) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<Self::File> {
+        first(self)?;
+        self.open(path, OpenMode::Truncate)
+    }
+
     /// Opens an existing file for [`File::try_read_at`], unless the lookup of its name would wait for the device.
     ///
     /// # Errors

@@ -58,6 +58,7 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("the disk of log.dirs is full", Excuse::Own(&[FullDisk])),
     ("has not completed a sync", Excuse::Own(&[HungDisk, FullDisk])),
     (".checkpoint is damaged, or cannot be read", Excuse::Own(&[Corruption, DiskErrors])),
+    ("its replicas are suspect", Excuse::Own(&[Corruption])),
     ("is damaged", Excuse::Own(&[Corruption])),
     ("was damaged or truncated", Excuse::Own(&[Corruption])),
     ("has an unexpected offset", Excuse::Own(&[Corruption])),
@@ -73,6 +74,9 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("cannot append the coordinator's records", Excuse::Own(&[Corruption, DiskErrors, FullDisk])),
     ("the checksum of a batch is wrong", Excuse::Own(&[Corruption])),
 ];
+
+/// The tasks that create and open replicas, which they do on a serving thread.
+const MAY_WAIT: [&str; 3] = ["metadata", "open-again", "moves"];
 
 /// The ailments of the nodes, and the first line that nothing excuses.
 pub(in crate::run) struct Errors {
@@ -111,6 +115,20 @@ impl Errors {
     /// Whether a node's process has had any ailment.
     pub(in crate::run) fn is_ailing(&self, node: usize) -> bool {
         self.ailments.iter().any(|(of, _)| *of == node)
+    }
+
+    /// THREAD-1. Errors are handled under a partition's lock, so they excuse a wait.
+    pub(super) fn blocked(&mut self, node: usize, task: &str, path: &str) {
+        let is_of_topic = !path.starts_with(super::writes::METADATA_LOG) && path.contains('/');
+        if is_of_topic
+            && !MAY_WAIT.contains(&task)
+            && !self.has(node, Corruption)
+            && !self.has(node, DiskErrors)
+        {
+            self.unexpected.get_or_insert(format!(
+                "THREAD-1: the task {task} of node {node} waits for {path} on a thread that serves connections"
+            ));
+        }
     }
 
     pub(super) fn logged(&mut self, node: usize, line: &LogLine) {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use ottla_core::log::journal::{BLOCK_BYTES, FILES};
+use ottla_core::log::journal::{BLOCK_BYTES, FILES, Format};
 use ottla_sim::{World, durability::Durability};
 
 use crate::run::name;
@@ -14,9 +14,15 @@ struct Write {
     bytes: Bytes,
 }
 
-/// Leaves out the zeros behind a write's record, which later records overwrite.
+/// Whether a file that begins so has parity blocks.
+fn has_parity(start: &[u8]) -> bool {
+    start.get(19) == Some(&(Format::Parity as u8))
+}
+
+/// Leaves out the parity block and the zeros behind a write's record, which later records overwrite.
 fn without_growth(position: u64, bytes: &Bytes) -> Bytes {
-    let record = if position == 0 { BLOCK_BYTES } else { 0 };
+    let header = if has_parity(bytes) { Format::Parity } else { Format::Plain };
+    let record = if position == 0 { header.header_bytes() as usize } else { 0 };
     let body = bytes.get(record + 4..).and_then(<[u8]>::first_chunk).map(|len| u32::from_be_bytes(*len));
     body.map_or_else(|| bytes.clone(), |body| bytes.slice(..record + 16 + body as usize))
 }
@@ -44,6 +50,15 @@ impl Journals {
         }
         writes.push(Write { inode, position, bytes: without_growth(position, bytes) });
         position == 0
+    }
+
+    /// Returns the files with parity that a node's last process has written, each with the number of its blocks in use.
+    pub(in crate::run) fn take_used(&mut self, node: usize) -> Vec<(Arc<str>, u64)> {
+        let used = |((_, path), writes): ((usize, Arc<str>), Vec<Write>)| {
+            let last = writes.last().filter(|_| has_parity(&writes[0].bytes))?;
+            Some((path, (last.position + last.bytes.len() as u64).div_ceil(BLOCK_BYTES as u64) + 1))
+        };
+        self.0.extract_if(.., |(of, _), _| *of == node).filter_map(used).collect()
     }
 
     pub(super) fn forget(&mut self, node: usize) {

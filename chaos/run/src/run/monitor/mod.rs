@@ -69,6 +69,7 @@ pub(super) fn broker(node: &str) -> Option<usize> {
 fn named_steps(step: Step<'_>, mut visit: impl FnMut(plan::Step)) {
     match step {
         Step::Write { path, .. } => visit(plan::Step::Write(File::of(path))),
+        Step::WriteBuffered(path) => visit(plan::Step::Write(File::of(path))),
         Step::Sync(paths) => paths.iter().for_each(|path| visit(plan::Step::Sync(File::of(path)))),
         Step::Synced { paths, has_failed: false } => {
             paths.iter().for_each(|path| visit(plan::Step::Synced(File::of(path))))
@@ -200,6 +201,7 @@ impl Observer for Monitor {
                 watch.writes.note_truncation(node, from, now);
             }
             Step::Truncate { path, .. } | Step::Remove(path) => watch.writes.note_truncation(node, path, now),
+            Step::Blocked { task, path } => watch.errors.blocked(node, task, path),
             Step::Log(line) => {
                 watch.probes.reach(Probe::Logged(line.source), now);
                 watch.errors.logged(node, line);

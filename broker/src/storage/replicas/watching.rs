@@ -1,0 +1,56 @@
+//! Checks the active segments in turn, because what is written to a file that somebody has removed or emptied is lost.
+
+use std::{ops::Bound, sync::Arc};
+
+use ottla_core::{env::Env, types::PartitionIndex};
+
+use super::ReplicaManager;
+use crate::{
+    common::NO_PANIC,
+    storage::{log_dir::LogDir, partition::Partition},
+};
+
+/// So many logs are checked in one step.
+const LOGS_AT_ONCE: usize = 100;
+
+/// The watch over one directory. It runs all the time, so it reuses its buffers.
+pub(crate) struct LogWatch<E: Env> {
+    /// The partition that was checked last.
+    last: (String, PartitionIndex),
+    partitions: Vec<Arc<Partition<E>>>,
+    path: String,
+}
+
+impl<E: Env> LogWatch<E> {
+    pub(crate) fn new() -> LogWatch<E> {
+        let (last, path) = ((String::with_capacity(256), PartitionIndex(0)), String::with_capacity(512));
+        LogWatch { last, partitions: Vec::with_capacity(LOGS_AT_ONCE + 1), path }
+    }
+
+    /// Checks the next logs. This may wait for the disk, but holds no lock meanwhile.
+    pub(crate) fn step(&mut self, replicas: &ReplicaManager<E>, dir: &LogDir<E>) {
+        self.select(replicas);
+        self.partitions.push(replicas.metadata.clone());
+        for partition in self.partitions.drain(..).filter(|partition| dir.holds(partition)) {
+            let _under_way = dir.checks.begin(0, 0);
+            partition.check_active_segment(&dir.disk, &mut self.path);
+        }
+    }
+
+    fn select(&mut self, replicas: &ReplicaManager<E>) {
+        let (table, (topic, index)) = (replicas.table.read().expect(NO_PANIC), &mut self.last);
+        let topics = table.by_name.range::<str, _>((Bound::Included(topic.as_str()), Bound::Unbounded));
+        let later = topics.flat_map(|(name, partitions)| {
+            partitions.range((
+                if name == topic { Bound::Excluded(*index) } else { Bound::Unbounded },
+                Bound::Unbounded,
+            ))
+        });
+        self.partitions.extend(later.take(LOGS_AT_ONCE).map(|(_, partition)| partition.clone()));
+        topic.clear();
+        if let Some(last) = self.partitions.get(LOGS_AT_ONCE - 1) {
+            topic.push_str(last.topic.as_str());
+            *index = last.index;
+        }
+    }
+}

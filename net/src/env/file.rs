@@ -1,0 +1,141 @@
+//! An open file of a real disk, and a range of it.
+
+use std::{io, num::NonZeroU64, os::unix::fs::FileExt, sync::Arc, time::UNIX_EPOCH};
+
+use bytes::Bytes;
+use ottla_base::{
+    env::{Chunk, File, Region},
+    types::Timestamp,
+};
+use rustix::{
+    fs::{Advice, FallocateFlags},
+    io::ReadWriteFlags,
+};
+
+use super::{creation::Handle, room::Claim};
+
+const PAGE_BYTES: u64 = 4096;
+
+/// An open file.
+#[derive(Clone, Debug)]
+pub struct TokioFile(pub(super) Arc<Handle>, pub(super) Claim, pub(super) Kind);
+
+/// Whether an isolated disk's writer thread writes to a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Segment,
+    Other,
+}
+
+/// A range of a file, which stays open with it.
+#[derive(Clone, Debug)]
+pub struct TokioRegion {
+    pub(super) file: Arc<Handle>,
+    pub(super) at: u64,
+    pub(super) len: u64,
+}
+
+impl Region for TokioRegion {
+    fn read_front(&self, buf: &mut [u8]) -> io::Result<Chunk<TokioRegion>> {
+        self.file.get()?.read_exact_at(buf, self.at)?;
+        let count = buf.len() as u64;
+        Ok(Chunk::Region(TokioRegion { at: self.at + count, len: self.len - count, ..self.clone() }))
+    }
+
+    fn len(&self) -> u64 {
+        self.len
+    }
+
+    fn read(&self) -> io::Result<Bytes> {
+        let mut bytes = vec![0; self.len as usize];
+        self.file.get()?.read_exact_at(&mut bytes, self.at)?;
+        Ok(bytes.into())
+    }
+}
+
+impl TokioFile {
+    fn advise(&self, at: u64, len: Option<NonZeroU64>, advice: Advice) {
+        let _ = self.0.get().map(|file| rustix::fs::fadvise(file, at, len, advice));
+    }
+}
+
+impl File for TokioFile {
+    type Region = TokioRegion;
+
+    fn len(&self) -> io::Result<u64> {
+        Ok(self.0.get()?.metadata()?.len())
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.0.get()?.set_len(len)
+    }
+
+    fn read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
+        let mut read = 0;
+        while read < buf.len() {
+            match self.0.get()?.read_at(&mut buf[read..], at + read as u64) {
+                Ok(0) => break,
+                Ok(n) => read += n,
+                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
+                Err(e) => return Err(e),
+            }
+        }
+        Ok(read)
+    }
+
+    fn modified(&self) -> io::Result<Option<Timestamp>> {
+        // One before 1970 comes from a clock that was not set.
+        let since = self.0.get()?.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+        Ok(Some(Timestamp(since.as_millis() as i64)))
+    }
+
+    fn begins_with_hole(&self) -> bool {
+        let mut first = [0; 16];
+        self.read_at(0, &mut first).is_ok_and(|read| read == 16) && first == [0; 16]
+    }
+
+    fn reserve(&self, until: u64) -> bool {
+        let Ok(file) = self.0.get() else { return false };
+        let reserve = || rustix::fs::fallocate(file, FallocateFlags::KEEP_SIZE, 0, until);
+        rustix::io::retry_on_intr(reserve).is_ok()
+    }
+
+    fn region(&self, at: u64, len: u64) -> TokioRegion {
+        TokioRegion { file: self.0.clone(), at, len }
+    }
+
+    fn made_at(&self) -> Option<u64> {
+        let made = self.0.get().ok()?.metadata().ok()?.created().ok()?;
+        Some(made.duration_since(std::time::UNIX_EPOCH).ok()?.as_nanos() as u64)
+    }
+
+    fn prefetch(&self, at: u64, len: u64) {
+        // Without it the range is read as it is needed.
+        self.advise(at, NonZeroU64::new(len), Advice::WillNeed);
+    }
+
+    fn read_cached(&self, at: u64, buf: &mut [u8]) -> bool {
+        self.try_read_at(at, buf).is_ok_and(|read| read == buf.len())
+    }
+
+    fn try_read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
+        Ok(rustix::io::preadv2(self.0.get()?, &mut [io::IoSliceMut::new(buf)], at, ReadWriteFlags::NOWAIT)?)
+    }
+
+    fn write_back(&self) -> io::Result<()> {
+        self.0.get()?.sync_data()
+    }
+
+    fn start_writeback(&self, at: u64, len: u64) {
+        // This advice starts the writeback of dirty pages, and they stay cached because it does not wait for them. The last page
+        // is left out: the next append changes it, and on some devices would have to wait for its write.
+        if let Some(len) = NonZeroU64::new(((at + len) / PAGE_BYTES * PAGE_BYTES).saturating_sub(at)) {
+            self.advise(at, Some(len), Advice::DontNeed);
+        }
+    }
+
+    fn forget_clean(&self) {
+        // Where the file system cannot, the cache is all there is.
+        self.advise(0, None, Advice::DontNeed);
+    }
+}
