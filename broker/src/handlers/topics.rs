@@ -435,7 +435,7 @@ impl<E: Env> TopicApis<'_, E> {
         let deadline = self.env.now() + within;
         for (topic, at, partition, start) in moved {
             let deleted = match are_kept.get(&partition.dir()) == Some(&true)
-                && partition.has_checkpointed_start(start)
+                && partition.checkpoint_state().has_stored_start(start)
             {
                 true => self.deleted_everywhere(&partition, start, deadline).await,
                 false => Err(ErrorCode::KafkaStorageError),

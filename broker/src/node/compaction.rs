@@ -245,7 +245,7 @@ impl<E: Env> Cleaner<E> {
                 resting.insert(place, Resting { until: self.env.now() + rest, rest });
                 let (topic, index) = (&partition.topic, partition.index);
                 self.metrics.warn_once(&format!("{topic}-{index} cannot be compacted: {e}"), self.env.now());
-                partition.cannot_compact(partition.compacted_to(), &e);
+                partition.cannot_compact(partition.checkpoint_state().compacted_to, &e);
                 if trouble == Trouble::Failing {
                     // Readers will meet the bad place, too: find it.
                     scrub(&self.env, &self.dir.disk, partition).await;

@@ -73,7 +73,7 @@ impl<E: Env> Broker<E> {
 async fn close<E: Env>(dir: Arc<LogDir<E>>, all: Vec<Arc<Partition<E>>>, may_mark: bool) -> bool {
     all.iter().for_each(|p| p.finish());
     let are_kept = dir.flusher.checkpoint().await && dir.flusher.checkpoint_starts().await;
-    let is_whole = are_kept && all.iter().all(|p| p.offline().is_none() && p.is_checkpointed());
+    let is_whole = are_kept && all.iter().all(|p| p.checkpoint_state().is_complete());
     let mark = async {
         dir.flusher.remove_journal().await?;
         let marker = clean_marker(&dir.disk)?;

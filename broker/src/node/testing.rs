@@ -68,7 +68,8 @@ async fn try_to_compact(
     }
     let (goal, stable) = partition.seal_below(*end, broker.clock.wall(&broker.env)).ok_or(OFFLINE)?;
     *end = Some(goal);
-    let is_done = || goal <= partition.compacted_to().max(partition.checkpoint_offsets().1);
+    let is_done =
+        || goal <= partition.checkpoint_state().compacted_to.max(partition.checkpoint_state().log_start);
     if is_done() {
         return Ok(goal);
     }

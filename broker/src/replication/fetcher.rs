@@ -251,7 +251,7 @@ impl<E: Env> Fetchers<E> {
                 fetcher
             });
             fetcher.add(key, partition);
-            if partition.has_local_start() && partition.has_uncheckpointed_start() {
+            if partition.has_local_start() && partition.checkpoint_state().has_unstored_start() {
                 // Tiering may have been switched off. The leader must hear of the new log start even if no record follows.
                 fetcher.checkpoint_start(self, key);
             }
@@ -584,7 +584,7 @@ impl<E: Env> Fetcher<E> {
                     continue;
                 }
                 let taken = self.process_partition(all, &partition, data).await;
-                if partition.has_uncheckpointed_start() {
+                if partition.checkpoint_state().has_unstored_start() {
                     self.checkpoint_start(all, key);
                 }
                 let code = match taken {

@@ -64,7 +64,7 @@ impl<E: Env> Round<'_, E> {
         let replicas = &self.context.common.replicas;
         let Some(dir) = replicas.dir_of(self.partition) else { return };
         let _turn = self.context.checkpointing[dir.index].lock().await;
-        if !self.partition.has_checkpointed_start(start) {
+        if !self.partition.checkpoint_state().has_stored_start(start) {
             replicas.checkpoint_starts(dir).await;
         }
     }

@@ -295,7 +295,7 @@ impl<E: Env> Flusher<E> {
     pub(crate) async fn checkpoint_starts(&self) -> bool {
         let _turn = self.turn.lock().await;
         let mut beyond = self.all().unwrap_or_default();
-        beyond.retain(|partition| partition.starts_beyond_checkpoint());
+        beyond.retain(|partition| partition.checkpoint_state().starts_beyond_checkpoint());
         let are_covered =
             beyond.is_empty() || self.cover(&beyond).await && self.write_recovery_points().await.is_ok();
         are_covered && self.write_starts().await.is_ok()
@@ -303,17 +303,22 @@ impl<E: Env> Flusher<E> {
 
     async fn write_starts(&self) -> io::Result<()> {
         let all = self.all().unwrap_or_default().into_iter();
-        let starts: Vec<_> = all.map(|p| (p.start_to_checkpoint(), p)).collect();
-        self.write_checkpoint(checkpoint::LOG_START_FILE, Partition::start_to_checkpoint).await?;
-        starts.iter().for_each(|(start, partition)| partition.set_checkpointed_start(*start));
+        let starts: Vec<_> = all.map(|p| (p.checkpoint_state().start_to_store(), p)).collect();
+        self.write_checkpoint(checkpoint::LOG_START_FILE, |p| p.checkpoint_state().start_to_store()).await?;
+        starts
+            .iter()
+            .for_each(|(start, partition)| partition.note_checkpointed(|stored| stored.log_start = *start));
         Ok(())
     }
 
     async fn write_recovery_points(&self) -> io::Result<()> {
         let all = self.all().unwrap_or_default().into_iter();
-        let points: Vec<_> = all.map(|p| (p.checkpoint_offsets().0, p)).collect();
-        self.write_checkpoint(checkpoint::RECOVERY_POINT_FILE, |p| p.checkpoint_offsets().0).await?;
-        points.iter().for_each(|(point, partition)| partition.set_checkpointed_recovery_point(*point));
+        let points: Vec<_> = all.map(|p| (p.checkpoint_state().recovery_point, p)).collect();
+        self.write_checkpoint(checkpoint::RECOVERY_POINT_FILE, |p| p.checkpoint_state().recovery_point)
+            .await?;
+        points.iter().for_each(|(point, partition)| {
+            partition.note_checkpointed(|stored| stored.recovery_point = *point)
+        });
         Ok(())
     }
 
@@ -333,7 +338,7 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn write_compacted(&self) -> io::Result<()> {
-        let marks = self.checkpointed(checkpoint::COMPACTED_FILE, Partition::compacted_to)?;
+        let marks = self.checkpointed(checkpoint::COMPACTED_FILE, |p| p.checkpoint_state().compacted_to)?;
         if self.checkpoints.compacted.lock().expect(NO_PANIC).as_ref() == Some(&marks) {
             return Ok(());
         }

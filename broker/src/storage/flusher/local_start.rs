@@ -22,7 +22,9 @@ impl<E: Env> Flusher<E> {
         generation: u64,
     ) -> bool {
         // Recovery must not need the segments that go.
-        if !partition.has_checkpointed(to) && !self.checkpoint_some(std::slice::from_ref(partition)).await {
+        if !partition.checkpoint_state().covers(to)
+            && !self.checkpoint_some(std::slice::from_ref(partition)).await
+        {
             return false;
         }
         let Some(next) = partition.next_local_start(to, generation) else { return false };

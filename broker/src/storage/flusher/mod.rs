@@ -275,7 +275,7 @@ impl<E: Env> Flusher<E> {
         if must_write {
             partition.may_truncate(self.write_checkpoints().await)?;
         }
-        let start = partition.checkpoint_offsets().1;
+        let start = partition.checkpoint_state().log_start;
         let had_local_start = partition.has_local_start();
         let set = partition.truncate(epoch, to, reset, self.env.wall())?;
         let is_synced = self.sync_one(partition, set).await;
@@ -283,7 +283,7 @@ impl<E: Env> Flusher<E> {
             self.remove_local_start(partition).await?;
         }
         // Records that come below the old start must not count as removed after a crash.
-        let is_below = partition.checkpoint_offsets().1 < start;
+        let is_below = partition.checkpoint_state().log_start < start;
         let is_told = !is_below || self.write_checkpoints().await.is_ok();
         if is_synced && is_told { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
     }

@@ -1,26 +1,12 @@
-//! Syncs and checkpoints of a partition: which files they must cover, and which offsets have been
-//! checkpointed.
+//! Syncs and checkpoints of a partition: which files they must cover.
 
 use std::sync::Arc;
 
-use ottla_core::{
-    env::Env,
-    log::{Log, SyncSet},
-    types::Offset,
-};
+use ottla_core::{env::Env, log::SyncSet, types::Offset};
 
 use super::{Inner, Partition, is_exhausted};
 
 impl<E: Env> Partition<E> {
-    /// Returns the recovery point and the log start offset for the directory's checkpoints.
-    pub(crate) fn checkpoint_offsets(&self) -> (Offset, Offset) {
-        let inner = self.lock();
-        match &inner.log {
-            Ok(log) => (log.recovery_point(), inner.begins_at.unwrap_or(log.log_start())),
-            Err(offline) => (offline.recovery_point, offline.log_start),
-        }
-    }
-
     /// Returns the last known high watermark, even if the log is offline.
     pub(crate) fn last_high_watermark(&self) -> Offset {
         self.lock().high_watermark
@@ -55,11 +41,6 @@ impl<E: Env> Partition<E> {
     /// Prevents the durable high watermark from decreasing, starting from its value before the restart.
     pub(crate) fn remember_committed(&self, before: Offset) {
         self.lock().ever_committed = Some(before);
-    }
-
-    /// Whether the last checkpoint covers the whole log.
-    pub(crate) fn is_checkpointed(&self) -> bool {
-        self.lock().log.as_ref().is_ok_and(|log| log.recovery_point() == log.log_end())
     }
 
     /// Returns the files to sync in this round of the flusher.
@@ -121,59 +102,17 @@ impl<E: Env> Partition<E> {
 
     /// Removes the producer snapshots that the checkpoint has made obsolete.
     pub(crate) fn drop_snapshots(&self) {
-        let Inner { log, checkpointed_recovery_point, .. } = &mut *self.lock();
+        let Inner { log, checkpointed, .. } = &mut *self.lock();
         if let Ok(log) = log
-            && log.recovery_point() <= *checkpointed_recovery_point
+            && log.recovery_point() <= checkpointed.recovery_point
         {
             log.drop_snapshots();
         }
-    }
-
-    /// Records the log start offset that was written to the directory's checkpoint.
-    pub(crate) fn set_checkpointed_start(&self, start: Offset) {
-        self.lock().checkpointed_start = start;
-    }
-
-    /// Whether the log start offset is ahead of its checkpoint, so that a crash could bring deleted records
-    /// back.
-    pub(crate) fn has_uncheckpointed_start(&self) -> bool {
-        let inner = self.lock();
-        inner.log.as_ref().is_ok_and(|log| inner.checkpointed_start < log.log_start())
-    }
-
-    /// Whether the log start offset is past the checkpointed recovery point.
-    pub(crate) fn starts_beyond_checkpoint(&self) -> bool {
-        self.lock().starts_beyond_checkpoint()
-    }
-
-    /// Returns the log start offset that is safe to checkpoint. It must not advance past the checkpointed
-    /// recovery point, or recovery would mistake an emptied file for the result of a power loss.
-    pub(crate) fn start_to_checkpoint(&self) -> Offset {
-        let (_, start) = self.checkpoint_offsets();
-        let inner = self.lock();
-        if inner.starts_beyond_checkpoint() { start.min(inner.checkpointed_start) } else { start }
-    }
-
-    /// Whether the records below `start` will stay deleted after a crash.
-    pub(crate) fn has_checkpointed_start(&self, start: Offset) -> bool {
-        start <= self.lock().checkpointed_start
-    }
-
-    /// Records the recovery point that was written to the directory's checkpoint.
-    pub(crate) fn set_checkpointed_recovery_point(&self, point: Offset) {
-        self.lock().checkpointed_recovery_point = point;
     }
 
     /// Ends an attempt at the partition's first checkpoint. If it failed, the partition is queued again.
     pub(crate) fn end_first_checkpoint(self: &Arc<Self>) {
         self.young.clear();
         self.written(&self.lock());
-    }
-}
-
-impl<E: Env> Inner<E> {
-    fn starts_beyond_checkpoint(&self) -> bool {
-        let start = self.log.as_ref().ok().filter(|_| self.begins_at.is_none()).map(Log::log_start);
-        start.is_some_and(|start| self.checkpointed_recovery_point < start)
     }
 }

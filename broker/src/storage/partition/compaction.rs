@@ -30,7 +30,7 @@ impl<E: Env> Inner<E> {
     /// recovery point, whichever is lower. Crash recovery rereads the log past the recovery point, and would
     /// mistake a compacted segment there for one that extends too far.
     fn compactable_to(&self, log: &Log<E::Disk>, now: Mono) -> Offset {
-        let (stable, checkpointed) = (self.settled_end(log, now), self.checkpointed_recovery_point);
+        let (stable, checkpointed) = (self.settled_end(log, now), self.checkpointed.recovery_point);
         planted!("compaction/passes-what-is-open": stable = self.high_watermark);
         planted!("compaction/passes-the-checkpoint": checkpointed = stable);
         stable.min(checkpointed)
@@ -105,14 +105,6 @@ impl<E: Env> Partition<E> {
     /// Whether the log has been truncated since `generation`.
     pub(crate) fn was_truncated(&self, generation: u64) -> bool {
         self.lock().log.as_ref().is_ok_and(|log| log.generation() != generation)
-    }
-
-    /// Returns the offset up to which the log is compacted.
-    pub(crate) fn compacted_to(&self) -> Offset {
-        match &self.lock().log {
-            Ok(log) => log.compacted_to(),
-            Err(offline) => offline.deferred.map_or(Offset(0), |deferred| deferred.compacted_to),
-        }
     }
 
     /// Handles a compaction error. Corruption is treated like a failed read, because it affects consumers

@@ -10,6 +10,7 @@
 
 pub(crate) mod alerts;
 mod arrivals;
+mod checkpoint_state;
 mod checkpoints;
 mod cold;
 mod compaction;
@@ -66,7 +67,7 @@ pub(crate) use self::storage_errors::Offline;
 use self::{
     replication::Role,
     shared::Shared,
-    storage_errors::StorageErrors,
+    storage_errors::{Checkpointed, StorageErrors},
     tiering::Tiering,
     traffic::{Traffic, Written},
     transactions::VerificationGuards,
@@ -142,10 +143,8 @@ struct Inner<E: Env> {
     begins_at: Option<Offset>,
     /// Whether the directory lists this partition as one that acknowledges unsynced records.
     is_listed_unsynced: bool,
-    /// The log start offset in the directory's checkpoint. Records below it stay deleted after a crash.
-    checkpointed_start: Offset,
-    /// The recovery point in the directory's checkpoint.
-    checkpointed_recovery_point: Offset,
+    /// The offsets in the directory's checkpoint files.
+    checkpointed: Checkpointed,
     verified: VerificationGuards,
     errors: StorageErrors,
     tiering: Tiering,
@@ -268,15 +267,14 @@ impl<E: Env> Partition<E> {
             is_finished: false,
             begins_at: None,
             is_listed_unsynced: false,
-            checkpointed_start: Offset(0),
-            checkpointed_recovery_point: Offset(0),
+            checkpointed: Checkpointed::default(),
             verified: VerificationGuards::default(),
             errors: StorageErrors::new(shared.node.alerts.clone()),
             tiering: Tiering::default(),
         };
         if let Ok(log) = &inner.log {
-            (inner.checkpointed_start, inner.checkpointed_recovery_point) =
-                (log.log_start(), log.recovery_point());
+            inner.checkpointed =
+                Checkpointed { recovery_point: log.recovery_point(), log_start: log.log_start() };
             inner.arrivals.note(log.log_end(), env.now(), false);
             inner.high_watermark = high_watermark.clamp(log.local_start(), log.log_end());
         }
@@ -500,7 +498,7 @@ impl<E: Env> Partition<E> {
             self.shared.queues.touch(&self.touched, self);
             // Until a checkpoint shows that the log has records, recovery would mistake missing or empty
             // files for a new log.
-            if log.local_start() < log.log_end() && inner.checkpointed_recovery_point <= log.local_start() {
+            if log.local_start() < log.log_end() && inner.checkpointed.recovery_point <= log.local_start() {
                 self.shared.queues.enqueue_first_checkpoint(&self.young, self);
             }
         }

@@ -121,15 +121,6 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().is_ok_and(|log| log.has_local_start())
     }
 
-    /// Whether the directory's checkpoint covers the records below `offset`.
-    pub(crate) fn has_checkpointed(&self, offset: Offset) -> bool {
-        let inner = self.lock();
-        inner
-            .log
-            .as_ref()
-            .is_ok_and(|log| offset <= log.recovery_point().min(inner.checkpointed_recovery_point))
-    }
-
     /// Prepares raising the local start to `to`. Returns `None` if that is no longer right, or not possible now.
     pub(crate) fn next_local_start(&self, to: Offset, generation: u64) -> Option<NextLocalStart<E::Disk>> {
         let inner = self.lock();

@@ -507,7 +507,7 @@ impl<E: Env> Partition<E> {
                 let at = position(&inner, log);
                 // Report only a checkpointed log start offset. The leader relies on deleted records staying
                 // deleted after a crash.
-                let log_start = at.log_start.min(inner.checkpointed_start);
+                let log_start = at.log_start.min(inner.checkpointed.log_start);
                 planted!("retention/reports-start-before-checkpoint": log_start = at.log_start);
                 Some(FollowerPosition { log_start, ..at })
             }

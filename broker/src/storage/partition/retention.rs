@@ -95,7 +95,7 @@ impl<E: Env> Partition<E> {
     /// later deletion.
     pub(crate) fn delete_segments(&self, durable_start: Offset, now: Timestamp) -> Vec<String> {
         let mut inner = self.lock();
-        let durable_start = durable_start.min(inner.checkpointed_start);
+        let durable_start = durable_start.min(inner.checkpointed.log_start);
         let Ok(log) = &mut inner.log else { return Vec::new() };
         let deleted = log.delete_below_start(durable_start, now);
         inner.disk_result("deleting segments", deleted).unwrap_or_default()

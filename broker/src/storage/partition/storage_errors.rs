@@ -541,8 +541,8 @@ impl<E: Env> Inner<E> {
         // Reopening must use the offsets in the checkpoint files, because a full disk may have rejected newer
         // ones.
         let checkpointed = Checkpointed {
-            recovery_point: log.recovery_point().min(self.checkpointed_recovery_point),
-            log_start: log.log_start().min(self.checkpointed_start),
+            recovery_point: log.recovery_point().min(self.checkpointed.recovery_point),
+            log_start: log.log_start().min(self.checkpointed.log_start),
         };
         // This cannot fail: a log keeps these files open.
         self.journaled_files = log.journaled_files(log.log_end()).unwrap_or_default();

@@ -135,7 +135,7 @@ impl<E: Env> ReplicaManager<E> {
         let names = dir.disk.list("").map_err(|e| StartError::disk("listing the log directory", e))?;
         let (mut needless, mut strays) = (is_lazy.then(|| self.needless(served)), Strays::default());
         // Unless a topic was deleted meanwhile, no name has changed hands. Opening a log checks its id in any case.
-        let knows_all = self.metadata.checkpoint_offsets().1 <= served && served != Offset(i64::MAX);
+        let knows_all = self.metadata.checkpoint_state().log_start <= served && served != Offset(i64::MAX);
         let trusts_names = knows_all && needless.as_ref().is_some_and(|needless| needless.deleted.is_empty());
         for name in names {
             if is_deleted(&name) {

@@ -21,7 +21,7 @@ impl<E: Env> ReplicaManager<E> {
     /// Makes the log starts of a directory durable, then removes what lies below them.
     pub(crate) async fn checkpoint_starts(&self, dir: &LogDir<E>) -> bool {
         let (all, flusher) = (self.all_in(dir), dir.flusher.clone());
-        let starts: Vec<Offset> = all.iter().map(|p| p.checkpoint_offsets().1).collect();
+        let starts: Vec<Offset> = all.iter().map(|p| p.checkpoint_state().log_start).collect();
         let env = self.env.clone();
         let deleted = dir.call(async move {
             // Segments go only below the recovery point. This advances it where that is needed, and syncs no other log.
