@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use ottla_core::log::journal::{BLOCK_BYTES, FILES, PENDING_FILE};
+use ottla_core::log::journal::{BLOCK_BYTES, FILES, MARKER_FILE, PENDING_FILE};
 use ottla_harness::{Node, ask, batch, broker, ottla, port, produce_each, run, wait_for};
 use tempfile::TempDir;
 
@@ -74,9 +74,10 @@ fn a_start_replays_it_and_a_clean_stop_removes_it() {
     let (node, at) = broker(&dir, &settings());
     assert_eq!(count(at), 4 * PARTITIONS as usize);
     write_to_all(at);
-    assert_eq!(journal_files(dir.path()), [FILES[0]]);
+    assert_eq!(journal_files(dir.path()), FILES);
     node.stop();
     assert_eq!(journal_files(dir.path()), [""; 0]);
+    assert!(!dir.path().join(MARKER_FILE).exists());
     let (_node, at) = broker(&dir, &settings());
     assert_eq!(count(at), 5 * PARTITIONS as usize);
 }
@@ -105,18 +106,53 @@ fn a_restore_replays_it() {
     assert_eq!(count(at), 4 * PARTITIONS as usize);
 }
 
-#[test]
-fn a_corrupt_one_refuses_the_start() {
-    let dir = after_a_power_loss();
+fn zero_blocks(dir: &TempDir, first: usize, count: usize) {
     let journal = File::options().write(true).open(dir.path().join(FILES[0])).unwrap();
-    journal.write_all_at(b"corrupt", BLOCK_BYTES as u64 + 50).unwrap();
-    let settings =
+    journal.write_all_at(&vec![0; count * BLOCK_BYTES], (first * BLOCK_BYTES) as u64).unwrap();
+}
+
+#[test]
+fn a_zeroed_header_and_a_zeroed_record_lose_nothing() {
+    let dir = after_a_power_loss();
+    zero_blocks(&dir, 0, 1);
+    zero_blocks(&dir, 2, 1);
+    let (_node, at) = broker(&dir, &settings());
+    assert_eq!(count(at), 4 * PARTITIONS as usize);
+}
+
+#[test]
+fn a_lost_file_refuses_the_start_of_the_only_replica_until_the_loss_is_accepted() {
+    let dir = after_a_power_loss();
+    let own =
         [format!("log.dirs={}", dir.path().display()), format!("listeners=PLAINTEXT://127.0.0.1:{}", port())];
-    let said = Node::start(&settings).refuses();
-    assert!(
-        said.contains("ottla-journal.0 is damaged at byte 4096") && said.contains("remove the file"),
-        "{said}"
-    );
+    zero_blocks(&dir, 2, 2);
+    for (why, removed) in [("is damaged at byte 8192", FILES[0]), ("is missing", MARKER_FILE)] {
+        let said = Node::start(&own).refuses();
+        assert!(said.contains(&format!("ottla-journal.0 {why}")) && said.contains(MARKER_FILE), "{said}");
+        fs::remove_file(dir.path().join(removed)).unwrap();
+    }
+    let (_node, at) = broker(&dir, &settings());
+    assert_eq!(count(at), PARTITIONS as usize);
+}
+
+#[test]
+fn buffered_records_are_served_and_are_in_their_segments_after_a_clean_stop() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, at) = broker(&dir, &settings());
+    ottla(at, &["topic", "create", "bench", "-p", &PARTITIONS.to_string()], "");
+    let stored = || {
+        (0..PARTITIONS).map(|p| fs::read(segment(dir.path(), p)).unwrap().len()).sum::<usize>()
+            / batch(10, 0).0.len()
+    };
+    let mut written = 0;
+    wait_for("acknowledged records that no segment has", || {
+        write_to_all(at);
+        written += PARTITIONS as usize;
+        assert_eq!(count(at), written);
+        (stored() < written).then_some(())
+    });
+    node.stop();
+    assert_eq!(stored(), written);
 }
 
 #[test]
@@ -130,7 +166,7 @@ fn an_upgraded_cluster_has_none_until_it_is_finalized() {
     ottla(at, &["produce", "other", "--transaction"], "x\n");
     (0..3).for_each(|_| write_to_all(at));
     assert_eq!(journal_files(dir.path()), [""; 0]);
-    assert_eq!(ottla(at, &["cluster", "finalize"], ""), "the cluster has ottla.version 5\n");
+    assert_eq!(ottla(at, &["cluster", "finalize"], ""), "the cluster has ottla.version 6\n");
     wait_for("a journal", || {
         write_to_all(at);
         journal_files(dir.path()).pop()
