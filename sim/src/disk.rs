@@ -40,7 +40,7 @@ use crate::{
 /// The bytes that a full disk still takes. Records leave them to writes that must be done all the same.
 const RESERVED_BYTES: u64 = 1024 * 1024;
 /// With cold reads, one in so many probes of the page cache misses, and loading takes up to so long.
-const COLD_ONE_IN: u64 = 6;
+const COLD_ONE_IN: u64 = 24;
 const COLD_READ_MAX_US: u64 = 30_000;
 
 /// A node's handle of one of its disks.

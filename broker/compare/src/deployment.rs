@@ -134,6 +134,15 @@ impl Deployment {
             .sum()
     }
 
+    /// The CPU seconds of all nodes so far. It is coarser than [`Deployment::cost`], but includes the threads that have ended.
+    pub(crate) fn total_cpu(&self) -> f64 {
+        let ticks = |stat: String| -> f64 {
+            let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+            fields.skip(11).take(2).flat_map(str::parse::<f64>).sum()
+        };
+        self.nodes.iter().map(|node| ticks(node.proc("stat"))).sum::<f64>() / 100.0
+    }
+
     pub(crate) fn is_kafka(&self) -> bool {
         matches!(self.product, Product::Kafka(_))
     }

@@ -69,9 +69,9 @@ impl Load {
         let mut lines = BufReader::new(client.stdout.take().expect("it is piped")).lines();
         let mut line = || lines.next().and_then(Result::ok).expect("the client reports");
         assert_eq!(line(), "begin");
-        let (cores, calls) = (Cores::now(), to.io_calls());
-        let cpu = to.cost(|| assert_eq!(line(), "end"));
-        let (idle, calls) = (cores.idle_since(), to.io_calls() - calls);
+        let (cores, cpu, calls) = (Cores::now(), to.total_cpu(), to.io_calls());
+        assert_eq!(line(), "end");
+        let (idle, cpu, calls) = (cores.idle_since(), to.total_cpu() - cpu, to.io_calls() - calls);
         let ms: Vec<f64> = line().split(' ').flat_map(str::parse).collect();
         eprintln!(
             "{}, {partitions} partitions, {rate} records/s: worst ms of each second: {}",

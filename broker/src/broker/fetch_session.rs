@@ -1,7 +1,13 @@
 //! Incremental fetch sessions (KIP-227): the broker remembers what a client fetches, so that a request
 //! names only what changed.
 
-use std::{collections::BTreeMap, hash::RandomState, sync::Arc, time::Duration};
+use std::{
+    cmp::Ordering,
+    collections::BTreeMap,
+    hash::{Hash, Hasher, RandomState},
+    sync::Arc,
+    time::Duration,
+};
 
 use hashlink::LinkedHashMap;
 use ottla_core::{
@@ -21,11 +27,42 @@ pub(crate) struct Told {
 }
 
 /// A partition as clients name it: by id, or by name where the id is zero.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, Eq)]
 pub(crate) struct FetchKey {
     pub(crate) topic_id: Uuid,
     pub(crate) topic: Str,
     pub(crate) index: PartitionIndex,
+}
+
+impl FetchKey {
+    /// The topic. An empty name is left out, because `memcmp` is slow on the dangling pointer of an empty string.
+    pub(crate) fn topic_key(&self) -> (Uuid, Option<&Str>) {
+        (self.topic_id, Some(&self.topic).filter(|name| !name.is_empty()))
+    }
+}
+
+impl PartialEq for FetchKey {
+    fn eq(&self, other: &FetchKey) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl PartialOrd for FetchKey {
+    fn partial_cmp(&self, other: &FetchKey) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for FetchKey {
+    fn cmp(&self, other: &FetchKey) -> Ordering {
+        (self.topic_key(), self.index).cmp(&(other.topic_key(), other.index))
+    }
+}
+
+impl Hash for FetchKey {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.topic_key(), self.index).hash(state);
+    }
 }
 
 /// A partition as a client asked for it, and what it was last told.

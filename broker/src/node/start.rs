@@ -588,7 +588,8 @@ impl<E: Env> Broker<E> {
     /// Forgets which partitions earlier processes left unsynced: the controller knows those in doubt.
     pub(super) async fn settle_doubts(&self) {
         for dir in &self.replicas.dirs {
-            dir.unless_offline(dir.flusher.settled_doubts()).await;
+            let flusher = dir.flusher.clone();
+            dir.call(async move { flusher.settled_doubts().await }).await;
         }
     }
 

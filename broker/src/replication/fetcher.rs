@@ -579,11 +579,11 @@ impl<E: Env> Fetcher<E> {
                 };
                 self.dirty.lock().expect(NO_PANIC).insert(key);
                 // Skip the partition if its position or epoch has changed since the request was sent.
-                let position = partition.follows(self.leader).map(SentPosition::of);
-                if !position.zip(session.sent.get(&key)).is_some_and(|(now, sent)| now.continues(sent)) {
-                    continue;
-                }
-                let taken = self.process_partition(all, &partition, data).await;
+                let continues = |at: &FollowerPosition| {
+                    session.sent.get(&key).is_some_and(|sent| SentPosition::of(*at).continues(sent))
+                };
+                let Some(at) = partition.follows(self.leader).filter(continues) else { continue };
+                let taken = self.process_partition(all, &partition, at, data).await;
                 if partition.checkpoint_state().has_unstored_start() {
                     self.checkpoint_start(all, key);
                 }
@@ -737,9 +737,9 @@ impl<E: Env> Fetcher<E> {
         self: &Arc<Self>,
         all: &Arc<Fetchers<E>>,
         partition: &Arc<Partition<E>>,
+        at: FollowerPosition,
         data: &PartitionData,
     ) -> Result<Option<Offset>, ErrorCode> {
-        let Some(at) = partition.follows(self.leader) else { return Ok(None) };
         match ErrorCode::from_code(data.error_code) {
             // Discard a damaged replica only now that the response proves that the leader is available.
             ErrorCode::OffsetOutOfRange if partition.is_damaged() => {

@@ -2,11 +2,12 @@
 //!
 //! This is only a hint. The read that follows is correct without it, and is the one that reports errors.
 
-use std::io;
+use std::{io, ops::ControlFlow};
 
 use super::{
     Log,
     index::{Entry, Index},
+    segment::Segment,
 };
 use crate::{
     env::{Disk, File, OpenMode},
@@ -53,51 +54,81 @@ impl<D: Disk> Log<D> {
     /// Returns the first range for which a read of `max_bytes` at `from` would wait: its index, or else its records. Never waits
     /// for the device itself.
     pub fn cold_read(&self, from: Offset, max_bytes: u64) -> Option<ColdRange<D>> {
-        if from < self.local_start() || self.completed_end <= from {
-            return None;
-        }
-        let segment = &self.segments[self.segment_of(from)];
-        let (floor, after) = match segment.offsets.try_around(&self.disk, (from - segment.base).max(0)) {
+        let segments = self.segments[self.segment_of(from)..].iter().filter(|_| self.first_base() <= from);
+        let mut starts =
+            segments.map(|s| (s, from.max(s.base))).take_while(|(_, from)| *from < self.completed_end);
+        starts.try_for_each(|(segment, from)| self.cold_part(segment, from, max_bytes)).break_value()?
+    }
+
+    /// Does that for one segment. Continues if a consumer would pass over the rest of it, and read the next one.
+    fn cold_part(
+        &self,
+        segment: &Segment<D>,
+        from: Offset,
+        max_bytes: u64,
+    ) -> ControlFlow<Option<ColdRange<D>>> {
+        let (floor, after) = match segment.offsets.try_around(&self.disk, from - segment.base) {
             Ok(entries) => entries,
-            Err(e) => return self.cold_index(&e, &segment.offsets),
+            Err(e) => return ControlFlow::Break(self.cold_index(&e, &segment.offsets)),
         };
-        let end_of =
-            |at: u64, bytes: u64| at.saturating_add(bytes).saturating_add(MARGIN_BYTES).min(segment.readable);
-        let found = segment
-            .try_reader(&self.disk)
-            .and_then(|file| Ok((segment.find_between(&file, (floor, after), from)?, file)));
-        let (first, file) = match found {
-            Ok((first, file)) => (first?, file),
-            Err(e) => {
-                let at = floor.map_or(0, |entry| u64::from(entry.position));
-                let walk_end =
-                    after.map_or(at + self.config.index_interval_bytes, |entry| entry.position.into());
-                let end = end_of(walk_end.min(at + WALK_MAX_BYTES), max_bytes);
-                return self.cold_range(&e, segment.log_path(), at, end.max(at));
+        let range = |at: u64, bytes: u64| {
+            at..at.saturating_add(bytes).saturating_add(MARGIN_BYTES).min(segment.file_bytes())
+        };
+        // Until the first batch is found, the range has to include the walk to it.
+        let at = floor.map_or(0, |entry| u64::from(entry.position));
+        let walk = after
+            .map_or(self.config.index_interval_bytes, |entry| u64::from(entry.position).saturating_sub(at));
+        let mut needed = range(at, walk.min(WALK_MAX_BYTES).saturating_add(max_bytes));
+        let is_passed_over = segment.try_reader(&self.disk).and_then(|file| {
+            let Some(first) = segment.find_between(&file, (floor, after), from)? else { return Ok(false) };
+            // The first batch is sent whole, whatever the limit is.
+            needed = range(first.position, max_bytes.max(first.size));
+            // The last byte comes first, because a sequential reader misses it first.
+            let mut positions = needed
+                .clone()
+                .next_back()
+                .into_iter()
+                .chain(needed.clone().step_by(PROBE_EVERY_BYTES).skip(1));
+            positions.try_for_each(|position| file.read_at(position, &mut [0]).map(drop))?;
+            let mut is_passed_over = needed.end == segment.file_bytes() && segment.end < self.completed_end;
+            if is_passed_over {
+                segment.walk_in(&file, first.position, |view, batch| {
+                    // Compaction may have removed a batch's records from `from` on.
+                    is_passed_over = batch.base_offset < from
+                        || !batch.has_records
+                        || view.is_control()
+                        || self.abort_of(view).is_some();
+                    is_passed_over
+                })?;
             }
-        };
-        // The first batch is sent whole, whatever the limit is.
-        let (at, end) =
-            (first.position, end_of(first.position, max_bytes.max(first.size)).min(segment.file_bytes()));
-        let last = (at..end).next_back()?;
-        // The last byte comes first, because a sequential reader misses it first.
-        let mut positions = [last].into_iter().chain((at..end).step_by(PROBE_EVERY_BYTES).skip(1));
-        let missed = positions.find_map(|position| file.read_at(position, &mut [0]).err())?;
-        self.cold_range(&missed, segment.log_path(), at, end)
+            Ok(is_passed_over)
+        });
+        match is_passed_over {
+            Ok(true) => ControlFlow::Continue(()),
+            Ok(false) => ControlFlow::Break(None),
+            Err(e) => ControlFlow::Break(self.cold_range(
+                &e,
+                segment.log_path(),
+                needed.start,
+                needed.end.max(needed.start),
+            )),
+        }
     }
 
     /// Does the same for [`Log::search_time`]. A `timestamp` beyond all records stands for [`Log::search_latest`].
     pub fn cold_search(&self, timestamp: i64, from: Offset) -> Option<ColdRange<D>> {
+        let from = if timestamp == i64::MAX { from } else { from.max(self.local_start()) };
         let later = self.segments[self.segment_of(from)..].iter();
         let mut maxima = later.filter_map(|segment| Some((segment.max_timestamp?, segment)));
-        let latest = maxima.clone().map(|(max, _)| max).max()?;
+        // The first of several counts.
+        let latest = maxima.clone().rev().map(|(max, _)| max).max_by_key(|(timestamp, _)| *timestamp)?;
         let Some((_, segment)) = maxima.find(|((max, _), _)| timestamp <= *max) else {
             return self.cold_read(latest.1, SEARCH_BYTES);
         };
         match segment.times.try_around(&self.disk, timestamp.saturating_sub(1)) {
             Ok((floor, _)) => {
                 let offset = segment.base + floor.map_or(0, |entry| entry.relative.into());
-                self.cold_read(offset.max(from).max(self.local_start()), SEARCH_BYTES)
+                self.cold_read(offset.max(from), SEARCH_BYTES)
             }
             Err(e) => self.cold_index(&e, &segment.times),
         }

@@ -232,13 +232,7 @@ impl<D: Disk> Log<D> {
             let Some(first) = segment.find(&self.disk, from)? else { continue };
             let mut found = None;
             segment.walk(&self.disk, first.position, |view, batch| {
-                let overlapping = view
-                    .is_transactional()
-                    .then(|| self.aborted.between(batch.base_offset, batch.last_offset + 1));
-                let aborted = overlapping
-                    .into_iter()
-                    .flatten()
-                    .find(|aborted| Some(aborted.producer) == view.producer_id());
+                let aborted = self.abort_of(view);
                 seen += 1;
                 if batch.has_records && !view.is_control() && aborted.is_none() {
                     found = Some(batch.base_offset);
@@ -255,6 +249,14 @@ impl<D: Disk> Log<D> {
             }
         }
         Ok(None)
+    }
+
+    /// The aborted transaction to which a batch belongs.
+    pub(super) fn abort_of(&self, batch: &BatchView<'_>) -> Option<Aborted> {
+        let overlapping = batch
+            .is_transactional()
+            .then(|| self.aborted.between(batch.base_offset(), batch.last_offset() + 1))?;
+        overlapping.into_iter().find(|aborted| Some(aborted.producer) == batch.producer_id())
     }
 
     pub(super) fn segment_of(&self, offset: Offset) -> usize {
@@ -384,6 +386,9 @@ impl<D: Disk> Log<D> {
     ) -> io::Result<Option<Searched<D>>> {
         let from = from.max(self.local_start());
         for segment in &self.segments[self.segment_of(from)..] {
+            if limit <= segment.base {
+                break;
+            }
             if segment.end <= from || segment.max_timestamp.is_none_or(|(max, _)| max < timestamp) {
                 continue;
             }
@@ -411,7 +416,8 @@ impl<D: Disk> Log<D> {
             if let Some(batch) = found {
                 return self.candidate(segment, &batch, timestamp, from).map(Searched::In).map(Some);
             }
-            if seen == LOOKUP_BATCHES_MAX {
+            // The next segment may have to be loaded first.
+            if seen == LOOKUP_BATCHES_MAX || next == segment.end && next < limit {
                 return Ok(Some(Searched::UpTo(next)));
             }
         }

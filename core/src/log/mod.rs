@@ -527,13 +527,18 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// The active segment's file cannot be opened.
     pub fn submit(&mut self) -> io::Result<()> {
-        if self.staged.is_empty() {
-            return Ok(());
-        }
+        if self.staged.is_empty() { Ok(()) } else { self.submit_with_tail() }
+    }
+
+    /// Submits the active segment's buffered and staged batches, if it has any.
+    fn submit_with_tail(&mut self) -> io::Result<()> {
         let segment = self.segments.last().expect("a log has an active segment");
         let file = segment.file(&self.disk)?;
         let (base, position) = (segment.base, segment.size);
         self.stage_tail();
+        if self.staged.is_empty() {
+            return Ok(());
+        }
         let retry = if self.retries_when_full { self.staged.clone() } else { Vec::new() };
         let until = position + PREALLOCATE_BYTES;
         if self.retries_when_full && self.reserved < until - PREALLOCATE_BYTES / 2 && file.reserve(until) {
@@ -653,7 +658,8 @@ impl<D: Disk> Log<D> {
     /// Does the same without waiting for the disk. The write that follows reports it if the files cannot be created.
     fn roll_for_append(&mut self, now: Timestamp) -> io::Result<()> {
         planted!("log/rolls-on-the-serving-thread", return self.roll(now););
-        self.submit()?;
+        // A backup that has the next segment should find this one complete.
+        self.submit_with_tail()?;
         self.active().index_max_timestamp();
         // The next checkpoint writes these entries, but opens all their files at once.
         if self

@@ -483,7 +483,7 @@ impl<D: Disk> Segment<D> {
         self.walk_in(&self.reader(disk)?, from, visit)
     }
 
-    fn walk_in(
+    pub(super) fn walk_in(
         &self,
         file: &SegmentReader<D::File>,
         from: u64,

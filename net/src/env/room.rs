@@ -126,14 +126,15 @@ impl Room {
         if system.f_blocks == 0 {
             return true;
         }
-        if !self.is_whole.load(Ordering::Relaxed) {
+        let was_whole = self.is_whole.load(Ordering::Relaxed);
+        if !was_whole {
             match self.make(whole_bytes(&system)) {
                 Err(e) if is_full(&e) => return false,
                 // A file system that cannot promise room has none to keep back.
                 _ => self.is_whole.store(true, Ordering::Relaxed),
             }
         }
-        let Ok(now) = statvfs(root) else { return true };
+        let Ok(now) = (if was_whole { Ok(system) } else { statvfs(root) }) else { return true };
         let free = (now.f_bavail * now.f_frsize).checked_sub(bytes.saturating_add(SLACK_BYTES));
         let has_many_files = now.f_files == 0 || PLENTIFUL_FILES < now.f_favail;
         self.is_plentiful.store(has_many_files && Some(UNASKED_MAX_BYTES) < free, Ordering::Relaxed);

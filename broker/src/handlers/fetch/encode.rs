@@ -40,7 +40,7 @@ pub(super) fn encode<E: Env>(
     let listed = if answers.is_empty() { &[] } else { &listed[..] };
     let same = |a: &usize, b: &usize| {
         let (a, b) = (&partitions[*a].key, &partitions[*b].key);
-        a.topic == b.topic && a.topic_id == b.topic_id
+        a.topic_key() == b.topic_key()
     };
     let topics = listed.chunk_by(same);
     w.array_length(Some(topics.clone().count()));

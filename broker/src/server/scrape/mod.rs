@@ -342,6 +342,11 @@ impl<E: Env> Broker<E> {
                 "Log directories that are offline",
                 self.replicas.offline_dirs() as i64,
             ),
+            gauge(
+                "ottla_write_buffer_bytes",
+                "Memory that holds batches until they are written to their segments",
+                self.replicas.node_wide().pool.used_bytes() as i64,
+            ),
             gauge("kafka_server_raftmetrics_current_leader", "Controller, or -1", leader),
             gauge(
                 "kafka_server_raftmetrics_current_vote",

@@ -184,7 +184,11 @@ impl<E: Env> Flusher<E> {
 
     /// The controller knows which partitions are in doubt: what was noted by earlier processes says nothing more.
     pub(crate) async fn settled_doubts(&self) {
-        self.unsynced.lock().await.inherited = Unsynced::default();
+        let inherited = std::mem::take(&mut self.unsynced.lock().await.inherited);
+        // Otherwise the next crash would make replicas suspect again that have caught up by then.
+        if inherited != Unsynced::default() {
+            self.note_unsynced().await;
+        }
     }
 
     /// Makes every start regard these replicas as suspect, until the controller knows of them.

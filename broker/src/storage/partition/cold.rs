@@ -10,17 +10,20 @@ use ottla_core::{
 };
 use tokio::sync::Notify;
 
-use super::{Inner, Partition, waiters::Reached};
+use super::{Inner, Partition, replication::DAMAGED, waiters::Reached};
 
-/// A read needs at most two indexes, and two ranges at each of its ends. If they are evicted again at once, it goes ahead anyway.
-const LOADS_MAX: usize = 6;
+/// A read needs an index and two ranges of each segment that it visits. If they keep being evicted, it goes ahead anyway.
+const LOADS_MAX: usize = 64;
 
 impl<E: Env> Inner<E> {
-    fn cold_read(&self, env: &E, from: Offset, max_bytes: u64) -> Option<ColdRange<E::Disk>> {
+    pub(super) fn cold_read(&self, env: &E, from: Offset, max_bytes: u64) -> Option<ColdRange<E::Disk>> {
         ottla_core::planted!("fetch/reads-cold-records", return None;);
+        // Before a follower rebuilds its replica, the leader checks its own first batch.
+        let from = if from == DAMAGED { Offset(0) } else { from };
         let log = self.log.as_ref().ok().filter(|log| from < log.completed_end())?;
-        let (from, now) = (from.max(log.log_start()), env.now());
-        let cold = |from, bytes| (!self.arrivals.is_recent(from, now)).then(|| log.cold_read(from, bytes))?;
+        let (from, now) = (from.max(log.local_start()), env.now());
+        let is_recent = |from| log.active_base() <= from && self.arrivals.is_recent(from, now);
+        let cold = |from, bytes| (!is_recent(from)).then(|| log.cold_read(from, bytes))?;
         // A consumer's read also looks up the batch at which it has to stop.
         let limits = [self.high_watermark, log.last_stable(self.high_watermark)];
         cold(from, max_bytes)

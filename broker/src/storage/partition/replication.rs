@@ -1,7 +1,11 @@
 //! Replication of one partition: role changes, serving fetches as the leader, and appending and truncating as
 //! a follower.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use ottla_core::{
@@ -25,7 +29,7 @@ use super::{
 };
 
 /// The fetch offset with which a follower reports a damaged replica. No real log ends at this offset.
-const DAMAGED: Offset = Offset(i64::MAX);
+pub(super) const DAMAGED: Offset = Offset(i64::MAX);
 
 /// The role of a broker for a partition.
 pub(super) enum Role {
@@ -363,6 +367,10 @@ impl<E: Env> Partition<E> {
             // The metadata that marks the follower's replica as damaged has not arrived yet.
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
+        if wants_rebuild && max_bytes == 0 && inner.cold_read(&self.env, DAMAGED, 0).is_some() {
+            // The batch below is being loaded, and the follower asks again.
+            return Err(ErrorCode::UnknownLeaderEpoch);
+        }
         if wants_rebuild {
             // The follower must not discard its damaged replica if this log has lost records too.
             inner.read_to(readable, positions.local_start, 0, true)?;
@@ -574,7 +582,9 @@ impl<E: Env> Partition<E> {
         high_watermark: Offset,
         now: Timestamp,
     ) -> Result<Offset, ErrorCode> {
-        let room = self.shared.room.check(records.len() as u64);
+        // Half of the responses bring only a high watermark.
+        let needs_room = !records.is_empty() || self.shared.room.is_full();
+        let room = if needs_room { self.shared.room.check(records.len() as u64) } else { Ok(()) };
         let mut inner = self.lock();
         let is_of_epoch = inner.epoch == epoch;
         planted!("replica/appends-of-older-epochs": is_of_epoch = true);
@@ -623,8 +633,10 @@ impl<E: Env> Partition<E> {
                 }
             }
         }
-        self.submit(&mut inner);
-        self.count(&inner, records.len() as u64);
+        if !records.is_empty() {
+            self.submit(&mut inner);
+            self.count(&inner, records.len() as u64);
+        }
         let end = inner.end()?;
         // Partial progress counts as success. If nothing was appended, return the error, or the fetcher would
         // request the same batches again without a backoff.
@@ -649,7 +661,7 @@ impl<E: Env> Partition<E> {
     /// # Errors
     /// The log went offline or was truncated below `at`.
     pub(crate) async fn wait_until_persisted(&self, at: Offset) -> Result<(), ErrorCode> {
-        let signal = Arc::new(Notify::new());
+        let signal = LazyLock::new(Arc::<Notify>::default);
         loop {
             {
                 let mut inner = self.lock();

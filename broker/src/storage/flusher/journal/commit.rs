@@ -14,8 +14,9 @@ use crate::storage::{flusher::Flusher, partition::Partition};
 
 /// The most partitions in one record. With its size, this bounds the time for which building it holds the thread.
 const RANGES_MAX: usize = 4_096;
-/// A file grows by this many zeros at a time, so that most syncs leave its size unchanged.
-const GROWTH_BYTES: u64 = 1 << 20;
+/// A file grows by this many zeros at a time, so that most syncs leave its size unchanged. More would delay the sync
+/// that has to write them.
+const GROWTH_BYTES: u64 = 128 * 1024;
 /// The free disk space that the journal leaves to segments.
 const SPARED_BYTES: u64 = 16 << 20;
 
@@ -113,8 +114,9 @@ impl<E: Env> Flusher<E> {
         let end = cursor.position + slices.iter().map(|slice| slice.len() as u64).sum::<u64>();
         let mut len = self.journal.passes().files[cursor.file].as_ref().map_or(0, |file| file.len);
         if len < end {
-            let zeros =
-                GROWTH_BYTES.min(cursor.limit.saturating_sub(end)).next_multiple_of(BLOCK_BYTES as u64);
+            // Zeros that the next record would use up save nothing.
+            let growth = if end - cursor.position < GROWTH_BYTES / 2 { GROWTH_BYTES } else { 0 };
+            let zeros = growth.min(cursor.limit.saturating_sub(end)).next_multiple_of(BLOCK_BYTES as u64);
             if !self.disk.has_room(end + zeros - len + SPARED_BYTES) {
                 return Ok(None);
             }
