@@ -91,8 +91,10 @@ pub(crate) struct LogDir<E: Env> {
     /// Held while logs of the directory are compacted.
     pub(crate) compacting: tokio::sync::Mutex<()>,
     health: watch::Sender<Health>,
-    /// The checks that wait for the disk, or for the thread of a secondary directory.
-    pub(super) checks: PendingSyncs<E>,
+    /// The checks that wait for the thread of a secondary directory.
+    checks: PendingSyncs<E>,
+    /// The check of a segment that is under way. Its end must not count as progress of that thread.
+    pub(super) watch: PendingSyncs<E>,
     /// Each [blocking](LogDir::blocking) call holds a clone.
     at_work: Arc<()>,
     /// Leads to the thread of a secondary directory.
@@ -152,6 +154,7 @@ impl<E: Env> LogDir<E> {
             compacting: tokio::sync::Mutex::default(),
             health: watch::Sender::new(Health::Online),
             checks: PendingSyncs::new(env.clone()),
+            watch: PendingSyncs::new(env.clone()),
             at_work: Arc::default(),
             jobs,
             background: start_background(env),
@@ -241,7 +244,7 @@ impl<E: Env> LogDir<E> {
 
     /// For how long the disk has owed an answer.
     pub(crate) fn overdue(&self) -> Duration {
-        self.flusher.overdue().max(self.checks.overdue())
+        self.flusher.overdue().max(self.checks.overdue()).max(self.watch.overdue())
     }
 
     /// Runs calls that may wait for the disk on another thread.

@@ -1,6 +1,7 @@
 //! The storage on this node's disks: partitions with their logs, syncs, checkpoints, and leftover directories.
 
 mod backlog;
+mod buffer_space;
 mod descriptors;
 pub(crate) mod flusher;
 pub(crate) mod log_dir;

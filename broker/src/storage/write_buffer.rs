@@ -11,14 +11,14 @@ use std::{
 };
 
 use ottla_core::{
-    env::{Disk, Env, File},
+    env::{Disk, Env, File, disk::Trouble},
     log::buffer::{Buffered, Pool},
     planted,
     types::{Offset, PartitionId},
 };
 use tokio::sync::{Notify, RwLock};
 
-use super::partition::Partition;
+use super::{buffer_space::BufferSpace, partition::Partition};
 use crate::common::NO_PANIC;
 
 /// A partition, and the base offset of one of its segments.
@@ -32,6 +32,7 @@ fn keys_of(partition: PartitionId) -> RangeInclusive<Key> {
 pub(crate) struct WriteBuffer<E: Env> {
     disk: E::Disk,
     pub(super) pool: Arc<Pool>,
+    pub(super) space: BufferSpace<E::Disk>,
     /// Whether appends are buffered. That pays only while the journal is in use.
     is_open: AtomicBool,
     /// It is locked after a partition, and before a tail.
@@ -57,6 +58,7 @@ impl<E: Env> WriteBuffer<E> {
     pub(super) fn new(disk: E::Disk, pool: Arc<Pool>) -> WriteBuffer<E> {
         let waiting = Mutex::new(Waiting { tails: BTreeMap::new(), due: Vec::new() });
         WriteBuffer {
+            space: BufferSpace::new(disk.clone(), pool.capacity_bytes() as u64),
             disk,
             pool,
             is_open: false.into(),
@@ -75,7 +77,7 @@ impl<E: Env> WriteBuffer<E> {
     }
 
     pub(super) fn set_open(&self, is_open: bool) {
-        self.is_open.store(is_open && 0 < self.pool.capacity_bytes(), Ordering::Relaxed);
+        self.is_open.store(is_open, Ordering::Relaxed);
     }
 
     /// Whether so much of the pool is used that tails should be written without a pause.
@@ -126,7 +128,13 @@ impl<E: Env> WriteBuffer<E> {
         let Some((file, tail, partition)) = found else { return Ok(()) };
         if let Some((at, bytes)) = tail.contents() {
             let len = bytes.len() as u64;
-            let written = self.disk.submit(&file, at, &mut vec![bytes]).await;
+            let mut written = self.disk.submit(&file, at, &mut vec![bytes.clone()]).await;
+            if written.as_ref().is_err_and(|e| Trouble::of(e) == Trouble::Full) && self.space.give_up() {
+                // The other tails should get that space before anything else does.
+                self.set_open(false);
+                self.wake.notify_one();
+                written = self.disk.submit(&file, at, &mut vec![bytes]).await;
+            }
             planted!("buffer/drops-what-it-cannot-write", tail.written(at + len););
             if let (Err(e), Some(partition)) = (&written, partition.upgrade()) {
                 partition.tail_write_failed(e);
@@ -158,7 +166,6 @@ impl<E: Env> WriteBuffer<E> {
     /// # Errors
     /// Fails like [`WriteBuffer::write`].
     pub(super) async fn drain(&self, partitions: &[PartitionId]) -> io::Result<()> {
-        planted!("buffer/outlives-its-log", return Ok(()););
         for partition in partitions {
             self.write_all_of(*partition).await?;
         }

@@ -378,12 +378,7 @@ pub const ALL: &[Mutant] = &[
         Plans::One,
         0,
     ),
-    mutant(
-        "buffer/outlives-its-log",
-        "a log is truncated or reopened without its buffered batches",
-        Plans::Several,
-        0,
-    ),
+    mutant("buffer/outlives-its-log", "a log is reopened without its buffered batches", Plans::One, 0),
     mutant("fetch/reads-cold-records", "a serving thread reads what the page cache lacks", Plans::One, 0),
     mutant("log/rolls-on-the-serving-thread", "a serving thread creates a segment", Plans::One, 0),
     mutant(

@@ -74,3 +74,38 @@ impl Creations {
         drop(self.ended.wait_while(self.dirs.lock().expect(NO_PANIC), is_pending));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use ottla_base::env::{Disk, Env, disk::read_file, ready};
+
+    use super::*;
+    use crate::env::TokioEnv;
+
+    #[test]
+    fn writes_and_syncs_wait_for_a_deferred_creation_and_report_its_failure() {
+        let dir = tempfile::tempdir().unwrap();
+        TokioEnv::run(1, async |env| {
+            let disk = env.open_disk(dir.path().to_str().unwrap()).unwrap();
+            assert!(disk.has_room(0));
+            for (path, result) in [("a.log", Ok(())), ("b.log", Err(io::ErrorKind::StorageFull))] {
+                let ((release, held), caller) = (mpsc::channel(), std::thread::current().id());
+                let first = move |_: &_| {
+                    assert_ne!(std::thread::current().id(), caller);
+                    held.recv().unwrap()
+                };
+                let file = disk.create_later(path, first).unwrap();
+                let mut write = disk.submit(&file, 0, &mut vec!["x".into()]);
+                let mut sync = disk.sync(&[file], &[""]);
+                assert!(ready(&mut write).is_none() && ready(&mut sync).is_none());
+                release.send(result.map_err(io::Error::from)).unwrap();
+                assert_eq!(disk.list("").unwrap().contains(&path.to_owned()), result.is_ok());
+                sync.await.unwrap();
+                assert_eq!(ready(&mut write).unwrap().map_err(|e| e.kind()), result);
+                assert_eq!(read_file(&disk, path).unwrap(), result.ok().map(|()| b"x".to_vec()));
+            }
+        });
+    }
+}

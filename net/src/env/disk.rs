@@ -172,13 +172,14 @@ impl TokioDisk {
         thread: &mpsc::Sender<SyncRequest>,
         files: &[TokioFile],
         dirs: &[&str],
+        follows_writer: bool,
     ) -> TokioTicket {
         let (answer, waiting) = oneshot::channel();
         let files = files.iter().map(|f| f.0.clone()).collect();
         let dirs = dirs.iter().map(|dir| self.root.join(dir)).collect();
         let request = SyncRequest { files, dirs, answer };
         // A request that is dropped fails its ticket.
-        match self.writer().filter(|writer| writer.is_busy()) {
+        match self.writer().filter(|writer| follows_writer && writer.is_busy()) {
             Some(writer) => {
                 let thread = thread.clone();
                 writer.run(move || drop(thread.send(request)));
@@ -392,13 +393,18 @@ impl Disk for TokioDisk {
     }
 
     fn sync(&self, files: &[TokioFile], dirs: &[&str]) -> TokioTicket {
-        self.request_sync(&self.flusher, files, dirs)
+        self.request_sync(&self.flusher, files, dirs, true)
     }
 
     fn sync_apart(&self, file: &TokioFile) -> TokioTicket {
         // If the process may start no further thread, the flusher does it.
         let start = || self.syncer.spawn("ottla-journal").unwrap_or_else(|_| self.flusher.clone());
-        self.request_sync(self.apart.get_or_init(start), std::slice::from_ref(file), &[])
+        self.request_sync(
+            self.apart.get_or_init(start),
+            std::slice::from_ref(file),
+            &[],
+            0 < file.0.queued.load(Ordering::Acquire),
+        )
     }
 }
 

@@ -34,9 +34,7 @@ use ottla_core::{
 };
 use tokio_util::sync::CancellationToken;
 
-use self::{
-    checkpoints::Checkpoints, evidence::Evidence, journal::Journal, pace::Foreground, writeback::Space,
-};
+use self::{checkpoints::Checkpoints, evidence::Evidence, journal::Journal, pace::Foreground};
 use crate::{
     common::NO_PANIC,
     storage::{
@@ -341,7 +339,6 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn flush(&self) {
-        let mut space = Space::default();
         loop {
             let round = self.shared.queues.dirty.take();
             if round.is_empty() {
@@ -353,7 +350,7 @@ impl<E: Env> Flusher<E> {
             // Only a journal with parity may have the only copy of records while the machine runs.
             self.shared
                 .buffer
-                .set_open(format == Some(Format::Parity) && self.has_space_for_buffer(&mut space));
+                .set_open(format == Some(Format::Parity) && self.shared.buffer.space.is_held(self.env.now()));
             if format.is_some() {
                 self.journal_round(round).await;
             } else {
@@ -364,6 +361,8 @@ impl<E: Env> Flusher<E> {
 
     /// Syncs the segments of these partitions.
     async fn sync_round(&self, round: &[Arc<Partition<E>>]) {
+        // A checkpoint that hangs holds the lock.
+        let _under_way = self.pending.begin(0, 0);
         let ordering = self.ordering.lock().await;
         let sets: Vec<_> = round.iter().map(|p| p.sync_set()).collect();
         let is_synced = self.sync(round, sets, ordering).await;

@@ -5,7 +5,7 @@
 use std::{io, time::Duration};
 
 use ottla_core::{
-    env::{Disk, Env, until},
+    env::{Env, until},
     types::Mono,
 };
 
@@ -18,9 +18,6 @@ const SWEEP: Duration = Duration::from_secs(10);
 const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// After so long without a tail, the buffer's memory is freed.
 const RELEASE_AFTER: Duration = Duration::from_secs(5);
-/// The buffer is used only while the disk has this much free space beyond the buffer's size, so that it can always be written.
-const SPARE_BYTES: u64 = 64 << 20;
-const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The progress of a sweep.
 struct Sweep {
@@ -31,24 +28,7 @@ struct Sweep {
     done_until: Mono,
 }
 
-/// Whether the disk had space for the buffer when it was last checked.
-#[derive(Default)]
-pub(super) struct Space {
-    is_enough: bool,
-    valid_until: Mono,
-}
-
 impl<E: Env> Flusher<E> {
-    pub(super) fn has_space_for_buffer(&self, known: &mut Space) -> bool {
-        let now = self.env.now();
-        if known.valid_until <= now {
-            let needed = SPARE_BYTES + self.shared.buffer.pool.capacity_bytes() as u64;
-            let is_enough = self.disk.volume().is_ok_and(|volume| needed <= volume.free_bytes);
-            *known = Space { is_enough, valid_until: now + SPACE_CHECK_INTERVAL };
-        }
-        known.is_enough
-    }
-
     /// Writes tails for as long as the node lives.
     pub(super) async fn run_writeback(&self) {
         let buffer = &self.shared.buffer;
@@ -58,11 +38,10 @@ impl<E: Env> Flusher<E> {
                 buffer.wake.notified().await;
             }
             let mut sweep = Sweep { last: None, tails: 0, done_until: self.env.now() };
-            let mut space = Space::default();
             while let tails @ 1.. = buffer.len() {
                 sweep.tails = sweep.tails.max(tails);
                 let interval = SWEEP / sweep.tails as u32;
-                let is_urgent = !self.has_space_for_buffer(&mut space);
+                let is_urgent = !buffer.space.is_held(self.env.now());
                 match self.write_step(&mut sweep, interval, is_urgent).await {
                     Ok(()) => {
                         _ = until(self.env.sleep(interval.clamp(PAUSE.0, PAUSE.1)), buffer.wake.notified())
@@ -101,6 +80,8 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn write_tail(&self, key: Key) -> io::Result<()> {
+        // Another task of this thread may have been handed a lock that producers need.
+        self.env.yield_now().await;
         let _under_way = self.shared.writes.as_ref().map(|writes| writes.begin(0, 0));
         self.shared.buffer.write(key).await
     }

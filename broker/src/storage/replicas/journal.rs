@@ -70,6 +70,9 @@ impl<E: Env> ReplicaManager<E> {
             let why = format!("{e}. If the error persists, remove the file: the latest acknowledged records may then be missing");
             StartError::disk("reading the journal", io::Error::new(e.kind(), why))
         })?;
+        if !journal.is_empty() {
+            dir.flusher.shared.buffer.space.free_inherited();
+        }
         if let blocks @ 1.. = journal.repaired() {
             tracing::warn!(
                 "{}: {blocks} torn or damaged blocks of the journal were restored from parity",

@@ -42,6 +42,10 @@ impl<E: Env> ReplicaManager<E> {
             if here.is_empty() || !dir.responds().await {
                 continue;
             }
+            // The primary directory is not probed, and has such writes after a roll.
+            if dir.is_primary() && dir.flusher.sync_opened(&[], &[]).await.is_err() {
+                continue;
+            }
             // Logs that exist need less room than new ones.
             let (mut may_make, mut is_forgotten) = (None, false);
             for (offline, partition) in here {
@@ -89,7 +93,9 @@ impl<E: Env> ReplicaManager<E> {
             let is_released = if offline.is_uncreated {
                 self.release_journal(dir, topic, &[index]).await
             } else {
-                dir.flusher.retire_journal_of(&[waiting.id()]).await.is_ok()
+                let id = Some(waiting.id());
+                ottla_core::planted!("buffer/outlives-its-log": id = None);
+                dir.flusher.retire_journal_of(id.as_slice()).await.is_ok()
             };
             if !is_released {
                 return Err(Attempt::Failed);

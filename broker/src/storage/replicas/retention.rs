@@ -1,18 +1,23 @@
 //! Removing old records: the new start of a log is durable before a file goes.
 
+use std::sync::Arc;
+
 use ottla_core::{env::Env, log::retention_clock::RetentionTime, types::Offset};
 
 use super::ReplicaManager;
-use crate::storage::log_dir::LogDir;
+use crate::storage::{log_dir::LogDir, partition::Partition};
+
+/// After so many partitions, the other tasks of the thread may run.
+const VISITED_AT_ONCE: usize = 16;
 
 impl<E: Env> ReplicaManager<E> {
     /// Lets retention act on every partition, by this `time`; where none is given, by size alone.
     pub(crate) async fn retain(&self, time: Option<RetentionTime>) {
         let expiration_ms = self.settings.latest().producer_expiration_ms;
         for dir in &self.dirs {
-            let all = self.all_in(dir);
-            let due = dir.call(async move { all.iter().filter(|p| p.retain(time, expiration_ms)).count() });
-            if Some(0) < due.await {
+            let all: Vec<_> = self.all().into_iter().filter(|p| dir.holds(p)).collect();
+            let due = self.visit(dir, all, move |_, p| p.retain(time, expiration_ms).then_some(())).await;
+            if due.is_some_and(|due| !due.is_empty()) {
                 self.checkpoint_starts(dir).await;
             }
         }
@@ -22,18 +27,37 @@ impl<E: Env> ReplicaManager<E> {
     pub(crate) async fn checkpoint_starts(&self, dir: &LogDir<E>) -> bool {
         let (all, flusher) = (self.all_in(dir), dir.flusher.clone());
         let starts: Vec<Offset> = all.iter().map(|p| p.checkpoint_state().log_start).collect();
-        let env = self.env.clone();
-        let deleted = dir.call(async move {
-            // Segments go only below the recovery point. This advances it where that is needed, and syncs no other log.
-            flusher.checkpoint_starts().await.then_some(())?;
-            let paths =
-                all.into_iter().zip(starts).map(|(p, start)| (p.delete_segments(start, env.wall()), p));
-            Some(paths.filter(|(paths, _)| !paths.is_empty()).collect::<Vec<_>>())
-        });
-        let Some(deleted) = deleted.await.flatten() else { return false };
-        for (paths, partition) in deleted {
-            self.remove_later(dir, paths, partition.config().map_or(0, |c| c.file_delete_delay_ms));
+        // Segments go only below the recovery point. This advances it where that is needed, and syncs no other log.
+        if dir.call(async move { flusher.checkpoint_starts().await }).await != Some(true) {
+            return false;
         }
+        let now = self.env.wall();
+        let deleted = self.visit(dir, all, move |at, partition| {
+            let paths = Some(partition.delete_segments(starts[at], now)).filter(|paths| !paths.is_empty())?;
+            Some((paths, partition.config().map_or(0, |c| c.file_delete_delay_ms)))
+        });
+        let Some(deleted) = deleted.await else { return false };
+        deleted.into_iter().for_each(|(paths, delay_ms)| self.remove_later(dir, paths, delay_ms));
         true
+    }
+
+    /// Collects the results of a step that may wait for the disk. Returns `None` if the directory is offline.
+    async fn visit<T: Send + 'static>(
+        &self,
+        dir: &LogDir<E>,
+        partitions: Vec<Arc<Partition<E>>>,
+        step: impl Fn(usize, &Arc<Partition<E>>) -> Option<T> + Send + 'static,
+    ) -> Option<Vec<T>> {
+        let (env, mut results) = (self.env.clone(), Vec::new());
+        let visits = async move {
+            for (at, partition) in partitions.iter().enumerate() {
+                results.extend(step(at, partition));
+                if (at + 1).is_multiple_of(VISITED_AT_ONCE) {
+                    env.yield_now().await;
+                }
+            }
+            results
+        };
+        dir.call(visits).await
     }
 }

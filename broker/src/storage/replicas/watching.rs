@@ -32,7 +32,7 @@ impl<E: Env> LogWatch<E> {
         self.select(replicas);
         self.partitions.push(replicas.metadata.clone());
         for partition in self.partitions.drain(..).filter(|partition| dir.holds(partition)) {
-            let _under_way = dir.checks.begin(0, 0);
+            let _under_way = dir.watch.begin(0, 0);
             partition.check_active_segment(&dir.disk, &mut self.path);
         }
     }

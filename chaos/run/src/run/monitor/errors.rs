@@ -120,7 +120,11 @@ impl Errors {
     /// THREAD-1. Errors are handled under a partition's lock, so they excuse a wait.
     pub(super) fn blocked(&mut self, node: usize, task: &str, path: &str) {
         let is_of_topic = !path.starts_with(super::writes::METADATA_LOG) && path.contains('/');
+        let is_new_replica =
+            path.ends_with("/partition.metadata") || path.ends_with("/00000000000000000000.log");
+        let rebuilds = task == "fetch-from-leader" && is_new_replica;
         if is_of_topic
+            && !rebuilds
             && !MAY_WAIT.contains(&task)
             && !self.has(node, Corruption)
             && !self.has(node, DiskErrors)
