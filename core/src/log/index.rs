@@ -11,6 +11,9 @@ use bytes::Bytes;
 
 use crate::env::{Disk, File, OpenMode, disk::begin_write};
 
+/// A search reads the remaining entries of a file in one call, once they fit in so many bytes.
+const BLOCK_BYTES: usize = 2048;
+
 /// An entry of fixed size with an ascending key.
 pub trait Entry: Copy {
     /// The entry's size in bytes.
@@ -229,7 +232,7 @@ impl<T: Entry> Index<T> {
     /// # Errors
     /// The disk cannot read the file.
     pub fn around<D: Disk>(&self, disk: &D, key: i64) -> io::Result<(Option<T>, Option<T>)> {
-        self.search(&Lookup::new(self, disk)?, key)
+        self.search(&Lookup::new(self, disk)?, |entry| entry.key() <= key)
     }
 
     /// Works like [`Index::around`], but fails like [`File::try_read_at`] instead of waiting for the device.
@@ -237,7 +240,7 @@ impl<T: Entry> Index<T> {
         if self.memory.is_some() || self.count == 0 {
             return self.around(disk, key);
         }
-        self.search(&Lookup::Cache(disk.try_open(&self.path)?), key)
+        self.search(&Lookup::Cache(disk.try_open(&self.path)?), |entry| entry.key() <= key)
     }
 
     /// The size that the entries have in the file.
@@ -245,13 +248,28 @@ impl<T: Entry> Index<T> {
         (self.count * T::BYTES) as u64
     }
 
-    fn search(&self, lookup: &Lookup<'_, T, impl File>, key: i64) -> io::Result<(Option<T>, Option<T>)> {
+    /// Returns the last entry for which `is_before` holds, and the one after it.
+    fn search(
+        &self,
+        lookup: &Lookup<'_, T, impl File>,
+        is_before: impl Fn(&T) -> bool,
+    ) -> io::Result<(Option<T>, Option<T>)> {
         let (mut low, mut high) = (0, self.count);
-        let (mut floor, mut after) = (None, None);
+        let (mut floor, mut after, mut block) = (None, None, None);
         while low < high {
+            if block.is_none()
+                && (high - low) * T::BYTES <= BLOCK_BYTES
+                && !matches!(lookup, Lookup::Memory(_))
+            {
+                let (_, bytes) = block.insert((low, [0; BLOCK_BYTES]));
+                lookup.read(low, &mut bytes[..(high - low) * T::BYTES])?;
+            }
             let middle = low + (high - low) / 2;
-            let entry = lookup.get(middle)?;
-            if entry.key() <= key {
+            let entry = match &block {
+                Some((first, bytes)) => T::read(&bytes[(middle - first) * T::BYTES..][..T::BYTES]),
+                None => lookup.get(middle)?,
+            };
+            if is_before(&entry) {
                 floor = Some(entry);
                 low = middle + 1;
             } else {
@@ -261,27 +279,13 @@ impl<T: Entry> Index<T> {
         }
         Ok((floor, after))
     }
-}
 
-impl<T: Entry> Index<T> {
     /// Returns the first entry for which `is_before` is false. The predicate must hold for a prefix of the entries.
     ///
     /// # Errors
     /// The disk cannot read the file.
     pub fn behind<D: Disk>(&self, disk: &D, is_before: impl Fn(&T) -> bool) -> io::Result<Option<T>> {
-        let lookup = Lookup::new(self, disk)?;
-        let (mut low, mut high, mut found) = (0, self.count, None);
-        while low < high {
-            let middle = low + (high - low) / 2;
-            let entry = lookup.get(middle)?;
-            if is_before(&entry) {
-                low = middle + 1;
-            } else {
-                found = Some(entry);
-                high = middle;
-            }
-        }
-        Ok(found)
+        Ok(self.search(&Lookup::new(self, disk)?, is_before)?.1)
     }
 }
 
@@ -303,13 +307,21 @@ impl<'a, T: Entry, F: File> Lookup<'a, T, F> {
     }
 
     fn get(&self, at: usize) -> io::Result<T> {
-        let (mut buf, position) = ([0; 16], (at * T::BYTES) as u64);
-        let buf = &mut buf[..T::BYTES];
+        if let Lookup::Memory(entries) = self {
+            return Ok(entries[at]);
+        }
+        let buf = &mut [0; 16][..T::BYTES];
+        self.read(at, buf).map(|()| T::read(buf))
+    }
+
+    /// Fills `buf` with the file's entries from number `first` on.
+    fn read(&self, first: usize, buf: &mut [u8]) -> io::Result<()> {
+        let position = (first * T::BYTES) as u64;
         let (read, if_short) = match self {
-            Lookup::Memory(entries) => return Ok(entries[at]),
+            Lookup::Memory(_) => unreachable!("entries in memory are not encoded"),
             Lookup::File(file) => (file.read_at(position, buf)?, io::ErrorKind::UnexpectedEof),
             Lookup::Cache(file) => (file.try_read_at(position, buf)?, io::ErrorKind::WouldBlock),
         };
-        if read < T::BYTES { Err(if_short.into()) } else { Ok(T::read(buf)) }
+        if read < buf.len() { Err(if_short.into()) } else { Ok(()) }
     }
 }
