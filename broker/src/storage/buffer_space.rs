@@ -1,4 +1,4 @@
-//! Disk space for the [write buffer](super::write_buffer). Its batches are acknowledged, so a full disk must still take them.
+//! Disk space for the [write buffer](super::partition::write_buffer). Its batches are acknowledged, so a full disk must still take them.
 //!
 //! The space is allocated beyond the end of the journal's marker file, which exists whenever the buffer is in use.
 
@@ -6,7 +6,7 @@ use std::{sync::Mutex, time::Duration};
 
 use ottla_core::{
     env::{Disk, File, OpenMode},
-    log::journal::MARKER_FILE,
+    log::journal::{MARKER_BYTES, MARKER_FILE},
     types::Mono,
 };
 
@@ -73,5 +73,5 @@ impl<D: Disk> BufferSpace<D> {
 
 fn free_space(file: &impl File) {
     // If this fails, the write that needs the space reports it.
-    let _ = file.set_len(0);
+    let _ = file.set_len(MARKER_BYTES as u64);
 }

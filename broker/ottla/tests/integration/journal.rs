@@ -106,6 +106,16 @@ fn a_restore_replays_it() {
     assert_eq!(count(at), 4 * PARTITIONS as usize);
 }
 
+#[test]
+fn a_restore_asks_before_it_goes_on_without_a_file() {
+    let dir = after_a_power_loss();
+    fs::remove_file(dir.path().join(FILES[0])).unwrap();
+    let mut restore = Command::new(ottla_harness::program());
+    let (_, said) = ottla_harness::refused(restore.args(["restore", "--dir"]).arg(dir.path()));
+    assert!(said.contains("ottla-journal.0 is missing") && said.contains("--accept-loss"), "{said}");
+    run(restore.arg("--accept-loss"), "");
+}
+
 fn zero_blocks(dir: &TempDir, first: usize, count: usize) {
     let journal = File::options().write(true).open(dir.path().join(FILES[0])).unwrap();
     journal.write_all_at(&vec![0; count * BLOCK_BYTES], (first * BLOCK_BYTES) as u64).unwrap();
@@ -125,7 +135,7 @@ fn a_lost_file_refuses_the_start_of_the_only_replica_until_the_loss_is_accepted(
     let dir = after_a_power_loss();
     let own =
         [format!("log.dirs={}", dir.path().display()), format!("listeners=PLAINTEXT://127.0.0.1:{}", port())];
-    zero_blocks(&dir, 2, 2);
+    zero_blocks(&dir, 2, 64);
     for (why, removed) in [("is damaged at byte 8192", FILES[0]), ("is missing", MARKER_FILE)] {
         let said = Node::start(&own).refuses();
         assert!(said.contains(&format!("ottla-journal.0 {why}")) && said.contains(MARKER_FILE), "{said}");

@@ -128,6 +128,19 @@ fn step<T>(doing: &str, path: &str, result: std::io::Result<T>) -> Result<T, Sta
     result.map_err(|e| StartError::disk(&format!("{doing} in {path}"), e))
 }
 
+/// Returns a note if a directory's journal is incomplete. In a backup of a running node, that is to be expected.
+///
+/// # Errors
+/// The directory is no copy, so its journal is damaged, and the loss is not accepted.
+fn check_journal<D: Disk>(source: &Source<D>, accepts_loss: bool) -> Result<Option<String>, StartError> {
+    let Some(why) = source.journal.gap_of_copy() else { return Ok(None) };
+    let note = format!("{}: {why}, so the latest acknowledged records may be missing", source.path);
+    if accepts_loss || source.unfinished.is_some() || original::is_copy(&source.disk, false)? {
+        return Ok(Some(note));
+    }
+    Err(StartError::Refused(format!("{note}. Put the file back, or use --accept-loss")))
+}
+
 /// Restores directories as the log directories of a new cluster: `cluster`, or one whose id is drawn. If `accepts_loss` says
 /// so, partitions of nodes whose directory is missing begin empty, and damaged ones end before the damage.
 ///
@@ -144,6 +157,9 @@ pub async fn restore_all<E: Env>(
     let mut sources = paths.iter().map(|path| open(env, path)).collect::<Result<Vec<_>, _>>()?;
     check(&sources)?;
     let mut notes = members::check(&sources, accepts_loss)?;
+    for source in &sources {
+        notes.extend(check_journal(source, accepts_loss)?);
+    }
     let nodes: BTreeSet<i32> = sources.iter().map(|source| source.node.0).collect();
     let (mut metadata, mut seen): (Option<Metadata>, _) = (None, Vec::new());
     for source in sources.iter_mut().filter(|source| source.secondary.is_none()) {
@@ -291,10 +307,10 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
     let epoch = epoch.and_then(|bytes| String::from_utf8(bytes).ok()?.trim().parse().ok());
     let state = quorum::election_state::<E>(&disk).ok().flatten();
     let quorum_epoch = state.map_or(LeaderEpoch(0), |state| state.epoch);
-    let mut journal = step("reading the journal", path, Recovered::read(&disk, true, false))?;
+    let journal = step("reading the journal", path, Recovered::read(&disk, true, false))?;
     // After a clean stop, any entries are left over from an earlier backup.
     let is_clean = journal.has_files() && step("reading the clean shutdown marker", path, is_clean(&disk))?;
-    journal.remove(|_| is_clean);
+    let journal = if is_clean { Recovered::default() } else { journal };
     Ok(Source {
         path: path.to_owned(),
         node,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ottla_core::{
     config::BrokerConfig,
     env::{Disk, Env, disk::read_file},
-    log::journal::{MARKER_FILE, Recovered},
+    log::journal::MARKER_FILE,
     types::{LeaderEpoch, PartitionId},
 };
 
@@ -57,8 +57,7 @@ pub(crate) async fn replay_journal<E: Env>(
             "partition {index} of the topic with id {topic} has no directory: it was deleted, or very new"
         ));
     }
-    let damage = step("reading the journal", path, Recovered::scan(&source.disk, false, false))?;
-    failures.extend(damage.damage().map(|why| format!("any log, because {why}")));
+    failures.extend(source.journal.gap_of_copy().map(|why| format!("any log, because {why}")));
     if failures.is_empty() {
         // The journal's files may be removed from now on.
         if source.disk.remove(MARKER_FILE).is_ok() {

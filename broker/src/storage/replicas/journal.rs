@@ -73,6 +73,12 @@ impl<E: Env> ReplicaManager<E> {
         if !journal.is_empty() {
             dir.flusher.shared.buffer.space.free_inherited();
         }
+        if let Some(why) = journal.gap_of_copy().filter(|_| !checkpoints.clean) {
+            tracing::warn!(
+                "{}: {why}, as in a copy of a running node: the latest records may be missing",
+                dir.name
+            );
+        }
         if let blocks @ 1.. = journal.repaired() {
             tracing::warn!(
                 "{}: {blocks} torn or damaged blocks of the journal were restored from parity",

@@ -16,6 +16,7 @@
 //! [`Log::replay`]: super::Log::replay
 
 mod entry;
+mod marker;
 mod parity;
 mod range;
 mod record;
@@ -25,6 +26,8 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use self::marker::{MARKER_BYTES, marker_slot};
 pub use self::{
     entry::Entry,
     range::Range,
@@ -34,7 +37,7 @@ pub use self::{
 
 /// The files that are written in turn. Their names must not look like a partition's directory.
 pub const FILES: [&str; 2] = ["ottla-journal.0", "ottla-journal.1"];
-/// An empty file that exists only while both [`FILES`] have a durable header. It shows that a missing or blank file was lost.
+/// A file that exists only while both [`FILES`] have a durable header. It shows that a missing or blank file was lost.
 #[doc(hidden)]
 pub const MARKER_FILE: &str = ".ottla-journal-in-use";
 /// The file with the entries of logs that could not be opened at startup.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::{
     MARKER_FILE, PENDING_FILE,
     entry::{ALL_FILES, Batches, Entry, EntryReader},
+    marker::Marker,
     record::{RecordBuilder, header},
     scan::{Expected, Scan},
 };
@@ -21,6 +22,7 @@ pub struct Recovered {
     entries: BTreeMap<PartitionId, Vec<Entry>>,
     has_files: bool,
     damage: Option<String>,
+    gap_of_copy: Option<String>,
     repaired: usize,
 }
 
@@ -60,12 +62,13 @@ impl Recovered {
     /// A file cannot be read.
     #[doc(hidden)]
     pub fn scan<D: Disk>(disk: &D, is_copy: bool, cache_in_doubt: bool) -> io::Result<Recovered> {
-        let is_marked = open(disk, MARKER_FILE)?.is_some();
+        let marker = open(disk, MARKER_FILE)?.as_ref().map(Marker::read).transpose();
+        let marker = marker.map_err(|e| unreadable(MARKER_FILE, &e))?;
         let (mut recovered, mut scans) = (Recovered::default(), Vec::new());
         for (index, name) in (0..).zip(ALL_FILES) {
             let expected = match name {
                 PENDING_FILE => Expected::Complete,
-                _ if is_marked => Expected::Header,
+                _ if marker.is_some() => Expected::Header,
                 _ => Expected::Nothing,
             };
             if let Some(file) = open(disk, name)? {
@@ -77,19 +80,19 @@ impl Recovered {
                 recovered.damage = Some(format!("{name} is missing"));
             }
         }
-        recovered.has_files = is_marked || !scans.is_empty();
+        recovered.has_files = marker.is_some() || !scans.is_empty();
         scans.sort_by_key(|scan| scan.sequence().unwrap_or(u64::MAX));
-        scans.into_iter().try_for_each(|scan| recovered.add(scan, is_copy))?;
-        recovered.damage.take_if(|_| is_copy);
+        scans.into_iter().try_for_each(|scan| recovered.add(scan, marker.as_ref(), is_copy))?;
+        recovered.gap_of_copy = recovered.damage.take_if(|_| is_copy);
         if recovered.damage.is_some() {
             recovered.entries.values_mut().flatten().for_each(|entry| entry.is_uncertain = true);
         }
         Ok(recovered)
     }
 
-    fn add(&mut self, mut scan: Scan<impl File>, is_copy: bool) -> io::Result<()> {
+    fn add(&mut self, mut scan: Scan<impl File>, marker: Option<&Marker>, is_copy: bool) -> io::Result<()> {
         let name = ALL_FILES[usize::from(scan.index)];
-        let visited = scan.visit(|partition, entry| {
+        let visited = scan.visit(marker, |partition, entry| {
             // A pending entry has an epoch only if that was to be checked.
             let follows = entry.follows.filter(|_| is_copy || entry.is_uncertain || name == PENDING_FILE);
             self.entries.entry(partition).or_default().push(Entry { follows, ..entry });
@@ -119,6 +122,12 @@ impl Recovered {
     #[doc(hidden)]
     pub fn damage(&self) -> Option<&str> {
         self.damage.as_deref()
+    }
+
+    /// The same for a copy, where it may only mean that the files were copied while they were written.
+    #[doc(hidden)]
+    pub fn gap_of_copy(&self) -> Option<&str> {
+        self.gap_of_copy.as_deref()
     }
 
     /// The number of damaged or torn blocks that were restored from parity.

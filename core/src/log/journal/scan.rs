@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::{
     entry::{Batches, Entry},
+    marker::Marker,
     parity,
     record::{BLOCK_BYTES, Format, RECORD_BYTES, Record},
 };
@@ -91,7 +92,11 @@ impl<F: File> Scan<F> {
     }
 
     /// Visits the entries up to the first record that is invalid and cannot be repaired.
-    pub(super) fn visit(&mut self, mut visit: impl FnMut(PartitionId, Entry)) -> io::Result<()> {
+    pub(super) fn visit(
+        &mut self,
+        marker: Option<&Marker>,
+        mut visit: impl FnMut(PartitionId, Entry),
+    ) -> io::Result<()> {
         let Some(header) = self.header else { return Ok(()) };
         let (mut position, is_uncertain) = (header.format.header_bytes(), header.sequence.is_none());
         loop {
@@ -101,7 +106,7 @@ impl<F: File> Scan<F> {
                 Err(e) if header.format == Format::Plain => return Err(e),
                 _ => match self.examine(header, position)? {
                     Some(record) => (record, true),
-                    None => return Ok(()),
+                    None => break,
                 },
             };
             let Some(entries) = record.entries() else {
@@ -120,6 +125,10 @@ impl<F: File> Scan<F> {
             self.repaired += usize::from(is_repaired);
             position += header.format.stored_bytes(record.bytes.len());
         }
+        if Some(position) < marker.and_then(|marker| marker.synced_end(header.salt)) {
+            self.damaged_at = Some(position);
+        }
+        Ok(())
     }
 
     /// Repairs the invalid record at `position`, or else decides whether the file ends or is damaged there.

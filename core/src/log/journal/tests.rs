@@ -214,6 +214,17 @@ fn damage_beyond_repair_is_reported() {
 }
 
 #[test]
+fn a_file_that_ends_before_its_marked_position_is_damaged() {
+    let file = with_parity(&[1, 1]);
+    for (salt, blocks, end) in [(SALT, 6, Some(3)), (SALT, 4, None), (SALT, 2, None), (SALT + 1, 4, Some(2))]
+    {
+        let disk = disk_in_use(&file[..blocks * BLOCK_BYTES]);
+        put(&disk, MARKER_FILE, &marker_slot(0, salt, file.len() as u64).1);
+        assert_eq!(recover(&disk, false).ok().map(|(end, _)| end), end, "{blocks} blocks");
+    }
+}
+
+#[test]
 fn a_scan_leaves_the_batches_in_their_file() {
     let recovered = Recovered::scan(&disk_in_use(&with_parity(&[30, 1])), false, false).unwrap();
     assert_eq!(recovered.entries(ID).iter().map(Entry::loaded).collect::<Vec<_>>(), [None, None]);

@@ -98,6 +98,7 @@ impl<E: Env> Flusher<E> {
                 &io::Error::other("another program has removed or changed it"),
             );
         }
+        self.mark_synced(cursor, end);
         self.env.race("synced, and not told").await;
         ranges.iter().for_each(|(partition, range)| partition.journaled(range));
         // This may seal the pass. Its retirement syncs only the segments that are known to depend on it.

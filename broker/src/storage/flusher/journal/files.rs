@@ -3,12 +3,12 @@
 use std::io;
 
 use ottla_core::{
-    env::{Disk, Env, OpenMode},
-    log::journal::{FILES, Format, MARKER_FILE},
+    env::{Disk, Env, File, OpenMode, disk::begin_write},
+    log::journal::{FILES, Format, MARKER_BYTES, MARKER_FILE, marker_slot},
     planted,
 };
 
-use super::passes::JournalFile;
+use super::passes::{Cursor, JournalFile};
 use crate::storage::flusher::Flusher;
 
 impl<E: Env> Flusher<E> {
@@ -25,11 +25,21 @@ impl<E: Env> Flusher<E> {
             }
         }
         // An earlier release would remove the files and leave the marker.
-        if format == Format::Parity && !self.journal.passes().is_marked {
-            self.sync_or_fail(&[self.disk.open(MARKER_FILE, OpenMode::Create)?], dirs).await?;
-            self.journal.passes().is_marked = true;
+        if format == Format::Parity && self.journal.passes().marker.is_none() {
+            let marker = self.disk.open(MARKER_FILE, OpenMode::Create)?;
+            marker.set_len(MARKER_BYTES as u64)?;
+            self.sync_or_fail(std::slice::from_ref(&marker), dirs).await?;
+            self.journal.passes().marker = Some(marker);
         }
         Ok(())
+    }
+
+    /// Notes in the marker file that a pass is synced up to `end`.
+    pub(super) fn mark_synced(&self, cursor: Cursor, end: u64) {
+        let Some(marker) = self.journal.passes().marker.clone() else { return };
+        let (at, slot) = marker_slot(cursor.file, cursor.salt, end);
+        // An earlier position is true too.
+        let _ = begin_write(&self.disk, &marker, at, slot);
     }
 
     /// Removes the files. The caller syncs the directory.

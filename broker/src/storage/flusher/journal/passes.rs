@@ -67,8 +67,8 @@ pub(super) struct Passes<E: Env> {
     pub(super) settings: Option<JournalSettings>,
     /// The format of the next pass.
     pub(super) format: Format,
-    /// Whether this process has made the marker file durable.
-    pub(super) is_marked: bool,
+    /// The marker file, once this process has made its name durable.
+    pub(super) marker: Option<<E::Disk as Disk>::File>,
     /// Set once the files of earlier processes are gone.
     pub(super) is_open: bool,
     wanted_until: Mono,
@@ -83,7 +83,7 @@ impl<E: Env> Passes<E> {
         Passes {
             settings: None,
             format: Format::Plain,
-            is_marked: false,
+            marker: None,
             is_open: false,
             wanted_until: Mono(0),
             files: [None, None],
