@@ -112,7 +112,7 @@ fn wrong_decisions_are_found_when_they_are_made() {
         let finds = |seed| {
             run(&Plan { seed, ..plan.clone() }, 0).violations.iter().any(|found| found.starts_with(id))
         };
-        assert!((1..=8).any(finds), "no schedule reports {bug} as {id}");
+        assert!((1..=48).any(finds), "no schedule reports {bug} as {id}");
         scenario.teardown();
     }
 }

@@ -13,4 +13,3 @@ pub(crate) mod replicas;
 pub(crate) mod room;
 pub(crate) mod sync_state;
 pub(crate) mod time_search;
-mod write_buffer;

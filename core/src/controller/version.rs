@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_later_level_is_not_replayed() {
-        let later = Record::Feature(Feature { name: Feature::VERSION.into(), level: 6, epoch: 9 });
-        assert!(Record::decode(&later.encode()).unwrap_err().contains("ottla.version 6"));
+        let later = Record::Feature(Feature { name: Feature::VERSION.into(), level: 7, epoch: 9 });
+        assert!(Record::decode(&later.encode()).unwrap_err().contains("ottla.version 7"));
     }
 }

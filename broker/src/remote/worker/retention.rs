@@ -81,7 +81,11 @@ impl<E: Env> Round<'_, E> {
                 // As in Kafka, an active segment that has expired is closed, so that it can be uploaded.
                 let log = self.log()?;
                 if log.active_base < wanted {
-                    partition.roll_for_upload(log.epoch, own.end().max(log.active_base));
+                    context
+                        .common
+                        .replicas
+                        .roll_for_upload(partition, log.epoch, own.end().max(log.active_base))
+                        .await;
                 }
             }
             let uploaded_end = own.end();

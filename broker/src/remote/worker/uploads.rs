@@ -108,7 +108,7 @@ impl<E: Env> Round<'_, E> {
         let (context, partition) = (self.context, self.partition);
         let (log, manifest) = self.leading()?;
         if is_first && is_overdue(context, partition, &log, from) {
-            partition.roll_for_upload(log.epoch, from);
+            context.common.replicas.roll_for_upload(partition, log.epoch, from).await;
         } else if log.active_base <= from || !may_upload(partition) {
             return Ok(None);
         }

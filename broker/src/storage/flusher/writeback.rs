@@ -1,4 +1,4 @@
-//! Writes the [buffer](crate::storage::write_buffer) to the segments at an even rate.
+//! Writes the [buffer](crate::storage::partition::write_buffer) to the segments at an even rate.
 //!
 //! A sweep visits the tails in turn. Writing each at a fixed age would not do, because a load starts on all partitions at once.
 
@@ -10,7 +10,7 @@ use ottla_core::{
 };
 
 use super::Flusher;
-use crate::storage::write_buffer::Key;
+use crate::storage::partition::write_buffer::Key;
 
 /// The duration of one sweep.
 const SWEEP: Duration = Duration::from_secs(10);
@@ -42,6 +42,7 @@ impl<E: Env> Flusher<E> {
                 sweep.tails = sweep.tails.max(tails);
                 let interval = SWEEP / sweep.tails as u32;
                 let is_urgent = !buffer.space.is_held(self.env.now());
+                ottla_core::planted!("buffer/holds-page-cache-topics": is_urgent = false);
                 match self.write_step(&mut sweep, interval, is_urgent).await {
                     Ok(()) => {
                         _ = until(self.env.sleep(interval.clamp(PAUSE.0, PAUSE.1)), buffer.wake.notified())

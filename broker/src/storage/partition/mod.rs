@@ -33,6 +33,7 @@ pub(crate) mod transactions;
 mod unsynced;
 mod validated;
 mod waiters;
+pub(super) mod write_buffer;
 
 use std::{
     future::poll_fn,

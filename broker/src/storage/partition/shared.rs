@@ -18,6 +18,7 @@ use super::{
     Partition,
     alerts::Alerts,
     traffic::{TopicTraffic, Traffic},
+    write_buffer::WriteBuffer,
 };
 use crate::{
     common::metrics::DiskTimes,
@@ -26,7 +27,6 @@ use crate::{
         descriptors::Descriptors,
         pending_syncs::PendingSyncs,
         room::Room,
-        write_buffer::WriteBuffer,
     },
 };
 

@@ -14,6 +14,19 @@ use super::ReplicaManager;
 use crate::storage::partition::Partition;
 
 impl<E: Env> ReplicaManager<E> {
+    /// Calls [`Partition::roll_for_upload`] on a thread that may wait for the disk.
+    pub(crate) async fn roll_for_upload(
+        &self,
+        partition: &Arc<Partition<E>>,
+        epoch: LeaderEpoch,
+        from: Offset,
+    ) {
+        if let Some(dir) = self.dir_of(partition) {
+            let partition = partition.clone();
+            dir.call(async move { partition.roll_for_upload(epoch, from) }).await;
+        }
+    }
+
     /// Applies a topic's tiering settings to its partitions, and reports those that this broker cannot honour.
     pub(super) fn configure_tiering<'a>(
         &self,

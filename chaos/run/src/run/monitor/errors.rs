@@ -75,8 +75,8 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("the checksum of a batch is wrong", Excuse::Own(&[Corruption])),
 ];
 
-/// The tasks that create and open replicas, and the one that reads the last batches of a linked log when it begins to copy.
-const MAY_WAIT: [&str; 4] = ["link", "metadata", "open-again", "moves"];
+/// The tasks that create and open replicas, and those that look up a few batches for a link or for tiering.
+const MAY_WAIT: [&str; 5] = ["link", "tiering", "metadata", "open-again", "moves"];
 
 /// The ailments of the nodes, and the first line that nothing excuses.
 pub(in crate::run) struct Errors {

@@ -18,11 +18,11 @@ use ottla_core::{
 };
 use tokio::sync::{Notify, RwLock};
 
-use super::{buffer_space::BufferSpace, partition::Partition};
-use crate::common::NO_PANIC;
+use super::Partition;
+use crate::{common::NO_PANIC, storage::buffer_space::BufferSpace};
 
 /// A partition, and the base offset of one of its segments.
-pub(super) type Key = (PartitionId, Offset);
+pub(in crate::storage) type Key = (PartitionId, Offset);
 
 fn keys_of(partition: PartitionId) -> RangeInclusive<Key> {
     (partition, Offset(i64::MIN))..=(partition, Offset(i64::MAX))
@@ -31,8 +31,8 @@ fn keys_of(partition: PartitionId) -> RangeInclusive<Key> {
 /// The write buffer of one directory.
 pub(crate) struct WriteBuffer<E: Env> {
     disk: E::Disk,
-    pub(super) pool: Arc<Pool>,
-    pub(super) space: BufferSpace<E::Disk>,
+    pub(in crate::storage) pool: Arc<Pool>,
+    pub(in crate::storage) space: BufferSpace<E::Disk>,
     /// Whether appends are buffered. That pays only while the journal is in use.
     is_open: AtomicBool,
     /// It is locked after a partition, and before a tail.
@@ -40,7 +40,7 @@ pub(crate) struct WriteBuffer<E: Env> {
     /// Shared by all writes, so that [`WriteBuffer::drain`] can wait for them.
     writing: RwLock<()>,
     /// Notified when there is a first tail, or one that should be written now.
-    pub(super) wake: Notify,
+    pub(in crate::storage) wake: Notify,
 }
 
 struct Waiting<E: Env> {
@@ -55,7 +55,7 @@ struct Entry<E: Env> {
 }
 
 impl<E: Env> WriteBuffer<E> {
-    pub(super) fn new(disk: E::Disk, pool: Arc<Pool>) -> WriteBuffer<E> {
+    pub(in crate::storage) fn new(disk: E::Disk, pool: Arc<Pool>) -> WriteBuffer<E> {
         let waiting = Mutex::new(Waiting { tails: BTreeMap::new(), due: Vec::new() });
         WriteBuffer {
             space: BufferSpace::new(disk.clone(), pool.capacity_bytes() as u64),
@@ -72,21 +72,21 @@ impl<E: Env> WriteBuffer<E> {
         self.waiting.lock().expect(NO_PANIC)
     }
 
-    pub(super) fn is_open(&self) -> bool {
+    pub(in crate::storage) fn is_open(&self) -> bool {
         self.is_open.load(Ordering::Relaxed)
     }
 
-    pub(super) fn set_open(&self, is_open: bool) {
+    pub(in crate::storage) fn set_open(&self, is_open: bool) {
         self.is_open.store(is_open, Ordering::Relaxed);
     }
 
     /// Whether so much of the pool is used that tails should be written without a pause.
-    pub(super) fn is_crowded(&self) -> bool {
+    pub(in crate::storage) fn is_crowded(&self) -> bool {
         self.pool.capacity_bytes() / 4 * 3 < self.pool.used_bytes()
     }
 
     /// Takes note of a tail. The caller holds the partition's lock, so that nobody sees its records before that.
-    pub(super) fn add(&self, partition: &Arc<Partition<E>>, buffered: Buffered<E::Disk>) {
+    pub(in crate::storage) fn add(&self, partition: &Arc<Partition<E>>, buffered: Buffered<E::Disk>) {
         let (key, mut waiting) = ((partition.id(), buffered.segment), self.waiting());
         if buffered.is_due || waiting.tails.is_empty() {
             self.wake.notify_one();
@@ -96,21 +96,21 @@ impl<E: Env> WriteBuffer<E> {
     }
 
     /// Forgets the tails of a replica that is deleted. On a full disk, they would keep its files open for ever.
-    pub(super) fn discard(&self, partition: &Partition<E>) {
+    pub(in crate::storage) fn discard(&self, partition: &Partition<E>) {
         let is_own = |_: &Key, entry: &mut Entry<E>| std::ptr::eq(entry.partition.as_ptr(), partition);
         self.waiting().tails.extract_if(keys_of(partition.id()), is_own).for_each(drop);
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(in crate::storage) fn len(&self) -> usize {
         self.waiting().tails.len()
     }
 
-    pub(super) fn take_due(&self) -> Vec<Key> {
+    pub(in crate::storage) fn take_due(&self) -> Vec<Key> {
         std::mem::take(&mut self.waiting().due)
     }
 
     /// The tail that follows `key`, or the first one.
-    pub(super) fn next_after(&self, key: Option<Key>) -> Option<Key> {
+    pub(in crate::storage) fn next_after(&self, key: Option<Key>) -> Option<Key> {
         let later = (key.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
         self.waiting().tails.range(later).next().map(|(key, _)| *key)
     }
@@ -120,7 +120,7 @@ impl<E: Env> WriteBuffer<E> {
     ///
     /// # Errors
     /// The write fails. The tail then stays, and its partition has been told.
-    pub(super) async fn write(&self, key: Key) -> io::Result<()> {
+    pub(in crate::storage) async fn write(&self, key: Key) -> io::Result<()> {
         let _writing = self.writing.read().await;
         let found = self.waiting().tails.get(&key).map(|Entry { buffered, partition }| {
             (buffered.file.clone(), buffered.tail.clone(), partition.clone())
@@ -152,7 +152,7 @@ impl<E: Env> WriteBuffer<E> {
     ///
     /// # Errors
     /// Fails like [`WriteBuffer::write`].
-    pub(super) async fn write_all_of(&self, partition: PartitionId) -> io::Result<()> {
+    pub(in crate::storage) async fn write_all_of(&self, partition: PartitionId) -> io::Result<()> {
         let keys: Vec<Key> = self.waiting().tails.range(keys_of(partition)).map(|(key, _)| *key).collect();
         for key in keys {
             self.write(key).await?;
@@ -165,7 +165,7 @@ impl<E: Env> WriteBuffer<E> {
     ///
     /// # Errors
     /// Fails like [`WriteBuffer::write`].
-    pub(super) async fn drain(&self, partitions: &[PartitionId]) -> io::Result<()> {
+    pub(in crate::storage) async fn drain(&self, partitions: &[PartitionId]) -> io::Result<()> {
         for partition in partitions {
             self.write_all_of(*partition).await?;
         }
