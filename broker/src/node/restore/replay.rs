@@ -57,7 +57,9 @@ pub(crate) async fn replay_journal<E: Env>(
             "partition {index} of the topic with id {topic} has no directory: it was deleted, or very new"
         ));
     }
-    failures.extend(source.journal.gap_of_copy().map(|why| format!("any log, because {why}")));
+    failures.extend(
+        source.journal.gap_of_copy().map(|why| format!("{why}, so any log may lack its latest records")),
+    );
     if failures.is_empty() {
         // The journal's files may be removed from now on.
         if source.disk.remove(MARKER_FILE).is_ok() {

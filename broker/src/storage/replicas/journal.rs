@@ -116,8 +116,10 @@ impl<E: Env> ReplicaManager<E> {
         noted.map_err(|e| StartError::disk(&format!("recording that {damage}"), e))?;
         if let Some((topic, index)) = sole {
             return Err(StartError::Refused(format!(
-                "{damage}, and no other broker has {topic}-{index}. To start without the latest \
-                 acknowledged records, remove the file and {MARKER_FILE}"
+                "{name}: {damage}, and some partitions have no other replica, such as {topic}-{index}. To start without \
+                 the lost records, run `ottla restore --journal-only --dir {name}`, and then remove ottla-journal.* and \
+                 {MARKER_FILE}",
+                name = dir.name
             )));
         }
         tracing::error!("{}: {damage}; its replicas are suspect, and catch up from other brokers", dir.name);

@@ -113,6 +113,13 @@ impl<E: Env> Flusher<E> {
         slices.extend((cursor.position == 0).then(|| cursor.format.header(cursor.salt, cursor.sequence)));
         slices.push(record);
         let end = cursor.position + slices.iter().map(|slice| slice.len() as u64).sum::<u64>();
+        if cursor.position == 0 {
+            let is_new = self.journal.passes().files[cursor.file].is_none();
+            if is_new && !self.disk.has_room(end + SPARED_BYTES) {
+                return Ok(None);
+            }
+            self.create_journal_files(cursor.format).await?;
+        }
         let mut len = self.journal.passes().files[cursor.file].as_ref().map_or(0, |file| file.len);
         if len < end {
             // Zeros that the next record would use up save nothing.
@@ -123,9 +130,6 @@ impl<E: Env> Flusher<E> {
             }
             slices.push(vec![0; zeros as usize].into());
             len = end + zeros;
-        }
-        if cursor.position == 0 {
-            self.create_journal_files(cursor.format).await?;
         }
         let file = self.journal.passes().files[cursor.file].clone().expect("an active pass has its file");
         self.disk.submit(&file.handle, cursor.position, &mut slices).await?;
@@ -146,7 +150,7 @@ impl<E: Env> Flusher<E> {
         passes.files[cursor.file] = Some(file);
         let pass = passes.live.back_mut().expect("the active pass is not retired");
         pass.cursor.position = end;
-        if 1.0 <= pass.fill() {
+        if 1.0 <= pass.fill() || cursor.format != passes.format {
             passes.seal();
             self.journal.wake_retirement.notify_one();
         }

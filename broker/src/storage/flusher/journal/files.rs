@@ -17,7 +17,7 @@ impl<E: Env> Flusher<E> {
         let dirs: &[&str] = &[""];
         planted!("journal/syncs-no-directory": dirs = &[]);
         for (index, name) in FILES.into_iter().enumerate() {
-            if self.journal.passes().files[index].is_none() {
+            if self.needs_creation(index) {
                 let handle = self.disk.open(name, OpenMode::Truncate)?;
                 self.disk.submit(&handle, 0, &mut vec![format.header(self.env.random_u64(), 0)]).await?;
                 self.sync_or_fail(std::slice::from_ref(&handle), dirs).await?;
@@ -32,6 +32,15 @@ impl<E: Env> Flusher<E> {
             self.journal.passes().marker = Some(marker);
         }
         Ok(())
+    }
+
+    /// Whether a file does not exist yet, or has been removed or emptied since its retirement.
+    fn needs_creation(&self, index: usize) -> bool {
+        let passes = self.journal.passes();
+        let is_retired = passes.oldest_sealed().is_none_or(|pass| pass.cursor.file != index);
+        passes.files[index]
+            .as_ref()
+            .is_none_or(|file| is_retired && !self.disk.holds(FILES[index], &file.handle, file.len))
     }
 
     /// Notes in the marker file that a pass is synced up to `end`.
