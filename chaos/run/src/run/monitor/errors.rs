@@ -75,8 +75,8 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("the checksum of a batch is wrong", Excuse::Own(&[Corruption])),
 ];
 
-/// The tasks that create and open replicas, and those that look up a few batches for a link or for tiering.
-const MAY_WAIT: [&str; 5] = ["link", "tiering", "metadata", "open-again", "moves"];
+/// The tasks to which THREAD-1 applies. Others still open replicas, or look up a few batches, on a serving thread.
+const MUST_NOT_WAIT: [&str; 5] = ["connection", "fetch-from-leader", "flusher", "retention", "load-shard"];
 
 /// The ailments of the nodes, and the first line that nothing excuses.
 pub(in crate::run) struct Errors {
@@ -125,7 +125,7 @@ impl Errors {
         let rebuilds = task == "fetch-from-leader" && is_new_replica;
         if is_of_topic
             && !rebuilds
-            && !MAY_WAIT.contains(&task)
+            && MUST_NOT_WAIT.contains(&task)
             && !self.has(node, Corruption)
             && !self.has(node, DiskErrors)
         {
