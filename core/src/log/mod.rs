@@ -30,6 +30,7 @@ pub mod linked;
 pub mod local_start;
 pub mod lookup;
 mod open_error;
+mod placed;
 pub mod producer_state;
 pub mod recovery;
 pub mod retention;

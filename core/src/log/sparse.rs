@@ -43,6 +43,14 @@ impl<D: Disk> Slice<D> {
         Slice { file: self.file.clone(), at: start, len: end - start, contents: Contents::default(), ..*self }
     }
 
+    /// Splits the range into the part that is in its file, and the part that is buffered and so has no [region](Slice::region).
+    #[doc(hidden)]
+    pub fn split_buffered(&self) -> (Slice<D>, Slice<D>) {
+        let end = self.at + self.len;
+        let split = self.file.buffered_from().map_or(end, |from| from.clamp(self.at, end));
+        (self.part(self.at..split), self.part(split..end))
+    }
+
     /// The ranges to send, in order.
     pub fn parts(&self) -> impl Iterator<Item = Slice<D>> {
         self.ranges().map(|range| self.part(range))

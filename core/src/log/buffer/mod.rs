@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 pub(super) use self::reader::SegmentReader;
 pub use self::{pool::Pool, tail::Tail};
-use super::{Log, lookup::Slice};
+use super::Log;
 use crate::{
     env::{Disk, File},
     types::Offset,
@@ -77,15 +77,5 @@ impl<D: Disk> Log<D> {
             self.staged.insert(0, bytes);
             self.staged_at = at;
         }
-    }
-}
-
-impl<D: Disk> Slice<D> {
-    /// Splits the range into the part that is in its file, and the part that is buffered and so has no [region](Slice::region).
-    #[doc(hidden)]
-    pub fn split_buffered(&self) -> (Slice<D>, Slice<D>) {
-        let end = self.at + self.len;
-        let split = self.file.buffered_from().map_or(end, |from| from.clamp(self.at, end));
-        (self.part(self.at..split), self.part(split..end))
     }
 }

@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::pool::{PAGE_BYTES, Pool};
 use crate::{
-    log::segment::Placed,
+    log::placed::Placed,
     record::{BatchView, HEADER_BYTES},
     types::Offset,
 };

@@ -17,7 +17,6 @@
 
 mod entry;
 mod marker;
-mod parity;
 mod range;
 mod record;
 mod recovered;

@@ -7,8 +7,7 @@ use bytes::Bytes;
 use super::{
     entry::{Batches, Entry},
     marker::Marker,
-    parity,
-    record::{BLOCK_BYTES, Format, RECORD_BYTES, Record},
+    record::{BLOCK_BYTES, Format, RECORD_BYTES, Record, parity},
 };
 use crate::{env::File, types::PartitionId};
 

@@ -4,11 +4,13 @@
 //! which its header and all its records carry. It tells them from the remains of earlier passes, and from anything that a
 //! producer has put into a batch.
 
+pub(super) mod parity;
+
 use std::{io, ops};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use super::{parity, range::Range};
+use super::range::Range;
 use crate::{
     env::{Disk, File},
     record::crc32c,

@@ -2,7 +2,7 @@
 //!
 //! Without it, damage to the last record could not be told from a write that a power loss has interrupted.
 
-use super::record::{BLOCK_BYTES, Head};
+use super::{BLOCK_BYTES, Head};
 
 type Block = [u8; BLOCK_BYTES];
 
@@ -18,7 +18,7 @@ pub(super) fn of(bytes: &[u8]) -> Block {
 }
 
 /// Restores the record with this salt at the start of `bytes`, if only one of its blocks is damaged. Returns its head.
-pub(super) fn repair(bytes: &mut [u8], salt: u64) -> Option<Head> {
+pub(in crate::log::journal) fn repair(bytes: &mut [u8], salt: u64) -> Option<Head> {
     crate::planted!("journal/takes-damage-for-a-torn-write", return None;);
     let blocks = bytes.as_chunks_mut::<BLOCK_BYTES>().0;
     let (first, mut rest) = (*blocks.first()?, [0; BLOCK_BYTES]);
