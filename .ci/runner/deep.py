@@ -61,7 +61,12 @@ SUITES = [
     on_release("exactly-once", "Transactional pipelines of real clients under kills", f"--rows 6000 --kills 3 {SEEDED}"),
     on_release("testing", "The examples and fixtures of `ottla test`, and `ottla check` against Kafka and Ottla"),
     on_release("packages", "The Debian package, the wheel and the container image", "target/release/ottla", BOTH),
-    Step("power", "Power losses on ext4 and XFS, also under load", "DEEP_TESTS=1 OTTLA=target/release/ottla .ci/launch power", needs=BOTH),
+    Step(
+        "power",
+        "Power losses on ext4 and XFS, also under load",
+        "DEEP_TESTS=1 OTTLA=target/release/ottla .ci/launch power",
+        needs=BOTH,
+    ),
     on_release("security", "TLS, SASL, ACLs and quotas with real clients"),
     on_release("registry", "The schema registry with Python, JavaScript and Go clients"),
     on_release("queues", "Share groups with workers in four languages under kills", SEEDED, BOTH),
