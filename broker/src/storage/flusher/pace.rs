@@ -9,7 +9,7 @@ use ottla_core::{env::Env, types::Mono};
 
 /// The longest pause after one partition. Work on few partitions thus ends long before its deadline.
 const PAUSE_MAX: Duration = Duration::from_millis(40);
-/// A disk on which nobody has waited for a sync for so long is idle.
+/// A disk is idle once this long has passed since the last wait for a sync.
 const IDLE_AFTER: Duration = Duration::from_millis(200);
 
 /// When producers last waited for a sync.

@@ -85,7 +85,7 @@ impl<E: Env> WriteBuffer<E> {
         self.pool.capacity_bytes() / 4 * 3 < self.pool.used_bytes()
     }
 
-    /// Takes note of a tail. The caller holds the partition's lock, so that nobody sees its records before that.
+    /// Registers a tail. The caller holds the partition's lock, so its records are not visible until it is registered.
     pub(in crate::storage) fn add(&self, partition: &Arc<Partition<E>>, buffered: Buffered<E::Disk>) {
         let (key, mut waiting) = ((partition.id(), buffered.segment), self.waiting());
         if buffered.is_due || waiting.tails.is_empty() {
