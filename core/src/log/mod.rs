@@ -210,6 +210,8 @@ pub struct Log<D: Disk> {
     retries_when_full: bool,
     /// The log has new files or directory entries that have not been synced.
     entries_dirty: bool,
+    /// No sync of this process has covered the name of the log's own directory yet.
+    name_dirty: bool,
     /// Open auxiliary files, such as snapshots, that the next sync must include.
     aux_files: Vec<D::File>,
     /// More auxiliary files to sync, held by path so that an idle partition uses no file descriptor.
@@ -292,6 +294,7 @@ impl<D: Disk> Log<D> {
             writes: VecDeque::new(),
             retries_when_full: false,
             entries_dirty: true,
+            name_dirty: true,
             aux_files: Vec::new(),
             aux_paths: Vec::new(),
             written_bytes: 0,

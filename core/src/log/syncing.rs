@@ -85,7 +85,8 @@ impl<D: Disk> Log<D> {
         files.append(&mut self.aux_files);
         let mut dirs = Vec::new();
         if std::mem::take(&mut self.entries_dirty) {
-            dirs = vec![self.dir.clone(), String::new()];
+            dirs.push(self.dir.clone());
+            dirs.extend(self.name_dirty.then(String::new));
         }
         Ok(self.set_of(files, dirs))
     }
@@ -197,6 +198,7 @@ impl<D: Disk> Log<D> {
     /// Records that `set` has been synced. A set made before a truncation does not advance the durable end.
     pub fn synced(&mut self, set: &SyncSet<D>) {
         self.synced_bytes = self.synced_bytes.max(set.written);
+        self.name_dirty &= !set.dirs.iter().any(String::is_empty);
         if set.generation != self.generation {
             return;
         }

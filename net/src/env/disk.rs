@@ -175,9 +175,13 @@ impl TokioDisk {
         follows_writer: bool,
     ) -> TokioTicket {
         let (answer, waiting) = oneshot::channel();
+        // A paced checkpoint takes one log at a time. A sync of the journal should not queue behind all its files.
+        let is_serial = self.apart.get().is_some()
+            && dirs.len() <= 2
+            && files.iter().filter(|file| file.2 == Kind::Segment).count() <= 1;
         let files = files.iter().map(|f| f.0.clone()).collect();
         let dirs = dirs.iter().map(|dir| self.root.join(dir)).collect();
-        let request = SyncRequest { files, dirs, answer };
+        let request = SyncRequest { files, dirs, is_serial, answer };
         // A request that is dropped fails its ticket.
         match self.writer().filter(|writer| follows_writer && writer.is_busy()) {
             Some(writer) => {

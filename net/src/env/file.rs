@@ -1,6 +1,12 @@
 //! An open file of a real disk, and a range of it.
 
-use std::{io, num::NonZeroU64, os::unix::fs::FileExt, sync::Arc, time::UNIX_EPOCH};
+use std::{
+    io,
+    num::NonZeroU64,
+    os::{fd::AsRawFd, unix::fs::FileExt},
+    sync::Arc,
+    time::UNIX_EPOCH,
+};
 
 use bytes::Bytes;
 use ottla_base::{
@@ -13,8 +19,6 @@ use rustix::{
 };
 
 use super::{creation::Handle, room::Claim};
-
-const PAGE_BYTES: u64 = 4096;
 
 /// An open file.
 #[derive(Clone, Debug)]
@@ -126,11 +130,12 @@ impl File for TokioFile {
         self.0.get()?.sync_data()
     }
 
+    #[allow(unsafe_code)]
     fn start_writeback(&self, at: u64, len: u64) {
-        // This advice starts the writeback of dirty pages, and they stay cached because it does not wait for them. The last page
-        // is left out: the next append changes it, and on some devices would have to wait for its write.
-        if let Some(len) = NonZeroU64::new(((at + len) / PAGE_BYTES * PAGE_BYTES).saturating_sub(at)) {
-            self.advise(at, Some(len), Advice::DontNeed);
+        // The last page is included, although the next append changes it. The kernel would write those of all files at once.
+        if let (Ok(file), Ok(at), Ok(len @ 1..)) = (self.0.get(), i64::try_from(at), i64::try_from(len)) {
+            // SAFETY: the call takes no pointer, and the descriptor is open. Without waiting, it leaves errors to the next sync.
+            unsafe { libc::sync_file_range(file.as_raw_fd(), at, len, libc::SYNC_FILE_RANGE_WRITE) };
         }
     }
 

@@ -29,6 +29,8 @@ const EXHAUSTED_PAUSES_MAX: u64 = 4;
 pub(super) struct SyncRequest {
     pub(super) files: Vec<Arc<Handle>>,
     pub(super) dirs: Vec<PathBuf>,
+    /// Whether the device should get only one of these at a time.
+    pub(super) is_serial: bool,
     pub(super) answer: oneshot::Sender<io::Result<()>>,
 }
 
@@ -68,9 +70,12 @@ impl Syncer {
             files.dedup_by(|a, b| Arc::ptr_eq(a, b));
             dirs.sort();
             dirs.dedup();
+            let threads = if matches!(&round[..], [only] if only.is_serial) { 1 } else { SYNC_THREADS };
             if failed.get().is_none() {
                 // A sync in a directory that was deleted or replaced makes nothing durable.
-                if let Err(e) = sync_all(&files, &dirs, root, reserve, home).and_then(|()| home.check()) {
+                if let Err(e) =
+                    sync_all(&files, &dirs, threads, root, reserve, home).and_then(|()| home.check())
+                {
                     failed.get_or_init(|| e);
                 }
             }
@@ -98,6 +103,7 @@ fn for_good(e: &io::Error) -> io::Error {
 fn sync_all(
     files: &[Arc<Handle>],
     dirs: &[PathBuf],
+    threads: usize,
     root: &Path,
     reserve: &Reserve,
     home: &Home,
@@ -126,7 +132,7 @@ fn sync_all(
     }
     thread::scope(|scope| {
         // Where the machine gives no further thread, those that there are do it all.
-        let others = 1..count.min(SYNC_THREADS);
+        let others = 1..count.min(threads);
         let threads: Vec<_> =
             others.map_while(|_| thread::Builder::new().spawn_scoped(scope, take).ok()).collect();
         let own = take();

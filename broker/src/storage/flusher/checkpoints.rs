@@ -30,7 +30,7 @@ use crate::{
 /// How long a log with its first records waits for a checkpoint.
 const YOUNG_PAUSE: Duration = Duration::from_secs(1);
 /// The time over which such a checkpoint is spread at most.
-const YOUNG_WITHIN: Duration = Duration::from_secs(2);
+const YOUNG_WITHIN: Duration = Duration::from_secs(30);
 /// For how many times as long as such a checkpoint or one of high watermarks took, none is written.
 const DISK_SHARE: u32 = 10;
 /// Partitions in a round of a checkpoint while the process is short of descriptors: writes need them too.
@@ -119,7 +119,7 @@ impl<E: Env> Flusher<E> {
             })
             .await;
             let began = self.env.now();
-            let within = (waited + began.since(woken)) / 2;
+            let within = waited + began.since(woken);
             self.checkpoint_within(within).await;
             paced_for = self.env.now().since(began).min(within);
         }
@@ -128,6 +128,7 @@ impl<E: Env> Flusher<E> {
     /// Lets the checkpoint of recovery points name logs soon after their first records: if their files were gone at the next
     /// start, they would pass for new ones.
     pub(crate) async fn run_first_checkpoints(self: Arc<Self>) {
+        let mut has_starts = false;
         loop {
             self.shared.queues.wake_young.notified().await;
             // One checkpoint is enough for all that begin at about the same time.
@@ -142,6 +143,8 @@ impl<E: Env> Flusher<E> {
                 // After a failure the partitions are noted again.
                 if self.cover(some).await && rest.is_empty() {
                     let _ = self.write_recovery_points().await;
+                    // A start that finds no such file takes it for lost, and checks every log before it serves.
+                    has_starts = has_starts || self.write_starts().await.is_ok();
                 }
                 worked += self.env.now().since(began);
             }
@@ -205,7 +208,7 @@ impl<E: Env> Flusher<E> {
         let touched = self.take_touched();
         self.checkpoints.uncovered.lock().expect(NO_PANIC).clone_from(&touched);
         drop(turn);
-        let mut pace = Pace::new(touched.len(), within, self.env.now());
+        let mut pace = Pace::new(touched.len(), within * 2 / 3, self.env.now());
         let is_written = loop {
             let count = self.next_step(&mut pace).await;
             let _turn = self.turn.lock().await;
@@ -216,7 +219,7 @@ impl<E: Env> Flusher<E> {
                 break self.write_all_files().await;
             }
         };
-        let (mut pace, mut rest) = (Pace::new(touched.len(), within / 8, self.env.now()), touched.iter());
+        let (mut pace, mut rest) = (Pace::new(touched.len(), within / 4, self.env.now()), touched.iter());
         while is_written && 0 < rest.len() {
             let count = self.next_step(&mut pace).await;
             rest.by_ref().take(count).for_each(|p| p.drop_snapshots());
