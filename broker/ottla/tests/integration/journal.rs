@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use ottla_core::log::journal::{BLOCK_BYTES, FILES, MARKER_FILE, PENDING_FILE};
+use ottla_core::log::journal::{BLOCK_BYTES, FILES, MARKER_FILE, PENDING_FILE, PENDING_LIST_FILE};
 use ottla_harness::{Node, ask, batch, broker, ottla, port, produce_each, run, wait_for};
 use tempfile::TempDir;
 
@@ -133,16 +133,46 @@ fn a_zeroed_header_and_a_zeroed_record_lose_nothing() {
 #[test]
 fn a_lost_file_refuses_the_start_of_the_only_replica_until_the_loss_is_accepted() {
     let dir = after_a_power_loss();
-    let own =
-        [format!("log.dirs={}", dir.path().display()), format!("listeners=PLAINTEXT://127.0.0.1:{}", port())];
     zero_blocks(&dir, 2, 64);
     for (why, removed) in [("is damaged at byte 8192", FILES[0]), ("is missing", MARKER_FILE)] {
-        let said = Node::start(&own).refuses();
+        let said = refusal(&dir);
         assert!(said.contains(&format!("ottla-journal.0 {why}")) && said.contains(MARKER_FILE), "{said}");
         fs::remove_file(dir.path().join(removed)).unwrap();
     }
     let (_node, at) = broker(&dir, &settings());
     assert_eq!(count(at), PARTITIONS as usize);
+}
+
+fn refusal(dir: &TempDir) -> String {
+    Node::start(&[
+        format!("log.dirs={}", dir.path().display()),
+        format!("listeners=PLAINTEXT://127.0.0.1:{}", port()),
+    ])
+    .refuses()
+}
+
+#[test]
+fn a_copy_does_not_hide_a_hole() {
+    let (dir, copy) = (after_a_power_loss(), tempfile::tempdir().unwrap());
+    zero_blocks(&dir, 0, 2);
+    run(Command::new("cp").arg("-a").arg(dir.path().join(".")).arg(copy.path()), "");
+    assert!(refusal(&copy).contains("ottla-journal.0 is damaged at byte 0"));
+}
+
+#[test]
+fn lost_pending_entries_refuse_the_start_until_the_loss_is_accepted() {
+    let dir = after_a_power_loss();
+    let (file, aside) = (segment(dir.path(), 3), dir.path().join("aside"));
+    fs::rename(&file, &aside).unwrap();
+    fs::create_dir(&file).unwrap();
+    drop(broker(&dir, &settings()));
+    fs::remove_dir(&file).unwrap();
+    fs::rename(&aside, &file).unwrap();
+    fs::remove_file(dir.path().join(PENDING_FILE)).unwrap();
+    assert!(refusal(&dir).contains("-3, which has no other replica"));
+    fs::remove_file(dir.path().join(PENDING_LIST_FILE)).unwrap();
+    let (_node, at) = broker(&dir, &settings());
+    assert_eq!(count(at), 4 * PARTITIONS as usize - 3);
 }
 
 #[test]

@@ -128,14 +128,19 @@ fn step<T>(doing: &str, path: &str, result: std::io::Result<T>) -> Result<T, Sta
     result.map_err(|e| StartError::disk(&format!("{doing} in {path}"), e))
 }
 
-/// Returns a note if a directory's journal is incomplete. In a backup of a running node, that is to be expected.
+/// Returns a note if a directory's journal is incomplete. A backup of a running node is expected to lack its end.
 ///
 /// # Errors
-/// The directory is no copy, so its journal is damaged, and the loss is not accepted.
+/// The journal is damaged, and the loss is not accepted.
 fn check_journal<D: Disk>(source: &Source<D>, accepts_loss: bool) -> Result<Option<String>, StartError> {
-    let Some(why) = source.journal.gap_of_copy() else { return Ok(None) };
+    let lacks_pending = source.journal.lacks_pending().then_some("ottla-journal.pending is missing");
+    let Some(why) = lacks_pending.or(source.journal.gap_of_copy()) else { return Ok(None) };
+    let only_lacks_end = lacks_pending.is_none() && !source.journal.has_hole();
     let note = format!("{}: {why}, so the latest acknowledged records may be missing", source.path);
-    if accepts_loss || source.unfinished.is_some() || original::is_copy(&source.disk, false)? {
+    if accepts_loss
+        || source.unfinished.is_some()
+        || only_lacks_end && original::is_copy(&source.disk, false)?
+    {
         return Ok(Some(note));
     }
     Err(StartError::Refused(format!("{note}. Put the file back, or use --accept-loss")))
@@ -489,6 +494,7 @@ impl<D: Disk> Source<D> {
             CLEAN_FILE,
             sync_state::FILE,
             journal::MARKER_FILE,
+            journal::PENDING_LIST_FILE,
             journal::PENDING_FILE,
         ];
         for file in stale.into_iter().chain(journal::FILES) {

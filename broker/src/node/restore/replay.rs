@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ottla_core::{
     config::BrokerConfig,
     env::{Disk, Env, disk::read_file},
-    log::journal::MARKER_FILE,
+    log::journal::{MARKER_FILE, PENDING_FILE, PENDING_LIST_FILE},
     types::{LeaderEpoch, PartitionId},
 };
 
@@ -60,9 +60,10 @@ pub(crate) async fn replay_journal<E: Env>(
     failures.extend(
         source.journal.gap_of_copy().map(|why| format!("{why}, so any log may lack its latest records")),
     );
+    failures.extend(source.journal.lacks_pending().then(|| format!("{PENDING_FILE} is missing")));
     if failures.is_empty() {
         // The journal's files may be removed from now on.
-        if source.disk.remove(MARKER_FILE).is_ok() {
+        if [MARKER_FILE, PENDING_LIST_FILE].map(|file| source.disk.remove(file).is_ok()).contains(&true) {
             step("syncing the log directory", path, source.disk.sync(&[], &[""]).await)?;
         }
         return Ok(restored);

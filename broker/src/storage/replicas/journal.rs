@@ -7,7 +7,7 @@ use ottla_core::{
     env::{Env, disk::Trouble},
     log::{
         Log,
-        journal::{Entry, Format, MARKER_FILE, Recovered},
+        journal::{Entry, Format, MARKER_FILE, PENDING_FILE, PENDING_LIST_FILE, Recovered},
         recovery::{Known, Report},
     },
     planted,
@@ -24,8 +24,8 @@ use crate::{
 };
 
 /// The advice to an operator about a log that ends before its entries begin.
-const REMEDY: &str = ". If no other broker has the partition, stop this broker, remove ottla-journal.pending, \
-     and start it: the records up to that end are kept";
+const REMEDY: &str = ". If no other broker has the partition, stop this broker, remove ottla-journal.pending \
+     and .ottla-journal-pending-list, and start it: the records up to that end are kept";
 
 /// The state of a log whose entries cannot be read or appended.
 pub(super) fn replay_failed(e: &io::Error, known: Known) -> Offline {
@@ -73,7 +73,7 @@ impl<E: Env> ReplicaManager<E> {
         if !journal.is_empty() {
             dir.flusher.shared.buffer.space.free_inherited();
         }
-        if let Some(why) = journal.gap_of_copy().filter(|_| !checkpoints.clean) {
+        if let Some(why) = journal.gap_of_copy().filter(|_| !checkpoints.clean && !journal.has_hole()) {
             tracing::warn!(
                 "{}: {why}, as in a copy of a running node: the latest records may be missing",
                 dir.name
@@ -88,11 +88,69 @@ impl<E: Env> ReplicaManager<E> {
         Ok(journal)
     }
 
+    /// Acts on whatever a directory's journal has lost.
+    ///
+    /// # Errors
+    /// Fails like [`ReplicaManager::distrust`].
+    pub(super) async fn check_journal(
+        &self,
+        dir: &LogDir<E>,
+        journal: &Recovered,
+        image: &Image,
+        locations: &Locations,
+        checkpoints: &mut Checkpoints,
+    ) -> Result<(), StartError> {
+        let hole = journal.gap_of_copy().filter(|_| journal.has_hole() && !checkpoints.clean);
+        if let Some(damage) = journal.damage().or(hole) {
+            self.distrust(dir, damage, image, locations, checkpoints).await?;
+        }
+        if journal.lacks_pending() {
+            self.distrust_pending(dir, image, checkpoints).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes the replicas suspect whose pending entries are gone.
+    async fn distrust_pending(
+        &self,
+        dir: &LogDir<E>,
+        image: &Image,
+        checkpoints: &mut Checkpoints,
+    ) -> Result<(), StartError> {
+        let failed = |e| StartError::disk(&format!("checking {PENDING_LIST_FILE}"), e);
+        let lost = dir.flusher.lost_pending().map_err(failed)?;
+        let known = lost.into_iter().filter_map(|id| Some((id, image.topic_by_id(id.topic)?)));
+        let (suspects, sole): (Vec<_>, Vec<_>) =
+            known.filter(|_| !checkpoints.clean).partition(|(id, topic)| {
+                topic.partition(id.index).is_none_or(|partition| !self.is_sole_replica(partition))
+            });
+        let ids: Vec<_> = suspects.iter().map(|(id, _)| *id).collect();
+        dir.flusher.note_suspects(&ids).await.map_err(failed)?;
+        checkpoints.in_doubt.extend(ids);
+        let describe = |(id, topic): &(PartitionId, &TopicImage)| {
+            format!(
+                "{}: {PENDING_FILE} is missing, and had acknowledged records of {}-{}",
+                dir.name, topic.name, id.index
+            )
+        };
+        if let Some(why) = sole.first().map(describe) {
+            return Err(StartError::Refused(format!(
+                "{why}, which has no other replica. Put the file back, or remove {PENDING_LIST_FILE} to start without them"
+            )));
+        }
+        suspects.iter().map(describe).for_each(|why| tracing::error!("{why}; that replica is suspect"));
+        dir.flusher.remove_pending_list().await.map_err(failed)
+    }
+
+    fn is_sole_replica(&self, partition: &PartitionImage) -> bool {
+        partition.replicas.len() - partition.adding.len() == 1 && !partition.adding.contains(&self.node.0)
+    }
+
     /// Makes all replicas of a directory suspect, because its journal has this `damage` (JOURNAL-3).
     ///
     /// # Errors
     /// The disk fails. Or no other broker has one of the partitions, so that an operator has to accept the loss.
-    pub(super) async fn distrust(
+    async fn distrust(
         &self,
         dir: &LogDir<E>,
         damage: &str,
@@ -105,10 +163,10 @@ impl<E: Env> ReplicaManager<E> {
         for topic in image.topics() {
             for (index, partition) in self.mine(topic) {
                 let id = PartitionId { topic: topic.id, index };
-                match partition.replicas.len() - partition.adding.len() {
-                    _ if !locations.is_in(id, dir.index) => {}
-                    1 if !partition.adding.contains(&self.node.0) => sole = Some((&topic.name, index)),
-                    _ => suspects.push(id),
+                match locations.is_in(id, dir.index) {
+                    true if self.is_sole_replica(partition) => sole = Some((&topic.name, index)),
+                    true => suspects.push(id),
+                    false => {}
                 }
             }
         }

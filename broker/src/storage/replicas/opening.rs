@@ -95,9 +95,7 @@ impl<E: Env> ReplicaManager<E> {
         journal: Recovered,
         locations: &Locations,
     ) -> Result<Report, StartError> {
-        if let Some(damage) = journal.damage() {
-            self.distrust(dir, damage, image, locations, checkpoints).await?;
-        }
+        self.check_journal(dir, &journal, image, locations, checkpoints).await?;
         let is_lazy = self.opens_lazily(image, checkpoints);
         let strays = self.discard_strays(dir, image, checkpoints.served, locations, is_lazy)?;
         let (in_the_way, unclaimed): (Vec<_>, Vec<_>) =

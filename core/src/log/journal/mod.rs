@@ -41,3 +41,6 @@ pub const FILES: [&str; 2] = ["ottla-journal.0", "ottla-journal.1"];
 pub const MARKER_FILE: &str = ".ottla-journal-in-use";
 /// The file with the entries of logs that could not be opened at startup.
 pub const PENDING_FILE: &str = "ottla-journal.pending";
+/// A file that names the partitions in [`PENDING_FILE`], and exists only while that does.
+#[doc(hidden)]
+pub const PENDING_LIST_FILE: &str = ".ottla-journal-pending-list";

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, io};
 use bytes::Bytes;
 
 use super::{
-    MARKER_FILE, PENDING_FILE,
+    MARKER_FILE, PENDING_FILE, PENDING_LIST_FILE,
     entry::{ALL_FILES, Batches, Entry, EntryReader},
     marker::Marker,
     record::{RecordBuilder, header},
@@ -23,6 +23,8 @@ pub struct Recovered {
     has_files: bool,
     damage: Option<String>,
     gap_of_copy: Option<String>,
+    has_hole: bool,
+    lacks_pending: bool,
     repaired: usize,
 }
 
@@ -76,10 +78,14 @@ impl Recovered {
                     file.forget_clean();
                 }
                 scans.push(Scan::begin(file, index, expected).map_err(|e| unreadable(name, &e))?);
+            } else if name == PENDING_FILE {
+                recovered.lacks_pending = open(disk, PENDING_LIST_FILE)?.is_some();
             } else if expected == Expected::Header {
                 recovered.damage = Some(format!("{name} is missing"));
             }
         }
+        recovered.has_hole = marker.is_some()
+            && scans.iter().filter(|scan| ALL_FILES[usize::from(scan.index)] != PENDING_FILE).count() == 1;
         recovered.has_files = marker.is_some() || !scans.is_empty();
         scans.sort_by_key(|scan| scan.sequence().unwrap_or(u64::MAX));
         scans.into_iter().try_for_each(|scan| recovered.add(scan, marker.as_ref(), is_copy))?;
@@ -99,7 +105,9 @@ impl Recovered {
         });
         visited.map_err(|e| unreadable(name, &e))?;
         self.repaired += scan.repaired;
-        if let Some(position) = scan.damaged_at {
+        // Backups from before there was a marker have always been accepted with a hole.
+        self.has_hole |= scan.damaged_at.is_some() && (marker.is_some() || name == PENDING_FILE);
+        if let Some(position) = scan.damaged_at.or(scan.ends_early_at) {
             self.damage = Some(format!("{name} is damaged at byte {position}"));
         }
         Ok(())
@@ -128,6 +136,24 @@ impl Recovered {
     #[doc(hidden)]
     pub fn gap_of_copy(&self) -> Option<&str> {
         self.gap_of_copy.as_deref()
+    }
+
+    /// Whether the journal lacks something other than its end, so that it is not simply that of an earlier moment.
+    #[doc(hidden)]
+    pub fn has_hole(&self) -> bool {
+        self.has_hole
+    }
+
+    /// Whether [`PENDING_FILE`] is missing although its list exists.
+    #[doc(hidden)]
+    pub fn lacks_pending(&self) -> bool {
+        self.lacks_pending
+    }
+
+    /// The partitions that have entries.
+    #[doc(hidden)]
+    pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
+        self.entries.keys().copied()
     }
 
     /// The number of damaged or torn blocks that were restored from parity.

@@ -45,6 +45,8 @@ pub(super) struct Scan<F> {
     header: Option<Header>,
     /// The position of an invalid record that cannot be an interrupted write.
     pub(super) damaged_at: Option<u64>,
+    /// The position at which the records end, if the marker says that more were synced.
+    pub(super) ends_early_at: Option<u64>,
     /// The number of records that their parity block has restored.
     pub(super) repaired: usize,
 }
@@ -53,7 +55,16 @@ impl<F: File> Scan<F> {
     /// Reads the header.
     pub(super) fn begin(file: F, index: u8, expected: Expected) -> io::Result<Scan<F>> {
         let size = file.len()?;
-        let mut scan = Scan { file, index, size, expected, header: None, damaged_at: None, repaired: 0 };
+        let mut scan = Scan {
+            file,
+            index,
+            size,
+            expected,
+            header: None,
+            damaged_at: None,
+            ends_early_at: None,
+            repaired: 0,
+        };
         scan.header = scan.read_header()?;
         Ok(scan)
     }
@@ -125,7 +136,7 @@ impl<F: File> Scan<F> {
             position += header.format.stored_bytes(record.bytes.len());
         }
         if Some(position) < marker.and_then(|marker| marker.synced_end(header.salt)) {
-            self.damaged_at = Some(position);
+            self.ends_early_at = Some(position);
         }
         Ok(())
     }

@@ -6,10 +6,13 @@
 use std::{collections::BTreeSet, io};
 
 use ottla_core::{
-    env::{Env, disk::replace_file},
-    log::journal::{Entry, PENDING_FILE, Recovered},
+    env::{
+        Disk, Env,
+        disk::{read_file, replace_file},
+    },
+    log::journal::{Entry, PENDING_FILE, PENDING_LIST_FILE, Recovered},
     planted,
-    types::PartitionId,
+    types::{PartitionId, PartitionIndex},
 };
 
 use crate::storage::flusher::Flusher;
@@ -79,17 +82,47 @@ impl<E: Env> Flusher<E> {
         self.settle_inherited().await
     }
 
+    /// Returns the partitions that had entries in a pending file that is missing.
+    ///
+    /// # Errors
+    /// The list cannot be read.
+    pub(crate) fn lost_pending(&self) -> io::Result<Vec<PartitionId>> {
+        let parse = |line: &str| {
+            let (topic, index) = line.split_once(' ')?;
+            Some(PartitionId { topic: topic.parse().ok()?, index: PartitionIndex(index.parse().ok()?) })
+        };
+        let list = read_file(&self.disk, PENDING_LIST_FILE)?.unwrap_or_default();
+        let lost: Option<Vec<_>> = String::from_utf8_lossy(&list).lines().map(parse).collect();
+        lost.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("it is damaged, and {PENDING_FILE} is missing. Remove it to start without that file's records")))
+    }
+
+    /// Removes the list of pending partitions, durably.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub(crate) async fn remove_pending_list(&self) -> io::Result<()> {
+        match self.disk.remove(PENDING_LIST_FILE) {
+            Ok(()) => self.sync_or_fail(&[], &[""]).await,
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(e) => Err(e),
+        }
+    }
+
     /// Leaves only the pending entries on disk, and makes the journal available.
     pub(super) async fn settle_inherited(&self) -> io::Result<()> {
         let mut inherited = self.journal.inherited.lock().await;
         let Some(inherited) = inherited.as_mut() else { return Ok(()) };
         if inherited.is_outdated {
             if inherited.pending.is_empty() {
+                self.remove_pending_list().await?;
                 self.remove_if_present(PENDING_FILE).await?;
             } else {
                 inherited.pending.load(&self.disk)?;
                 let contents = inherited.pending.to_file(self.env.random_u64());
                 replace_file(&self.disk, PENDING_FILE, contents).await?;
+                let list: String =
+                    inherited.pending.partitions().map(|id| format!("{} {}\n", id.topic, id.index)).collect();
+                replace_file(&self.disk, PENDING_LIST_FILE, list.into()).await?;
             }
             let is_open = self.journal.passes().is_open;
             if !is_open {
