@@ -113,8 +113,10 @@ impl<E: Env> Member<E> {
         for topic in image.topics().filter(|topic| is_tiered(&topic.configs)) {
             for (index, _) in topic.indexed().filter(|(_, partition)| partition.leader == Some(channel.node))
             {
-                let found = replicas.find_by_id(topic.id, index).ok_or(ErrorCode::NotLeaderOrFollower);
-                let position = found.and_then(|partition| self.position(&partition));
+                let position = match replicas.find_by_id(topic.id, index) {
+                    Some(partition) => self.position(&partition).await,
+                    None => Err(ErrorCode::NotLeaderOrFollower),
+                };
                 positions.push(position.map_err(|code| format!("{}-{index}: {code}", topic.name))?);
                 if positions.len().is_multiple_of(PARTITIONS_AT_ONCE) {
                     env.yield_now().await;
@@ -124,13 +126,15 @@ impl<E: Env> Member<E> {
         Ok(positions)
     }
 
-    fn position(&self, partition: &Partition<E>) -> Result<PartitionPosition, ErrorCode> {
+    async fn position(&self, partition: &Partition<E>) -> Result<PartitionPosition, ErrorCode> {
         partition.note_asked();
+        // This may wait, so it comes first: the offsets and the producers must be of one moment.
+        let status = self.remote.status(partition).await;
         let positions = partition.positions()?;
         if !positions.is_current {
             return Err(ErrorCode::OffsetNotAvailable);
         }
-        let status = self.remote.status(partition).ok_or(ErrorCode::OffsetNotAvailable)?;
+        let status = status.ok_or(ErrorCode::OffsetNotAvailable)?;
         let producers = partition.producers()?;
         let has_transactional_producer =
             producers.iter().any(|producer| 0 <= producer.coordinator_epoch || producer.open_since.is_some());

@@ -29,7 +29,7 @@ impl<E: Env> Broker<E> {
         };
         for name in names {
             let (error, partitions) = match image.topic(&name) {
-                Some(topic) if is_tiered(&topic.configs) => (ErrorCode::None, self.describe_led(topic)),
+                Some(topic) if is_tiered(&topic.configs) => (ErrorCode::None, self.describe_led(topic).await),
                 Some(_) => continue,
                 None => (ErrorCode::UnknownTopicOrPartition, Vec::new()),
             };
@@ -56,12 +56,15 @@ impl<E: Env> Broker<E> {
         }
     }
 
-    fn describe_led(&self, topic: &TopicImage) -> Vec<DescribedTierPartition> {
+    async fn describe_led(&self, topic: &TopicImage) -> Vec<DescribedTierPartition> {
         let mut described = Vec::new();
         for (index, _) in topic.indexed().filter(|(_, partition)| partition.leader == Some(self.node)) {
             let unknown = DescribedTierPartition { index: index.0, ..Default::default() };
             let partition = self.replicas.find_by_id(topic.id, index);
-            let status = partition.as_ref().and_then(|partition| self.remote.status(partition));
+            let status = match &partition {
+                Some(partition) => self.remote.status(partition).await,
+                None => None,
+            };
             let Some((partition, status)) = partition.zip(status) else {
                 described.push(DescribedTierPartition {
                     error_code: ErrorCode::ReplicaNotAvailable.code(),

@@ -80,7 +80,7 @@ impl<E: Env> Copier<'_, E> {
             self.report();
             while self.waiting.first().is_some_and(|(at, _)| *at <= env.now()) {
                 let (_, place) = self.waiting.pop_first().expect("one is due");
-                self.begin(&place);
+                self.begin(&place).await;
                 self.end_long_turn().await;
             }
             let next_attempt =
@@ -136,9 +136,9 @@ impl<E: Env> Copier<'_, E> {
         self.waiting.extend(new.into_iter().map(|place| (now, place)));
     }
 
-    fn begin(&mut self, place: &Place) {
+    async fn begin(&mut self, place: &Place) {
         let Some(copy) = self.copies.get_mut(place) else { return };
-        match copy.begin(self.link.common.env.now()) {
+        match copy.begin(self.link.common.env.now()).await {
             Ok(offset) => self.reader.assign(place, offset.0),
             Err(problem) => self.pause(place, problem),
         }

@@ -195,7 +195,7 @@ impl<E: Env> PartitionCopy<E> {
     }
 
     /// Begins an attempt, and returns the offset to fetch.
-    pub(super) fn begin(&mut self, now: Mono) -> Result<Offset, Problem> {
+    pub(super) async fn begin(&mut self, now: Mono) -> Result<Offset, Problem> {
         (self.is_waiting, self.asked_after) = (false, now);
         let LinkedOffsets { start, end, .. } = self.offsets()?;
         if start == end {
@@ -204,7 +204,7 @@ impl<E: Env> PartitionCopy<E> {
         self.prepare_adoption(start, end)?;
         let tail = match self.tail.take().filter(|(_, of)| *of == end) {
             Some((tail, _)) => tail,
-            None => self.read_tail(start, end).map_err(failed_here)?,
+            None => self.read_tail(start, end).await.map_err(failed_here)?,
         };
         let from = tail.first_offset().unwrap_or(end);
         planted!("link/trusts-the-source": from = end);
@@ -347,12 +347,13 @@ impl<E: Env> PartitionCopy<E> {
         Some(Problem { state: State::Incomplete, why })
     }
 
-    fn read_tail(&self, start: Offset, end: Offset) -> Result<Tail, ErrorCode> {
+    async fn read_tail(&self, start: Offset, end: Offset) -> Result<Tail, ErrorCode> {
         let (mut tail, mut before) = (Tail::default(), end);
         for _ in 0..READ_BACK_MAX {
             if before <= start || tail.is_full() {
                 break;
             }
+            self.partition.load(before + -1, 1).await;
             self.partition.read_some(before + -1, end, 1, |bytes| {
                 let batch = BatchView::new(bytes).expect("the batch is whole");
                 tail.push_earlier(&batch);

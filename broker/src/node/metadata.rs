@@ -125,7 +125,7 @@ impl<E: Env> Broker<E> {
         false
     }
 
-    async fn take_in(self: &Arc<Self>, committed: &Committed, before: &Image, image: &Image) {
+    async fn take_in(self: &Arc<Self>, committed: &Committed, before: &Image, image: &Arc<Image>) {
         let (delta, changes_brokers) = match committed {
             Committed::Records(records) => {
                 let is_of_broker =

@@ -37,7 +37,8 @@ pub(super) async fn run<E: Env>(
             bytes += scrub(&env, &dir.disk, &partition).await;
         }
         if dir.is_primary() {
-            quorum.scrub_snapshots();
+            let quorum = quorum.clone();
+            dir.call(async move { quorum.scrub_snapshots() }).await;
         }
         tracing::debug!(bytes, "log scrub finished");
         env.sleep_until(began + interval).await;

@@ -209,12 +209,16 @@ impl<E: Env> Remote<E> {
     }
 
     /// The state of a replica; `None` if it is offline or its topic is not tiered.
-    pub(crate) fn status(&self, partition: &Partition<E>) -> Option<PartitionStatus> {
+    pub(crate) async fn status(&self, partition: &Partition<E>) -> Option<PartitionStatus> {
         let log = partition.tier_state().filter(|_| partition.is_tiered())?;
         let view = self.find(partition).and_then(|replica| replica.manifest.view(&log));
         let uploaded_end = view.as_ref().map(|view| view.end).filter(|end| log.log_start < *end);
         let pending = uploaded_end.map_or(log.local_start, |end| end.max(log.local_start));
         let pending = Some(pending).filter(|from| log.leads && *from < log.log_end);
+        let oldest_pending = match pending {
+            Some(from) => self.arrival(partition, from).await,
+            None => None,
+        };
         Some(PartitionStatus {
             leads: log.leads,
             local_bytes: log.local_bytes,
@@ -222,7 +226,7 @@ impl<E: Env> Remote<E> {
             remote_bytes: view.as_ref().map_or(0, |view| view.manifest.bytes()),
             remote_segments: view.as_ref().map_or(0, |view| view.manifest.segments()),
             uploaded_end,
-            oldest_pending: pending.and_then(|from| self.arrival(partition, from)),
+            oldest_pending,
             problem: self.problem(partition).or_else(|| self.recent_loss(&view?.manifest)),
         })
     }
@@ -241,7 +245,8 @@ impl<E: Env> Remote<E> {
     }
 
     /// When a record arrived. For one from before this process, the time of its file is the closer bound.
-    fn arrival(&self, partition: &Partition<E>, offset: Offset) -> Option<Timestamp> {
+    async fn arrival(&self, partition: &Partition<E>, offset: Offset) -> Option<Timestamp> {
+        partition.load(offset, 0).await;
         let env = &self.common.env;
         let noted =
             partition.waiting_since(offset).map(|at| env.wall().0 - env.now().since(at).as_millis() as i64);

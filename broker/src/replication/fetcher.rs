@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use hashlink::{LinkedHashMap, LinkedHashSet};
 use ottla_client::{ClientError, connection::Connection};
 use ottla_core::{
     controller::PartitionImage,
@@ -80,7 +81,7 @@ impl SentPosition {
 pub(crate) struct Fetcher<E: Env> {
     leader: NodeId,
     dir: Option<usize>,
-    partitions: Mutex<BTreeMap<PartitionId, Arc<Partition<E>>>>,
+    partitions: Mutex<LinkedHashMap<PartitionId, Arc<Partition<E>>>>,
     /// Partitions that may need an update in the fetch session because they were added, removed or appended
     /// to.
     dirty: Mutex<BTreeSet<PartitionId>>,
@@ -463,11 +464,11 @@ impl<E: Env> Fetcher<E> {
                 }
                 continue;
             };
-            if session.followed.insert(key) {
+            if session.followed.replace(key).is_none() {
                 partitions[&key].resume_following();
             }
             let sent = SentPosition::of(at);
-            if session.sent.insert(key, sent) == Some(sent) {
+            if session.sent.replace(key, sent) == Some(sent) {
                 continue;
             }
             topics.entry(key.topic).or_default().push(FetchPartition {
@@ -799,9 +800,9 @@ impl<E: Env> Fetcher<E> {
 struct Session {
     id: i32,
     epoch: i32,
-    sent: BTreeMap<PartitionId, SentPosition>,
+    sent: LinkedHashMap<PartitionId, SentPosition>,
     /// The partitions that have been fetched without interruption on this connection.
-    followed: BTreeSet<PartitionId>,
+    followed: LinkedHashSet<PartitionId>,
 }
 
 impl Session {

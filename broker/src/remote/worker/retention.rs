@@ -19,6 +19,7 @@ impl<E: Env> Round<'_, E> {
 
     /// Raises the log start past the uploaded segments that have expired. The manifest follows with the next commit.
     pub(super) async fn expire(&mut self, RetentionRun(time): RetentionRun) -> Result<(), Failure> {
+        self.partition.load(self.leading()?.1.end(), 0).await;
         let ((log, manifest), context, partition) = (self.leading()?, self.context, self.partition);
         let config = partition.config().ok_or(Failure::Postponed)?;
         if manifest.segments() == 0 || !partition.is_tiered() {
@@ -74,7 +75,8 @@ impl<E: Env> Round<'_, E> {
     /// Even the leader reads the manifest first. The bucket may have been emptied or taken over since its last commit.
     pub(super) async fn retain_locally(&mut self, RetentionRun(time): RetentionRun) -> Result<(), Failure> {
         let (context, partition) = (self.context, self.partition);
-        let Some(wanted) = partition.local_retention_point(Offset(i64::MAX), time) else { return Ok(()) };
+        let point_below = |end| context.common.replicas.local_retention_point(partition, end, time);
+        let Some(wanted) = point_below(Offset(i64::MAX)).await else { return Ok(()) };
         let own = self.worker.writer.as_ref().map(|writer| writer.manifest.clone());
         if let Some(own) = &own {
             if own.end() < wanted && may_upload(partition) {
@@ -90,7 +92,7 @@ impl<E: Env> Round<'_, E> {
             }
             let uploaded_end = own.end();
             planted!("remote/deletes-before-upload": uploaded_end = wanted);
-            if partition.local_retention_point(uploaded_end, time).is_none() {
+            if point_below(uploaded_end).await.is_none() {
                 return Ok(());
             }
         }
@@ -107,10 +109,10 @@ impl<E: Env> Round<'_, E> {
         }
         let agreed_end = loaded.and_then(|manifest| manifest.agreed_end(&replica_log(&log)));
         planted!("remote/deletes-before-upload": agreed_end = Some(log.active_base));
-        let to = agreed_end
-            .filter(|_| self.may_delete())
-            .and_then(|end| partition.local_retention_point(end, time));
-        if let Some(to) = to {
+        if let Some(end) = agreed_end
+            && let Some(to) = point_below(end).await
+            && self.may_delete()
+        {
             context.common.replicas.advance_local_start(partition, to, log.generation).await;
         }
         Ok(())

@@ -119,6 +119,7 @@ impl<E: Env> Round<'_, E> {
                 None => drop(self.leading()?),
             }
         };
+        partition.load(from, 0).await;
         let range = match partition.next_upload(log.epoch, from) {
             Ok(Some(range)) => range,
             // In the second case the log start has risen meanwhile.

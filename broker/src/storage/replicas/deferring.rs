@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use ottla_core::{
     controller::{Image, PartitionImage, TopicImage},
     env::{Env, disk::Trouble},
@@ -57,15 +58,18 @@ impl<E: Env> ReplicaManager<E> {
             return Some((Vec::new(), None));
         }
         dir.responds().await.then_some(())?;
-        let (this, own, known_image, wanted) = (self.clone(), dir.clone(), image.clone(), waiting.clone());
-        let opened = dir.blocking(move |_| {
-            let open = |(old, (known, _)): (Arc<Partition<E>>, _)| {
-                let topic = known_image.topic_by_id(old.topic_id).expect("the partition is current");
-                this.open_late(&own, (topic, old.index), known)
-            };
-            Ok(wanted.into_iter().map(open).unzip())
+        let opened = waiting.chunks(waiting.len().div_ceil(self.env.cores())).map(|some| {
+            let (this, own, known_image, wanted) = (self.clone(), dir.clone(), image.clone(), some.to_vec());
+            dir.blocking(move |_| {
+                let open = |(old, (known, _)): (Arc<Partition<E>>, _)| {
+                    let topic = known_image.topic_by_id(old.topic_id).expect("the partition is current");
+                    this.open_late(&own, (topic, old.index), known)
+                };
+                Ok(wanted.into_iter().map(open).collect::<Vec<_>>())
+            })
         });
-        let (mut logs, reports): (Vec<_>, Vec<_>) = opened.await.ok()?;
+        let (mut logs, reports): (Vec<_>, Vec<_>) =
+            try_join_all(opened).await.ok()?.into_iter().flatten().unzip();
         dir.unless_offline(self.sync_opened(dir, logs.iter_mut().collect())).await?;
         dir.flusher.shared.queues.count(reports.iter().map(|report| report.scanned_bytes).sum());
         let mut opened = Vec::new();

@@ -2,6 +2,7 @@
 
 mod checkpoints;
 mod copy;
+mod creating;
 mod deferring;
 mod delta;
 mod health;
@@ -22,6 +23,7 @@ use std::{
     sync::{Arc, RwLock, atomic::AtomicBool},
 };
 
+use hashlink::LinkedHashMap;
 use ottla_core::{
     config::is_tiered,
     controller::{Image, PartitionImage, TopicImage},
@@ -41,10 +43,7 @@ pub(crate) use self::{
     leftovers::{is_deleted, is_replaced, split, unused},
     topic_id::{is_id_of, read_id},
 };
-use self::{
-    moves::Moves,
-    placing::{Assigned, Placer},
-};
+use self::{moves::Moves, placing::Placer};
 use crate::{
     common::{NO_PANIC, published::Published, settings::Settings},
     storage::{
@@ -107,6 +106,8 @@ pub(crate) struct Doubted {
 struct Table<E: Env> {
     by_name: BTreeMap<String, Partitions<E>>,
     names: BTreeMap<Uuid, String>,
+    /// The same partitions. Fetches look each one up several times, and a search of the trees misses the cache at every level.
+    by_id: LinkedHashMap<PartitionId, Arc<Partition<E>>>,
 }
 
 /// Kafka's name for a partition's directory.
@@ -128,7 +129,11 @@ impl<E: Env> ReplicaManager<E> {
     /// No partitions yet. `checkpoints` are those of the directories.
     pub(crate) fn new(parts: Parts<E>, checkpoints: &[Checkpoints]) -> Arc<Self> {
         let Parts { env, node, dirs, unusable, placement, image, settings, metadata } = parts;
-        let table = RwLock::new(Table { by_name: BTreeMap::new(), names: BTreeMap::new() });
+        let table = RwLock::new(Table {
+            by_name: BTreeMap::new(),
+            names: BTreeMap::new(),
+            by_id: LinkedHashMap::new(),
+        });
         let (node_wide, disk) = (dirs[0].flusher.shared.node.clone(), dirs[0].disk.clone());
         Arc::new_cyclic(|this: &std::sync::Weak<Self>| {
             for (dir, checkpoints) in dirs.iter().zip(checkpoints) {
@@ -183,7 +188,7 @@ impl<E: Env> ReplicaManager<E> {
     /// The partition of a topic's id, if this broker holds it.
     pub(crate) fn find_by_id(&self, id: Uuid, index: PartitionIndex) -> Option<Arc<Partition<E>>> {
         let table = self.table.read().expect(NO_PANIC);
-        table.by_name.get(table.names.get(&id)?)?.get(&index).cloned()
+        table.by_id.get(&PartitionId { topic: id, index }).cloned()
     }
 
     /// The metadata.
@@ -314,6 +319,7 @@ impl<E: Env> ReplicaManager<E> {
         }
         let mut table = self.table.write().expect(NO_PANIC);
         table.names.insert(topic.id, topic.name.to_string());
+        table.by_id.extend(partitions.iter().map(|partition| (partition.id(), partition.clone())));
         let by_index = partitions.into_iter().map(|partition| (partition.index, partition));
         table.by_name.entry(topic.name.to_string()).or_default().extend(by_index);
         drop(table);
@@ -429,8 +435,8 @@ impl<E: Env> ReplicaManager<E> {
     /// Begins a damaged copy from scratch, with nothing in it; returns what is there from now on. The caller lets one change in at
     /// a time.
     pub(crate) async fn rebuild_replica(
-        &self,
-        image: &Image,
+        self: &Arc<Self>,
+        image: &Arc<Image>,
         topic: &TopicImage,
         damaged: &Arc<Partition<E>>,
     ) -> Option<Arc<Partition<E>>> {
@@ -444,14 +450,14 @@ impl<E: Env> ReplicaManager<E> {
         tracing::warn!("rebuilding {name}-{index} from its leader");
         self.take_out(topic, index).inspect(|partition| self.replace(partition));
         let assigned = self.assign(|| vec![damaged.id()]).await;
-        self.create_missing(topic, &assigned).await;
+        self.create_missing(image, topic, &assigned).await;
         self.take_role(image, topic, index, None).await
     }
 
     /// Applies what has changed and led to this image; returns the partitions whose part may be another, and those that
     /// are no longer here.
     /// The caller lets one change in at a time.
-    pub(crate) async fn apply(&self, delta: &Delta, image: &Image) -> Vec<Arc<Partition<E>>> {
+    pub(crate) async fn apply(self: &Arc<Self>, delta: &Delta, image: &Arc<Image>) -> Vec<Arc<Partition<E>>> {
         self.configure_journal(image);
         self.probe_before_removals(delta, image).await;
         let mut changed: Vec<_> = delta.removed.iter().flat_map(|id| self.remove_topic(*id)).collect();
@@ -471,7 +477,7 @@ impl<E: Env> ReplicaManager<E> {
                     changed.extend(self.remove_partition(topic, index));
                 }
             }
-            self.create_missing(topic, &assigned).await;
+            self.create_missing(image, topic, &assigned).await;
             self.configure(topic);
             for index in numbers.filter(|index| is_touched(*index)) {
                 changed.extend(self.take_role(image, topic, index, None).await);
@@ -537,67 +543,13 @@ impl<E: Env> ReplicaManager<E> {
         missing.map(|index| PartitionId { topic: topic.id, index }).collect()
     }
 
-    async fn create_missing(&self, topic: &TopicImage, assigned: &Assigned) {
-        let mut by_dir: BTreeMap<Option<usize>, Vec<PartitionIndex>> = BTreeMap::new();
-        for id in self.missing(topic) {
-            by_dir.entry(assigned.dir_of(id)).or_default().push(id.index);
-        }
-        let mut made = Vec::new();
-        for (at, indexes) in by_dir {
-            let dir = at.map(|at| &*self.dirs[at]);
-            let is_forgotten = match dir {
-                Some(dir) => {
-                    self.forget_earlier(dir, topic.name.as_str(), &indexes).await
-                        && self.release_journal(dir, topic, &indexes).await
-                }
-                None => false,
-            };
-            let count = indexes.len();
-            for index in indexes {
-                self.pause_after_many(made.len() + 1).await;
-                let log = match dir.filter(|dir| dir.is_online()) {
-                    Some(dir) if is_forgotten => self.make(dir, topic, index, Offset(0)),
-                    Some(_) => Err(unforgotten()),
-                    None => Err(uncreated("no log directory can take it")),
-                };
-                if let Err(offline) = &log {
-                    tracing::error!("{}-{index} cannot be created: {}", topic.name, offline.why);
-                }
-                let partition = self.partition(dir, (topic, index), log, Offset(0));
-                if topic.partition(index).is_some_and(|image| image.leader_epoch == LeaderEpoch(0)) {
-                    partition.set_new();
-                }
-                made.push(partition);
-            }
-            if at.is_some() {
-                self.node_wide().descriptors.count(at, |before| before + count);
-            }
-        }
-        self.insert(topic, made);
-    }
-
-    /// Rewrites a directory's checkpoints if they may speak of earlier partitions with these names: what they say would be taken
-    /// for the new ones' after a crash. Returns whether they are free of them.
-    async fn forget_earlier(&self, dir: &LogDir<E>, topic: &str, indexes: &[PartitionIndex]) -> bool {
-        let is_named = |index: &PartitionIndex| {
-            dir.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), *index))
-        };
-        if !indexes.iter().any(is_named) {
-            return true;
-        }
-        let all = self.all_in(dir);
-        let is_rewritten = dir.rewrite_checkpoints().await;
-        if is_rewritten {
-            *dir.checkpointed.lock().expect(NO_PANIC) =
-                all.iter().map(|p| (p.topic.to_string(), p.index)).collect();
-        }
-        is_rewritten
-    }
-
     fn remove_topic(&self, id: Uuid) -> Vec<Arc<Partition<E>>> {
         let gone = {
             let mut table = self.table.write().expect(NO_PANIC);
-            table.names.remove(&id).and_then(|name| table.by_name.remove(&name)).unwrap_or_default()
+            let gone =
+                table.names.remove(&id).and_then(|name| table.by_name.remove(&name)).unwrap_or_default();
+            gone.values().for_each(|partition| _ = table.by_id.remove(&partition.id()));
+            gone
         };
         gone.values().for_each(|partition| self.discard(partition, "the topic was deleted"));
         gone.into_values().collect()
@@ -610,7 +562,9 @@ impl<E: Env> ReplicaManager<E> {
 
     fn take_out(&self, topic: &TopicImage, index: PartitionIndex) -> Option<Arc<Partition<E>>> {
         let mut table = self.table.write().expect(NO_PANIC);
-        table.by_name.get_mut(topic.name.as_str()).and_then(|partitions| partitions.remove(&index))
+        let gone = table.by_name.get_mut(topic.name.as_str())?.remove(&index)?;
+        table.by_id.remove(&gone.id());
+        Some(gone)
     }
 }
 

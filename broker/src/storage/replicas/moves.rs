@@ -58,7 +58,7 @@ pub(crate) struct Moves {
 
 /// A move that has begun. Dropping it removes the copy, unless that has taken over.
 pub(crate) struct Moving<'a, E: Env> {
-    replicas: &'a ReplicaManager<E>,
+    replicas: &'a Arc<ReplicaManager<E>>,
     partition: Arc<Partition<E>>,
     copy: LogCopy<E>,
     /// The log's generation when the copy began.
@@ -181,7 +181,11 @@ impl<E: Env> ReplicaManager<E> {
     ///
     /// # Errors
     /// [`io::ErrorKind::Interrupted`], here and in the later steps, means that another attempt may succeed.
-    pub(crate) fn begin_move(&self, partition: Arc<Partition<E>>, to: Uuid) -> io::Result<Moving<'_, E>> {
+    pub(crate) fn begin_move(
+        self: &Arc<Self>,
+        partition: Arc<Partition<E>>,
+        to: Uuid,
+    ) -> io::Result<Moving<'_, E>> {
         let to = self.dir_by_id(to).filter(|to| to.takes_replicas && self.check_target(to).is_ok());
         let to = to.ok_or_else(|| io::Error::other("its target is cordoned, offline or missing"))?;
         let (from, layout) = self.dir_of(&partition).zip(partition.layout()).ok_or_else(went_offline)?;
@@ -257,7 +261,7 @@ impl<E: Env> Moving<'_, E> {
     ///
     /// # Errors
     /// See [`ReplicaManager::begin_move`]. The replica is then reopened where it was.
-    pub(crate) async fn switch(&mut self, image: &Image) -> io::Result<Arc<Partition<E>>> {
+    pub(crate) async fn switch(&mut self, image: &Arc<Image>) -> io::Result<Arc<Partition<E>>> {
         let (replicas, old) = (self.replicas, self.partition.clone());
         let (from, to, key) =
             (self.copy.from.clone(), self.copy.to.clone(), (old.topic.to_string(), old.index));
@@ -266,7 +270,8 @@ impl<E: Env> Moving<'_, E> {
         if !from.responds().await || !to.responds().await {
             return Err(went_offline());
         }
-        let prepared = from.unless_offline(to.unless_offline(Box::pin(self.prepare(topic)))).await.flatten();
+        let prepared =
+            from.unless_offline(to.unless_offline(Box::pin(self.prepare(image, topic)))).await.flatten();
         let log = prepared.unwrap_or_else(|| Err(went_offline())).inspect_err(|_| {
             to.flusher.expect(&key, lines([Offset(0); 4]));
             old.detach();
@@ -294,7 +299,7 @@ impl<E: Env> Moving<'_, E> {
     }
 
     /// Takes the steps up to the commit, and returns the log in the target.
-    async fn prepare(&mut self, topic: &TopicImage) -> io::Result<Log<E::Disk>> {
+    async fn prepare(&mut self, image: &Arc<Image>, topic: &TopicImage) -> io::Result<Log<E::Disk>> {
         let (replicas, old, to) = (self.replicas, self.partition.clone(), self.copy.to.clone());
         old.stop_appends().await;
         let (flusher, partition) = (self.copy.from.flusher.clone(), old.clone());
@@ -327,7 +332,8 @@ impl<E: Env> Moving<'_, E> {
         self.leftover = Some(self.copy.name.clone());
         to.flusher.sync_or_fail(&[], &[""]).await?;
         let known = Known { recovery_point: layout.end, log_start: layout.start, ..Known::default() };
-        let mut logs = [replicas.open_log(&to, (topic, old.index), known, false).map(|(log, _)| log)];
+        let mut logs =
+            [replicas.open_in_background(&to, image, old.id(), known, false).await.map(|(log, _)| log)];
         replicas.sync_opened(&to, logs.iter_mut().collect()).await;
         match logs {
             [Ok(mut log)] if log.log_end() == layout.end => {

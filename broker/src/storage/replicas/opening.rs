@@ -361,7 +361,25 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    pub(super) fn open_log(
+    /// Opens a log while the broker serves, on another thread (THREAD-1).
+    pub(super) async fn open_in_background(
+        self: &Arc<Self>,
+        dir: &Arc<LogDir<E>>,
+        image: &Arc<Image>,
+        id: PartitionId,
+        known: Known,
+        may_lack_end: bool,
+    ) -> Result<(Log<E::Disk>, Report), Offline> {
+        let (this, own, image) = (self.clone(), dir.clone(), image.clone());
+        let opened = dir.blocking(move |_| {
+            let topic = image.topic_by_id(id.topic).expect("the caller has the topic from this image");
+            Ok(this.open_log(&own, (topic, id.index), known, may_lack_end))
+        });
+        let checkpointed = Checkpointed { recovery_point: known.recovery_point, log_start: known.log_start };
+        opened.await.map_err(|e| Offline::unopened(e.to_string(), Trouble::of(&e), checkpointed))?
+    }
+
+    fn open_log(
         &self,
         log_dir: &LogDir<E>,
         (topic, index): (&TopicImage, PartitionIndex),

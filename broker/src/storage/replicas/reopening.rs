@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use ottla_core::{
-    controller::{Image, PartitionImage, TopicImage},
+    controller::{Image, PartitionImage},
     env::{Disk, Env, disk::Trouble},
     log::{Log, recovery::Known},
-    types::{PartitionId, PartitionIndex},
+    types::PartitionId,
 };
 
 use super::{EMPTY_LOG_BYTES, ReplicaManager, journal::replay_failed};
@@ -27,7 +27,7 @@ enum Attempt<E: Env> {
 impl<E: Env> ReplicaManager<E> {
     /// Makes or opens what could not be made or opened before; returns what is there now. The caller lets one change in at a
     /// time.
-    pub(crate) async fn open_again(&self, image: &Image) -> Vec<Arc<Partition<E>>> {
+    pub(crate) async fn open_again(self: &Arc<Self>, image: &Arc<Image>) -> Vec<Arc<Partition<E>>> {
         let waiting: Vec<_> = self.offline().into_iter().filter_map(|p| Some((p.unopened()?, p))).collect();
         let uncreated = waiting.iter().filter(|(offline, _)| offline.is_uncreated);
         let assigned = self.assign(|| uncreated.map(|(_, partition)| partition.id()).collect()).await;
@@ -80,9 +80,9 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     async fn attempt(
-        &self,
-        dir: &LogDir<E>,
-        image: &Image,
+        self: &Arc<Self>,
+        dir: &Arc<LogDir<E>>,
+        image: &Arc<Image>,
         waiting: &Partition<E>,
         offline: &Offline,
     ) -> Attempt<E> {
@@ -101,9 +101,9 @@ impl<E: Env> ReplicaManager<E> {
                 return Err(Attempt::Failed);
             }
             let log = if offline.is_uncreated {
-                self.make(dir, topic, index, offline.log_start)
+                self.create_logs(dir, image, topic.id, &[index], offline.log_start).await.remove(0)
             } else {
-                self.reopen(dir, (topic, index), partition, offline).await
+                self.reopen(dir, image, waiting.id(), partition, offline).await
             };
             match &log {
                 Ok(log) => tracing::warn!("{} is now online. It was offline: {}", log.dir(), offline.why),
@@ -142,9 +142,10 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Opens a log that has been offline, and replays what the journal has kept for it.
     async fn reopen(
-        &self,
-        dir: &LogDir<E>,
-        (topic, index): (&TopicImage, PartitionIndex),
+        self: &Arc<Self>,
+        dir: &Arc<LogDir<E>>,
+        image: &Arc<Image>,
+        id: PartitionId,
         partition: &PartitionImage,
         offline: &Offline,
     ) -> Result<Log<E::Disk>, Offline> {
@@ -152,8 +153,8 @@ impl<E: Env> ReplicaManager<E> {
         // Whether the cache can be believed is not remembered: it is not.
         let known = Known { recovery_point, log_start, clean: false, cache_in_doubt: true };
         let (log, mut report) =
-            self.open_log(dir, (topic, index), known, self.may_lack_end(dir, partition))?;
-        let entries = dir.flusher.pending_entries(PartitionId { topic: topic.id, index }).await;
+            self.open_in_background(dir, image, id, known, self.may_lack_end(dir, partition)).await?;
+        let entries = dir.flusher.pending_entries(id).await;
         let entries = entries.map_err(|e| replay_failed(&e, known))?;
         self.replay(dir, partition, log, &entries, known, &mut report).await
     }

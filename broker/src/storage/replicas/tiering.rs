@@ -6,7 +6,7 @@ use ottla_core::{
     controller::TopicImage,
     env::Env,
     errors::ErrorCode,
-    log::local_start::LocalStart,
+    log::{local_start::LocalStart, retention_clock::RetentionTime},
     types::{LeaderEpoch, Offset},
 };
 
@@ -25,6 +25,17 @@ impl<E: Env> ReplicaManager<E> {
             let partition = partition.clone();
             dir.call(async move { partition.roll_for_upload(epoch, from) }).await;
         }
+    }
+
+    /// Calls [`Partition::local_retention_point`] there, because it reads the timestamps of old segments.
+    pub(crate) async fn local_retention_point(
+        &self,
+        partition: &Arc<Partition<E>>,
+        uploaded_end: Offset,
+        time: Option<RetentionTime>,
+    ) -> Option<Offset> {
+        let (dir, partition) = (self.dir_of(partition)?, partition.clone());
+        dir.call(async move { partition.local_retention_point(uploaded_end, time) }).await?
     }
 
     /// Applies a topic's tiering settings to its partitions, and reports those that this broker cannot honour.
@@ -79,7 +90,8 @@ impl<E: Env> ReplicaManager<E> {
         }
         self.env.race("the local start is durable, and its segments are not deleted").await;
         let delay_ms = partition.config().map_or(0, |config| config.file_delete_delay_ms);
-        let paths = partition.delete_segments(Offset(0), self.env.wall());
+        let (own, now) = (partition.clone(), self.env.wall());
+        let paths = dir.call(async move { own.delete_segments(Offset(0), now) }).await.unwrap_or_default();
         if !paths.is_empty() {
             self.remove_later(dir, paths, delay_ms);
         }

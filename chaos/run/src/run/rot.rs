@@ -10,7 +10,7 @@ use ottla_core::{
 };
 use ottla_sim::{Crash, durability::Durability};
 
-use super::{Run, monitor::errors::Ailment, name, state::Rotten};
+use super::{Run, name, state::Rotten};
 use crate::{
     journal::Fact,
     plan::{Damage, File},
@@ -91,7 +91,7 @@ impl Run<'_> {
 
     /// Notes that a fault has damaged a file.
     pub(super) fn note_damage(&mut self, node: usize, path: &str) {
-        self.monitor.watch().errors.afflict(node, Ailment::Corruption);
+        self.monitor.watch().errors.damaged(node, path);
         self.record(&name(node), Fact::Damaged(path.to_owned()));
         if matches!(File::of(path), File::Segment | File::OffsetIndex | File::LeaderEpochs) {
             self.models.damaged.insert(node);

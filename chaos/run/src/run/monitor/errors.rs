@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_core::{env::disk::parent, log::journal};
 use ottla_sim::observer::LogLine;
 
 use self::Ailment::{Corruption, DiskErrors, FullDisk, HungDisk};
@@ -21,6 +22,8 @@ pub(in crate::run) enum Ailment {
 enum Excuse {
     /// The node has one of these ailments.
     Own(&'static [Ailment]),
+    /// The node's journal was damaged.
+    JournalDamage,
     /// Any node has this ailment.
     Any(Ailment),
     /// The plan allows unclean elections.
@@ -58,7 +61,7 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("the disk of log.dirs is full", Excuse::Own(&[FullDisk])),
     ("has not completed a sync", Excuse::Own(&[HungDisk, FullDisk])),
     (".checkpoint is damaged, or cannot be read", Excuse::Own(&[Corruption, DiskErrors])),
-    ("its replicas are suspect", Excuse::Own(&[Corruption])),
+    ("its replicas are suspect", Excuse::JournalDamage),
     ("is damaged", Excuse::Own(&[Corruption])),
     ("was damaged or truncated", Excuse::Own(&[Corruption])),
     ("has an unexpected offset", Excuse::Own(&[Corruption])),
@@ -75,12 +78,11 @@ const EXCUSES: &[(&str, Excuse)] = &[
     ("the checksum of a batch is wrong", Excuse::Own(&[Corruption])),
 ];
 
-/// The tasks to which THREAD-1 applies. Others still open replicas, or look up a few batches, on a serving thread.
-const MUST_NOT_WAIT: [&str; 5] = ["connection", "fetch-from-leader", "flusher", "retention", "load-shard"];
-
 /// The ailments of the nodes, and the first line that nothing excuses.
 pub(in crate::run) struct Errors {
     ailments: BTreeSet<(usize, Ailment)>,
+    /// The damaged files of each node.
+    damaged: BTreeSet<(usize, String)>,
     is_unclean: bool,
     tiering: Option<TieringPlan>,
     /// Parts of lines that a scenario expects.
@@ -92,6 +94,7 @@ impl Errors {
     pub(super) fn new(plan: &Plan) -> Errors {
         Errors {
             ailments: BTreeSet::new(),
+            damaged: BTreeSet::new(),
             is_unclean: plan.unclean,
             tiering: plan.tiering(),
             excused: BTreeSet::new(),
@@ -117,18 +120,22 @@ impl Errors {
         self.ailments.iter().any(|(of, _)| *of == node)
     }
 
-    /// THREAD-1. Errors are handled under a partition's lock, so they excuse a wait.
+    /// Notes that a fault has damaged a node's file.
+    pub(in crate::run) fn damaged(&mut self, node: usize, path: &str) {
+        self.afflict(node, Corruption);
+        self.damaged.insert((node, path.to_owned()));
+    }
+
+    fn has_damaged(&self, node: usize, is_meant: impl Fn(&str) -> bool) -> bool {
+        self.damaged.iter().any(|(of, path)| *of == node && is_meant(path))
+    }
+
+    /// THREAD-1. Errors are handled under a partition's lock, so damage excuses waits for that replica. On a failing disk, any read
+    /// that should have filled the cache may have failed.
     pub(super) fn blocked(&mut self, node: usize, task: &str, path: &str) {
         let is_of_topic = !path.starts_with(super::writes::METADATA_LOG) && path.contains('/');
-        let is_new_replica =
-            path.ends_with("/partition.metadata") || path.ends_with("/00000000000000000000.log");
-        let rebuilds = task == "fetch-from-leader" && is_new_replica;
-        if is_of_topic
-            && !rebuilds
-            && MUST_NOT_WAIT.contains(&task)
-            && !self.has(node, Corruption)
-            && !self.has(node, DiskErrors)
-        {
+        let is_damaged = self.has_damaged(node, |damaged| parent(damaged) == parent(path));
+        if is_of_topic && !is_damaged && !self.has(node, DiskErrors) {
             self.unexpected.get_or_insert(format!(
                 "THREAD-1: the task {task} of node {node} waits for {path} on a thread that serves connections"
             ));
@@ -142,6 +149,7 @@ impl Errors {
         let is_excused = match EXCUSES.iter().find(|(part, _)| line.text.contains(part)) {
             Some((_, Excuse::Own(ailments))) => ailments.iter().any(|ailment| self.has(node, *ailment)),
             Some((_, Excuse::Any(wanted))) => self.ailments.iter().any(|(_, ailment)| ailment == wanted),
+            Some((_, Excuse::JournalDamage)) => self.has_damaged(node, |path| journal::FILES.contains(&path)),
             Some((_, Excuse::Unclean)) => self.is_unclean,
             Some((_, Excuse::StoreFaults)) => self.tiering.is_some_and(|tiering| tiering.has_store_faults()),
             Some((_, Excuse::StoreDamage)) => self.tiering.is_some_and(|tiering| 0 < tiering.damage_at_ms),
