@@ -18,13 +18,16 @@ use crate::storage::partition::Partition;
 const LOADS_MAX: usize = 8;
 /// A finished load that was not fetched releases its slot this long after it began.
 const KEPT_FOR: Duration = Duration::from_secs(5);
-/// For so long after a load, its records count as cached.
+/// A load counts as repeated if the one before it has ended within this time.
 const FRESH_FOR: Duration = Duration::from_millis(500);
+/// Records that are evicted again at once after so many loads are read anyway, or the follower would never get them.
+const REPEATS_MAX: u8 = 3;
 
 struct Load {
     partition: PartitionId,
     from: Offset,
     began: Mono,
+    repeats: u8,
     ended: Arc<OnceLock<Mono>>,
 }
 
@@ -49,16 +52,16 @@ impl Loads {
         signal: &Arc<Notify>,
     ) -> bool {
         let is_done = |load: &Load| load.ended.get().is_some();
+        let mut repeats = 0;
         if let Some(at) = self.0.iter().position(|load| load.partition == partition.id()) {
             if !is_done(&self.0[at]) {
                 return false;
             }
-            // Records that are evicted again at once are read anyway, or the follower would never get them.
-            if self.0.swap_remove(at).is_fresh(from, env.now()) {
-                return true;
-            }
+            // A checkpoint may have dropped the segment's index from memory since the load, so the cache is probed again.
+            let load = self.0.swap_remove(at);
+            repeats = if load.is_fresh(from, env.now()) { load.repeats + 1 } else { 0 };
         }
-        if !partition.is_cold(from, max_bytes) {
+        if REPEATS_MAX <= repeats || !partition.is_cold(from, max_bytes) {
             return true;
         }
         let now = env.now();
@@ -66,7 +69,7 @@ impl Loads {
         if self.0.len() < LOADS_MAX {
             let (partition, signal, ended, clock) =
                 (partition.clone(), signal.clone(), Arc::new(OnceLock::new()), env.clone());
-            self.0.push(Load { partition: partition.id(), began: now, from, ended: ended.clone() });
+            self.0.push(Load { partition: partition.id(), began: now, repeats, from, ended: ended.clone() });
             env.spawn("load-for-follower", async move {
                 partition.load(from, max_bytes).await;
                 ended.get_or_init(|| clock.now());
