@@ -212,3 +212,15 @@ fn an_upgraded_cluster_has_none_until_it_is_finalized() {
         journal_files(dir.path()).pop()
     });
 }
+
+/// Without these files, a start after a crash opens every log before it serves.
+#[test]
+fn the_first_checkpoint_writes_the_log_starts_and_high_watermarks() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, at) = broker(&dir, &settings());
+    ottla(at, &["topic", "create", "bench", "-p", &PARTITIONS.to_string()], "");
+    write_to_all(at);
+    for file in ["log-start-offset-checkpoint", "replication-offset-checkpoint"] {
+        wait_for(file, || dir.path().join(file).exists().then_some(()));
+    }
+}

@@ -128,7 +128,7 @@ impl<E: Env> Flusher<E> {
     /// Lets the checkpoint of recovery points name logs soon after their first records: if their files were gone at the next
     /// start, they would pass for new ones.
     pub(crate) async fn run_first_checkpoints(self: Arc<Self>) {
-        let mut has_starts = false;
+        let mut has_files = false;
         loop {
             self.shared.queues.wake_young.notified().await;
             // One checkpoint is enough for all that begin at about the same time.
@@ -143,8 +143,9 @@ impl<E: Env> Flusher<E> {
                 // After a failure the partitions are noted again.
                 if self.cover(some).await && rest.is_empty() {
                     let _ = self.write_recovery_points().await;
-                    // A start that finds no such file takes it for lost, and checks every log before it serves.
-                    has_starts = has_starts || self.write_starts().await.is_ok();
+                    // A start that finds one of these missing takes it for lost, and checks every log before it serves.
+                    has_files = has_files
+                        || self.write_starts().await.is_ok() && self.write_high_watermarks().await.is_ok();
                 }
                 worked += self.env.now().since(began);
             }
