@@ -142,7 +142,7 @@ impl<E: Env> ReplicaManager<E> {
         dir.flusher.remove_pending_list().await.map_err(failed)
     }
 
-    fn is_sole_replica(&self, partition: &PartitionImage) -> bool {
+    pub(super) fn is_sole_replica(&self, partition: &PartitionImage) -> bool {
         partition.replicas.len() - partition.adding.len() == 1 && !partition.adding.contains(&self.node.0)
     }
 
@@ -175,8 +175,8 @@ impl<E: Env> ReplicaManager<E> {
         if let Some((topic, index)) = sole {
             return Err(StartError::Refused(format!(
                 "{name}: {damage}, and some partitions have no other replica, such as {topic}-{index}. To start without \
-                 the lost records, run `ottla restore --journal-only --dir {name}`, and then remove ottla-journal.* and \
-                 {MARKER_FILE}",
+                 the lost records, run `ottla restore --journal-only --dir {name}`, and then remove ottla-journal.*, \
+                 {MARKER_FILE} and {PENDING_LIST_FILE}",
                 name = dir.name
             )));
         }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, io};
 use bytes::Bytes;
 
 use super::{
-    MARKER_FILE, PENDING_FILE, PENDING_LIST_FILE,
+    FILES, MARKER_FILE, PENDING_FILE, PENDING_LIST_FILE,
     entry::{ALL_FILES, Batches, Entry, EntryReader},
     marker::Marker,
     record::{RecordBuilder, header},
@@ -84,8 +84,15 @@ impl Recovered {
                 recovered.damage = Some(format!("{name} is missing"));
             }
         }
-        recovered.has_hole = marker.is_some()
-            && scans.iter().filter(|scan| ALL_FILES[usize::from(scan.index)] != PENDING_FILE).count() == 1;
+        let present: Vec<_> = scans.iter().filter(|scan| scan.name() != PENDING_FILE).collect();
+        // A copy may lack the hidden files. Files with parity are created in pairs.
+        if let [only] = present[..]
+            && (marker.is_some() || is_copy && only.has_parity())
+        {
+            recovered.has_hole = true;
+            let other = FILES.into_iter().find(|name| *name != only.name());
+            recovered.damage = other.map(|name| format!("{name} is missing"));
+        }
         recovered.has_files = marker.is_some() || !scans.is_empty();
         scans.sort_by_key(|scan| scan.sequence().unwrap_or(u64::MAX));
         scans.into_iter().try_for_each(|scan| recovered.add(scan, marker.as_ref(), is_copy))?;
@@ -97,7 +104,7 @@ impl Recovered {
     }
 
     fn add(&mut self, mut scan: Scan<impl File>, marker: Option<&Marker>, is_copy: bool) -> io::Result<()> {
-        let name = ALL_FILES[usize::from(scan.index)];
+        let name = scan.name();
         let visited = scan.visit(marker, |partition, entry| {
             // A pending entry has an epoch only if that was to be checked.
             let follows = entry.follows.filter(|_| is_copy || entry.is_uncertain || name == PENDING_FILE);
@@ -106,7 +113,8 @@ impl Recovered {
         visited.map_err(|e| unreadable(name, &e))?;
         self.repaired += scan.repaired;
         // Backups from before there was a marker have always been accepted with a hole.
-        self.has_hole |= scan.damaged_at.is_some() && (marker.is_some() || name == PENDING_FILE);
+        self.has_hole |=
+            scan.damaged_at.is_some() && (marker.is_some() || scan.has_parity() || name == PENDING_FILE);
         if let Some(position) = scan.damaged_at.or(scan.ends_early_at) {
             self.damage = Some(format!("{name} is damaged at byte {position}"));
         }
@@ -192,6 +200,9 @@ impl Recovered {
     /// Returns the contents of a [`PENDING_FILE`] with these entries.
     pub fn to_file(&self, salt: u64) -> Bytes {
         let (mut file, mut record) = (header(salt, 0).to_vec(), RecordBuilder::default());
+        // An empty record at either end shows whether the file is whole. Earlier releases skip them.
+        let boundary = record.finish(salt);
+        file.extend_from_slice(&boundary);
         for (partition, entries) in &self.entries {
             for entry in entries {
                 if record.is_full() {
@@ -205,6 +216,7 @@ impl Recovered {
             }
         }
         file.extend_from_slice(&record.finish(salt));
+        file.extend_from_slice(&boundary);
         file.into()
     }
 }

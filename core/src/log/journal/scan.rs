@@ -5,7 +5,7 @@ use std::io;
 use bytes::Bytes;
 
 use super::{
-    entry::{Batches, Entry},
+    entry::{ALL_FILES, Batches, Entry},
     marker::Marker,
     record::{BLOCK_BYTES, Format, RECORD_BYTES, Record, parity},
 };
@@ -18,7 +18,7 @@ const LOOK_AHEAD_BYTES: u64 = 2 * RECORD_BYTES as u64;
 /// What is known about a file before it is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expected {
-    /// It was written atomically, so all of it is valid.
+    /// It was written atomically, so all of it is valid. If it begins with an empty record, it ends with another.
     Complete,
     /// It has a header.
     Header,
@@ -39,7 +39,7 @@ struct Header {
 pub(super) struct Scan<F> {
     file: F,
     /// The file's index in `ALL_FILES`.
-    pub(super) index: u8,
+    index: u8,
     size: u64,
     expected: Expected,
     header: Option<Header>,
@@ -71,6 +71,14 @@ impl<F: File> Scan<F> {
 
     pub(super) fn sequence(&self) -> Option<u64> {
         self.header?.sequence
+    }
+
+    pub(super) fn name(&self) -> &'static str {
+        ALL_FILES[usize::from(self.index)]
+    }
+
+    pub(super) fn has_parity(&self) -> bool {
+        self.header.is_some_and(|header| header.format == Format::Parity)
     }
 
     fn read_header(&mut self) -> io::Result<Option<Header>> {
@@ -109,6 +117,7 @@ impl<F: File> Scan<F> {
     ) -> io::Result<()> {
         let Some(header) = self.header else { return Ok(()) };
         let (mut position, is_uncertain) = (header.format.header_bytes(), header.sequence.is_none());
+        let mut empty_records = 0;
         loop {
             let (record, is_repaired) = match Record::read(&self.file, self.size, position, Some(header.salt))
             {
@@ -123,6 +132,7 @@ impl<F: File> Scan<F> {
                 self.damaged_at = Some(position);
                 return Ok(());
             };
+            empty_records += usize::from(entries.is_empty());
             for (partition, follows, range) in entries {
                 let batches = if is_repaired {
                     Batches::Loaded(Box::new(Bytes::copy_from_slice(&record.bytes[range])))
@@ -134,6 +144,10 @@ impl<F: File> Scan<F> {
             }
             self.repaired += usize::from(is_repaired);
             position += header.format.stored_bytes(record.bytes.len());
+        }
+        let is_unfinished = empty_records == 1 || position == header.format.header_bytes();
+        if self.expected == Expected::Complete && is_unfinished {
+            self.damaged_at = Some(position);
         }
         if Some(position) < marker.and_then(|marker| marker.synced_end(header.salt)) {
             self.ends_early_at = Some(position);

@@ -247,8 +247,33 @@ fn pending_entries_survive_in_a_file_of_their_own() {
     put(&disk, FILES[0], &journal(&mut log_of(&[0]).1, &[0, 1], 1));
     let pending = Recovered::read(&disk, false, false).unwrap().to_file(SALT);
     disk.remove(FILES[0]).unwrap();
-    put(&disk, PENDING_FILE, &pending[..BLOCK_BYTES + 100]);
-    assert_eq!(recover(&disk, false).unwrap_err().kind(), io::ErrorKind::InvalidData);
+    for len in (0..pending.len()).step_by(BLOCK_BYTES).chain([2 * BLOCK_BYTES + 100]) {
+        put(&disk, PENDING_FILE, &pending[..len]);
+        assert_eq!(
+            recover(&disk, false).map_err(|e| e.kind()),
+            Err(io::ErrorKind::InvalidData),
+            "{len} bytes"
+        );
+    }
     put(&disk, PENDING_FILE, &pending);
     assert_eq!(recover(&disk, false).unwrap(), (3, None));
+}
+
+#[test]
+fn a_pending_file_of_format_5_has_no_empty_records() {
+    let (disk, _) = log_of(&[0]);
+    put(&disk, PENDING_FILE, &journal(&mut log_of(&[0]).1, &[0, 1], 0));
+    assert_eq!(recover(&disk, false).unwrap(), (3, None));
+}
+
+#[test]
+fn a_copy_without_hidden_files_does_not_hide_a_missing_file() {
+    for name in FILES {
+        let disk = disk_in_use(&with_parity(&[1]));
+        disk.remove(MARKER_FILE).unwrap();
+        disk.remove(name).unwrap();
+        let recovered = Recovered::scan(&disk, true, false).unwrap();
+        assert!(recovered.has_hole());
+        assert_eq!(recovered.gap_of_copy().unwrap(), format!("{name} is missing"));
+    }
 }

@@ -17,6 +17,9 @@ use ottla_core::{
 
 use crate::storage::flusher::Flusher;
 
+/// The last line of the list of pending partitions.
+const LIST_END: &str = "end\n";
+
 pub(super) struct Inherited {
     pending: Recovered,
     /// The partitions whose entries are no longer needed, but may still be on disk.
@@ -92,8 +95,13 @@ impl<E: Env> Flusher<E> {
             Some(PartitionId { topic: topic.parse().ok()?, index: PartitionIndex(index.parse().ok()?) })
         };
         let list = read_file(&self.disk, PENDING_LIST_FILE)?.unwrap_or_default();
-        let lost: Option<Vec<_>> = String::from_utf8_lossy(&list).lines().map(parse).collect();
-        lost.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("it is damaged, and {PENDING_FILE} is missing. Remove it to start without that file's records")))
+        let list = String::from_utf8_lossy(&list);
+        list.strip_suffix(LIST_END).and_then(|lines| lines.lines().map(parse).collect()).ok_or_else(|| {
+            let why = format!(
+                "it is damaged, and {PENDING_FILE} is missing. Remove it to start without that file's records"
+            );
+            io::Error::new(io::ErrorKind::InvalidData, why)
+        })
     }
 
     /// Removes the list of pending partitions, durably.
@@ -122,7 +130,7 @@ impl<E: Env> Flusher<E> {
                 replace_file(&self.disk, PENDING_FILE, contents).await?;
                 let list: String =
                     inherited.pending.partitions().map(|id| format!("{} {}\n", id.topic, id.index)).collect();
-                replace_file(&self.disk, PENDING_LIST_FILE, list.into()).await?;
+                replace_file(&self.disk, PENDING_LIST_FILE, (list + LIST_END).into()).await?;
             }
             let is_open = self.journal.passes().is_open;
             if !is_open {
