@@ -253,6 +253,15 @@ impl<E: Env> Flusher<E> {
         result
     }
 
+    /// Passes on the result of writing a checkpoint. A broker that has stopped writes none, which is no fault of its disk.
+    fn unless_stopped(&self, written: std::io::Result<()>) -> Result<std::io::Result<()>, ErrorCode> {
+        if written.is_err() && self.all().is_none() {
+            Err(ErrorCode::NotLeaderOrFollower)
+        } else {
+            Ok(written)
+        }
+    }
+
     async fn run_truncation(
         &self,
         partition: &Arc<Partition<E>>,
@@ -272,10 +281,10 @@ impl<E: Env> Flusher<E> {
             return Err(ErrorCode::KafkaStorageError);
         }
         if partition.uncommit(to, reset) {
-            partition.may_truncate_committed(self.write_high_watermarks().await)?;
+            partition.may_truncate_committed(self.unless_stopped(self.write_high_watermarks().await)?)?;
         }
         if must_write {
-            partition.may_truncate(self.write_checkpoints().await)?;
+            partition.may_truncate(self.unless_stopped(self.write_checkpoints().await)?)?;
         }
         let start = partition.checkpoint_state().log_start;
         let had_local_start = partition.has_local_start();
