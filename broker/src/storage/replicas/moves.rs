@@ -270,8 +270,13 @@ impl<E: Env> Moving<'_, E> {
         if !from.responds().await || !to.responds().await {
             return Err(went_offline());
         }
-        let prepared =
-            from.unless_offline(to.unless_offline(Box::pin(self.prepare(image, topic)))).await.flatten();
+        let prepared = async {
+            let layout = from.unless_offline(self.prepare(topic)).await.ok_or_else(went_offline)??;
+            // Another thread opens the copy, which must not be removed meanwhile.
+            let log = self.open_copy(image, &layout).await?;
+            if from.is_online() { Ok(log) } else { Err(went_offline()) }
+        };
+        let prepared = to.unless_offline(Box::pin(prepared)).await;
         let log = prepared.unwrap_or_else(|| Err(went_offline())).inspect_err(|_| {
             to.flusher.expect(&key, lines([Offset(0); 4]));
             old.detach();
@@ -298,8 +303,8 @@ impl<E: Env> Moving<'_, E> {
         Ok(new)
     }
 
-    /// Takes the steps up to the commit, and returns the log in the target.
-    async fn prepare(&mut self, image: &Arc<Image>, topic: &TopicImage) -> io::Result<Log<E::Disk>> {
+    /// Completes the copy under its final name, and returns what it must contain.
+    async fn prepare(&mut self, topic: &TopicImage) -> io::Result<Layout> {
         let (replicas, old, to) = (self.replicas, self.partition.clone(), self.copy.to.clone());
         old.stop_appends().await;
         let (flusher, partition) = (self.copy.from.flusher.clone(), old.clone());
@@ -331,10 +336,17 @@ impl<E: Env> Moving<'_, E> {
         to.disk.rename(&self.copy.future, &self.copy.name)?;
         self.leftover = Some(self.copy.name.clone());
         to.flusher.sync_or_fail(&[], &[""]).await?;
+        Ok(layout)
+    }
+
+    async fn open_copy(&self, image: &Arc<Image>, layout: &Layout) -> io::Result<Log<E::Disk>> {
+        let Moving { replicas, partition, copy, .. } = self;
         let known = Known { recovery_point: layout.end, log_start: layout.start, ..Known::default() };
-        let mut logs =
-            [replicas.open_in_background(&to, image, old.id(), known, false).await.map(|(log, _)| log)];
-        replicas.sync_opened(&to, logs.iter_mut().collect()).await;
+        let mut logs = [replicas
+            .open_in_background(&copy.to, image, partition.id(), known, false)
+            .await
+            .map(|(log, _)| log)];
+        replicas.sync_opened(&copy.to, logs.iter_mut().collect()).await;
         match logs {
             [Ok(mut log)] if log.log_end() == layout.end => {
                 log.compacted(layout.compacted_to);
