@@ -82,17 +82,25 @@ fn a_start_replays_it_and_a_clean_stop_removes_it() {
     assert_eq!(count(at), 5 * PARTITIONS as usize);
 }
 
-#[test]
-fn a_log_that_cannot_be_opened_keeps_its_entries_across_restarts() {
-    let dir = after_a_power_loss();
+/// Leaves the entries of partition 3 pending, and returns a function that puts its segment back.
+fn start_without_a_segment(dir: &TempDir) -> impl FnOnce() {
     let (file, aside) = (segment(dir.path(), 3), dir.path().join("aside"));
     fs::rename(&file, &aside).unwrap();
     fs::create_dir(&file).unwrap();
-    drop(broker(&dir, &settings()));
+    drop(broker(dir, &settings()));
+    move || {
+        fs::remove_dir(&file).unwrap();
+        fs::rename(&aside, &file).unwrap();
+    }
+}
+
+#[test]
+fn a_log_that_cannot_be_opened_keeps_its_entries_across_restarts() {
+    let dir = after_a_power_loss();
+    let put_back = start_without_a_segment(&dir);
     assert!(journal_files(dir.path()).contains(&PENDING_FILE));
     let (_node, at) = broker(&dir, &settings());
-    fs::remove_dir(&file).unwrap();
-    fs::rename(&aside, &file).unwrap();
+    put_back();
     wait_for("the log to open", || (!journal_files(dir.path()).contains(&PENDING_FILE)).then_some(()));
     assert_eq!(count(at), 4 * PARTITIONS as usize);
 }
@@ -162,14 +170,12 @@ fn a_copy_does_not_hide_a_hole() {
 #[test]
 fn lost_pending_entries_refuse_the_start_until_the_loss_is_accepted() {
     let dir = after_a_power_loss();
-    let (file, aside) = (segment(dir.path(), 3), dir.path().join("aside"));
-    fs::rename(&file, &aside).unwrap();
-    fs::create_dir(&file).unwrap();
-    drop(broker(&dir, &settings()));
-    fs::remove_dir(&file).unwrap();
-    fs::rename(&aside, &file).unwrap();
+    let put_back = start_without_a_segment(&dir);
+    put_back();
     fs::remove_file(dir.path().join(PENDING_FILE)).unwrap();
     assert!(refusal(&dir).contains("-3, which has no other replica"));
+    fs::write(dir.path().join(PENDING_LIST_FILE), "").unwrap();
+    assert!(refusal(&dir).contains("it is damaged"));
     fs::remove_file(dir.path().join(PENDING_LIST_FILE)).unwrap();
     let (_node, at) = broker(&dir, &settings());
     assert_eq!(count(at), 4 * PARTITIONS as usize - 3);
@@ -223,4 +229,24 @@ fn the_first_checkpoint_writes_the_log_starts_and_high_watermarks() {
     for file in ["log-start-offset-checkpoint", "replication-offset-checkpoint"] {
         wait_for(file, || dir.path().join(file).exists().then_some(()));
     }
+}
+
+#[test]
+fn a_lost_log_with_only_a_high_watermark_does_not_pass_for_new() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, at) = broker(&dir, &settings());
+    ottla(at, &["topic", "create", "bench", "-p", &PARTITIONS.to_string()], "");
+    write_to_all(at);
+    wait_for("the high watermarks", || {
+        let marks = fs::read_to_string(dir.path().join("replication-offset-checkpoint")).ok()?;
+        marks.contains("bench 3 1").then_some(())
+    });
+    drop(node);
+    fs::write(dir.path().join("recovery-point-offset-checkpoint"), "0\n0\n").unwrap();
+    fs::remove_dir_all(dir.path().join("bench-3")).unwrap();
+    let (_node, at) = broker(&dir, &settings());
+    let mut stream = TcpStream::connect(("127.0.0.1", at)).unwrap();
+    let response = ask(&mut stream, &produce_each(0..PARTITIONS, &batch(10, 0).0));
+    let refusing = response[19..].chunks_exact(30).filter(|partition| partition[4..6] != [0, 0]);
+    assert_eq!(refusing.map(|partition| partition[3]).collect::<Vec<_>>(), [3]);
 }

@@ -136,6 +136,10 @@ impl<E: Env> Flusher<E> {
             let young = self.shared.queues.young.take();
             let mut pace = Pace::new(young.len(), YOUNG_WITHIN, self.env.now());
             let (mut rest, mut worked) = (&young[..], Duration::ZERO);
+            if pace.duration_of(young.len()) > YOUNG_PAUSE {
+                // Until their recovery points are written, these show that the logs have records.
+                self.checkpoint_high_watermarks().await;
+            }
             while !rest.is_empty() {
                 let some;
                 (some, rest) = rest.split_at(self.next_step(&mut pace).await.min(rest.len()));

@@ -41,6 +41,11 @@ impl Pace {
         Pace { interval, next: now }
     }
 
+    /// How long so many partitions take on a busy disk.
+    pub(super) fn duration_of(&self, partitions: usize) -> Duration {
+        self.interval * partitions as u32
+    }
+
     /// Waits until a partition is due, and returns how many are, from 1 to `max`. On an idle disk, all are due.
     pub(super) async fn next(&mut self, env: &impl Env, foreground: &Foreground, max: usize) -> usize {
         if !foreground.is_busy(env.now()) {

@@ -73,7 +73,21 @@ impl<E: Env> ReplicaManager<E> {
         dir.unless_offline(self.sync_opened(dir, logs.iter_mut().collect())).await?;
         dir.flusher.shared.queues.count(reports.iter().map(|report| report.scanned_bytes).sum());
         let mut opened = Vec::new();
-        for ((old, (_, compacted_to)), mut log) in waiting.into_iter().zip(logs) {
+        for ((old, (known, compacted_to)), log) in waiting.into_iter().zip(logs) {
+            let partition = image.partition(old.topic_id, old.index).expect("the partition is current");
+            let mut log = log.and_then(|log| {
+                self.refuse_emptied(dir, partition, log, known, old.last_high_watermark()).inspect_err(
+                    |offline| {
+                        tracing::error!(
+                            "{}-{} is offline: {}{}",
+                            old.topic,
+                            old.index,
+                            offline.why,
+                            offline.remedy
+                        );
+                    },
+                )
+            });
             if let Ok(log) = &mut log {
                 log.compacted(compacted_to);
                 log.doubt_creation(Some(PARTITION_FILE));

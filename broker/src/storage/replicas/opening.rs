@@ -146,9 +146,11 @@ impl<E: Env> ReplicaManager<E> {
                 let (mut log, mut report) =
                     self.open(dir, (topic, index), known, self.may_lack_end(dir, partition));
                 if let Ok(opened) = log {
+                    let committed = checkpoints.high_watermark(topic.name.as_str(), index);
                     log = self
                         .replay(dir, partition, opened, journal.entries(id), known, &mut report)
                         .await
+                        .and_then(|log| self.refuse_emptied(dir, partition, log, known, committed))
                         .inspect_err(|offline| {
                             tracing::error!(
                                 "{}-{index} is offline: {}{}",
@@ -359,6 +361,28 @@ impl<E: Env> ReplicaManager<E> {
                 (Err(offline), Report::default())
             }
         }
+    }
+
+    /// Checks a log that has no recovery point yet against its checkpointed high watermark, `committed`.
+    ///
+    /// # Errors
+    /// It is the only replica, and has lost all its records. Other replicas become suspect instead.
+    pub(super) fn refuse_emptied(
+        &self,
+        dir: &LogDir<E>,
+        partition: &PartitionImage,
+        log: Log<E::Disk>,
+        known: Known,
+        committed: Offset,
+    ) -> Result<Log<E::Disk>, Offline> {
+        let is_emptied = log.log_end() == Offset(0) && committed > Offset(0);
+        // A clean stop writes every recovery point, so an operator has removed it to accept the loss.
+        if !is_emptied || known.clean || dir.is_copy || !self.is_sole_replica(partition) {
+            return Ok(log);
+        }
+        let why = format!("{} is missing or empty, and held records up to offset {committed}", log.dir());
+        let checkpointed = Checkpointed { recovery_point: committed, log_start: known.log_start };
+        Err(Offline { remedy: REMEDY, ..Offline::unopened(why, Trouble::Damaged, checkpointed) })
     }
 
     /// Opens a log while the broker serves, on another thread (THREAD-1).
