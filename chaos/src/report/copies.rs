@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -33,6 +34,8 @@ pub(super) struct Copy {
     journaled: Option<(String, Duration)>,
     pub(super) written: Step,
     pub(super) synced: Option<Step>,
+    /// A sync of the journal has covered it, and none of its segment has.
+    pub(super) is_synced_only_in_journal: bool,
     pub(super) failed_sync: Option<Step>,
     /// The step after which the node no longer has it, behind the crash that belongs to that.
     pub(super) removal: Vec<Step>,
@@ -55,6 +58,16 @@ impl Copy {
         [&self.written].into_iter().chain(&self.failed_sync).chain(&self.synced).chain(&self.removal).cloned()
     }
 
+    /// Whether a fault has damaged its file. The damage may have missed this record.
+    pub(super) fn is_damaged(&self) -> bool {
+        self.removal.last().is_some_and(|step| step.kind == Kind::Damage)
+    }
+
+    /// Whether a sync of these files that `began` then covers it in its segment.
+    fn is_segment_covered_by(&self, paths: &[Arc<str>], began: Duration) -> bool {
+        self.since <= began && paths.iter().any(|path| **path == *self.path)
+    }
+
     /// Whether a sync of this file that `began` then covers it.
     fn is_covered_by(&self, path: &str, began: Duration) -> bool {
         let is_in_journal =
@@ -69,20 +82,24 @@ impl Copy {
             Fact::Truncated { path, len } if is_own(path) && *len < self.end => {
                 (Kind::Cut, format!("truncates its log, and no longer has offset {offset}"))
             }
-            Fact::Renamed { from: path, .. } | Fact::Removed(path) if is_own(path) => {
+            Fact::Renamed { from, to } if is_own(from) => {
+                (Kind::Loss, format!("renames {from}, which has offset {offset}, to {to}"))
+            }
+            Fact::Removed(path) if is_own(path) => {
                 (Kind::Loss, format!("removes {path}, which has offset {offset}"))
             }
             Fact::Lost { path, from: None } if is_own(path) => (
                 Kind::Loss,
-                format!(
-                    "loses offset {offset} with the file {path}, whose name no sync of a directory covered"
-                ),
+                format!("loses offset {offset} with the file {path}, whose name was not durable"),
             ),
             Fact::Lost { path, from: Some(from) } if is_own(path) && *from < self.end => {
-                let why = if self.synced.is_some() && self.journaled.is_some() {
+                let why = if self.is_synced_only_in_journal {
                     "only its journal was synced, from which recovery has to restore it"
                 } else if self.synced.is_some() {
-                    "an earlier part of its file was not synced"
+                    let what = format!("loses {path} from byte {from} on, which has offset {offset}");
+                    return Some((Kind::Loss, what));
+                } else if self.failed_sync.is_some() {
+                    "its sync had failed"
                 } else {
                     "no sync covered it"
                 };
@@ -149,6 +166,7 @@ pub(super) fn copies(journal: &[Entry], partition: &str, offset: i64) -> Vec<Cop
                             format!("writes offset {offset} of epoch {epoch} to the page cache"),
                         ),
                         synced: None,
+                        is_synced_only_in_journal: false,
                         failed_sync: None,
                         removal: Vec::new(),
                         is_lost_by_recovery: false,
@@ -175,13 +193,21 @@ pub(super) fn copies(journal: &[Entry], partition: &str, offset: i64) -> Vec<Cop
                     ));
                 } else if held.failed_sync.is_none() {
                     held.synced = Some(Step::of(entry, Kind::Disk, format!("has synced offset {offset}")));
+                    held.is_synced_only_in_journal = !held.is_segment_covered_by(paths, *began);
                 }
+            }
+            (Fact::Synced { paths, began, has_failed: false }, Some(held))
+                if held.is_segment_covered_by(paths, *began) =>
+            {
+                held.is_synced_only_in_journal = false;
             }
             (Fact::Renamed { from, to }, Some(held))
                 if compacted.get(&*entry.node).is_some_and(|(path, _)| path == from) =>
             {
                 match compacted.remove(&*entry.node).and_then(|(_, end)| end) {
                     Some(end) => {
+                        // The syncs of the compacted file were not followed.
+                        held.is_synced_only_in_journal = false;
                         (held.path, held.end, held.synced, held.since) =
                             (to.clone(), end, held.synced.take(), entry.at)
                     }
@@ -201,9 +227,7 @@ pub(super) fn copies(journal: &[Entry], partition: &str, offset: i64) -> Vec<Cop
                         matches!(fact, Fact::Truncated { .. } | Fact::Renamed { .. } | Fact::Removed(_));
                     let is_recovering = is_own_step && recovering.contains(entry.node.as_str());
                     held.is_lost_by_recovery = is_recovering && held.synced.is_some();
-                    held.awaits_replay = matches!(fact, Fact::Lost { .. })
-                        && held.synced.is_some()
-                        && held.journaled.is_some();
+                    held.awaits_replay = matches!(fact, Fact::Lost { .. }) && held.is_synced_only_in_journal;
                     held.removal.push(match is_recovering {
                         // No election is to blame for that.
                         true => Step::of(entry, Kind::Loss, format!("{what}, in its recovery")),

@@ -45,7 +45,7 @@ fn step(sentence: &str, at: Duration, journal: &[Entry]) -> Step {
         _ => match (sentence.strip_prefix("the coordinator "), writer(at, journal)) {
             (Some(what), Some(writer)) => step(writer, &format!("(the coordinator) {what}")),
             (Some(what), None) => step("the coordinator", what),
-            (None, Some(writer)) => step(writer, &format!("writes to a log: {sentence}")),
+            (None, Some(writer)) => step(writer, &format!("writes to a log when a check finds: {sentence}")),
             (None, None) => step("a check", &format!("finds: {sentence}")),
         },
     }

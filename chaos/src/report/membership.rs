@@ -16,6 +16,8 @@ enum Change {
     /// Registered at a host other than its own.
     Replaced,
     Fenced,
+    Activated,
+    Unregistered,
     Other,
 }
 
@@ -30,13 +32,13 @@ fn changes(journal: &[Entry], node: i32) -> Vec<(Change, Step)> {
             Record::BrokerChange(broker) if broker.node == node => {
                 match (broker.is_fenced, broker.is_stopping) {
                     (Some(true), _) => (Change::Fenced, format!("fences broker {node}")),
-                    (Some(false), _) => (Change::Other, format!("makes broker {node} active")),
+                    (Some(false), _) => (Change::Activated, format!("makes broker {node} active")),
                     (None, Some(true)) => (Change::Other, format!("lets broker {node} stop")),
                     (None, _) => return None,
                 }
             }
             Record::UnregisterBroker(broker) if broker.node == node => {
-                (Change::Other, format!("unregisters broker {node}"))
+                (Change::Unregistered, format!("unregisters broker {node}"))
             }
             _ => return None,
         };
@@ -103,15 +105,17 @@ fn replaced(node: &str, changes: &[(Change, Step)], leaders: &[(i64, Step)], lif
     let last = changes[..at].last();
     let lead = leaders.iter().map(|(_, step)| step).rfind(|step| step.at <= registration.at);
     let (finding, before) = match (last, lead) {
-        (Some((Change::Fenced, fence)), _) => (
-            format!("the controller has fenced {node}, which was running, and so admitted its copy"),
-            Some(fence),
-        ),
-        (Some((_, last)), Some(lead)) if last.at < lead.at => (
-            format!("a new controller has admitted the copy without ending the session of {node}"),
-            Some(lead),
-        ),
-        _ => (format!("the controller has admitted the copy during the session of {node}"), None),
+        (Some((Change::Fenced, fence)), _) => {
+            (format!("the controller has fenced {node}, and then admitted its copy"), Some(fence))
+        }
+        // The log shows no session of the broker that the copy could have interrupted.
+        (None | Some((Change::Unregistered | Change::Replaced, _)), _) => {
+            (format!("the controller has admitted the copy of {node}"), None)
+        }
+        (Some((_, last)), Some(lead)) if last.at < lead.at => {
+            (format!("a new controller has admitted the copy without fencing {node}"), Some(lead))
+        }
+        _ => (format!("the controller has admitted the copy without fencing {node}"), None),
     };
     Cause::new(finding, before.into_iter().chain(start).chain([registration]).cloned())
 }
@@ -119,17 +123,23 @@ fn replaced(node: &str, changes: &[(Change, Step)], leaders: &[(i64, Step)], lif
 /// Why a fenced broker is in an in-sync set.
 fn fenced_in_sync(id: i32, changes: &[(Change, Step)], decisions: &[nodes::Decision<'_>]) -> Option<Cause> {
     // A broker is fenced from its registration until it is made active.
-    let (_, fence) = changes.iter().rfind(|(change, _)| *change != Change::Other)?;
+    let at = changes
+        .iter()
+        .rposition(|(change, _)| matches!(change, Change::Registered | Change::Replaced | Change::Fenced))?;
+    let (change, fence) = &changes[at];
+    let activation = changes[at..].iter().find(|(change, _)| *change == Change::Activated);
+    let verb = if *change == Change::Fenced { "fenced" } else { "registered" };
     let adds = |decision: &&nodes::Decision<'_>| {
         decision.after.in_sync.contains(&id)
             && !decision.before.is_some_and(|before| before.in_sync.contains(&id))
     };
     match decisions.iter().rfind(adds).filter(|decision| fence.at <= decision.step.at) {
+        Some(decision) if activation.is_some_and(|(_, step)| step.at <= decision.step.at) => None,
         Some(decision) => Cause::new(
             format!("the controller has let b{id} into the in-sync set while it was fenced"),
             [fence.clone(), decision.step.clone()],
         ),
-        None => Cause::new(format!("the controller has fenced b{id}, and left it in sync"), [fence.clone()]),
+        None => Cause::new(format!("the controller has {verb} b{id}, and left it in sync"), [fence.clone()]),
     }
 }
 

@@ -6,7 +6,7 @@ use ottla_core::{controller::PartitionImage, env::disk::parent};
 use ottla_sim::Crash;
 
 use super::{
-    culprit::words,
+    culprit::{number_after, words},
     step::{Cause, Kind, Step},
 };
 use crate::journal::{Entry, Fact};
@@ -120,6 +120,12 @@ impl Decision<'_> {
     }
 }
 
+/// Whether a broker leads a partition, is in sync, and is eligible.
+fn roles(partition: &PartitionImage, broker: i32) -> [bool; 3] {
+    let leads = partition.leader.is_some_and(|leader| leader.0 == broker);
+    [leads, partition.in_sync.contains(&broker), partition.eligible.contains(&broker)]
+}
+
 /// The controller's decisions about a partition.
 pub(super) fn decisions<'a>(journal: &'a [Entry], name: &str) -> Vec<Decision<'a>> {
     let decision = |entry: &'a Entry| {
@@ -145,7 +151,15 @@ pub(super) fn decisions<'a>(journal: &'a [Entry], name: &str) -> Vec<Decision<'a
         {
             what.extend((!nodes.is_empty()).then(|| format!(", {set} {nodes:?}")));
         }
-        what.extend(cause.iter().map(|cause| format!(", because {cause}")));
+        if let Some(cause) = cause {
+            // The journal only says that both changes were seen together.
+            let broker = number_after(cause, "broker").and_then(|id| i32::try_from(id).ok());
+            let is_affected = broker
+                .zip(before.as_deref())
+                .is_some_and(|(id, before)| roles(before, id) != roles(after, id));
+            what.push_str(if is_affected { ", because " } else { ", while " });
+            what.push_str(cause);
+        }
         (partition == name).then(|| Decision {
             before: before.as_deref(),
             after,
@@ -175,18 +189,22 @@ pub(super) fn outage(journal: &[Entry], partition: Option<&str>, until: Duration
 
 /// The cause of damage to a partition on a node, if a power loss has followed the rename of a file whose contents were not synced.
 pub(super) fn unsynced_rename(journal: &[Entry], partition: &str, node: &str) -> Option<Cause> {
-    let (mut unsynced, mut renamed) = (std::collections::BTreeSet::<&str>::new(), None);
+    let mut unsynced = std::collections::BTreeSet::<&str>::new();
+    // The segments that such a file has replaced, and that no sync has covered since.
+    let mut renamed = Vec::<(&str, Step)>::new();
     for entry in journal.iter().filter(|entry| &*entry.node == node) {
         match &entry.fact {
             Fact::Wrote { path, .. } if parent(path) == partition => _ = unsynced.insert(path),
             Fact::Synced { paths, has_failed: false, .. } => {
-                paths.iter().for_each(|path| _ = unsynced.remove(&**path))
+                paths.iter().for_each(|path| _ = unsynced.remove(&**path));
+                renamed.retain(|(segment, _)| !paths.iter().any(|path| **path == **segment));
             }
             Fact::Renamed { from, to } if unsynced.remove(from.as_str()) && to.ends_with(".log") => {
-                renamed = Some(Step::of(entry, Kind::Disk, format!("renames {from} to {to}")));
+                renamed.push((to.as_str(), Step::of(entry, Kind::Disk, format!("renames {from} to {to}"))));
             }
-            Fact::Crashed(Crash::Power) if renamed.is_some() => {
-                let steps = renamed.into_iter().chain(crash(entry, final_restart(journal)));
+            Fact::Crashed(Crash::Power) if !renamed.is_empty() => {
+                let rename = renamed.pop().map(|(_, step)| step);
+                let steps = rename.into_iter().chain(crash(entry, final_restart(journal)));
                 return Cause::new("a segment was replaced by a file whose contents were not synced", steps);
             }
             _ => {}

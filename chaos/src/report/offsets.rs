@@ -24,14 +24,14 @@ pub(super) fn lost(violation: &str, journal: &[Entry]) -> Option<Cause> {
     }
     let served = last_of(number_after(violation, "offset")?).filter(|served| served.record.is_kept)?;
     if record.offset < served.record.offset {
-        let finding = "the coordinator has stored an earlier commit after the confirmed one";
+        let finding = "the coordinator has stored another commit after the confirmed one";
         return Cause::new(finding, [confirmed.step(), served.step()]);
     }
     let (marker, _) =
         served.record.marker.filter(|(marker, commits)| *commits && record.entry.at < marker.at)?;
     let marker = Step::of(marker, Kind::Commit, "appends the commit marker of that transaction");
     Cause::new(
-        "at a commit marker, the coordinator has applied an offset that a later commit had replaced",
+        "the group has the offset of a transaction that stored it before the confirmed commit, and ended after that",
         [served.step(), confirmed.step(), marker],
     )
 }

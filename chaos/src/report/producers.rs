@@ -131,7 +131,7 @@ impl<'a> Replica<'a> {
             }
             let (step, name) = self.rebuilt.as_ref().filter(|(step, _)| missing.step().at < step.at)?;
             let finding =
-                format!("since a {name}, the state of the producers on {node} lacks a batch of its log");
+                format!("after a {name}, the state of the producers on {node} lacks a batch of its log");
             Cause::new(finding, [missing.step(), step.clone(), snapshot])
         })
     }

@@ -73,7 +73,7 @@ pub(super) fn story(violation: &str, culprit: &Culprit, journal: &[Entry]) -> Op
             disagreement(journal).or_else(|| from_snapshot(violation, culprit, journal))
         }
         None => Cause::new(
-            "the record was committed before a majority had synced it",
+            "the record was committed before it was durable on a majority",
             copies.iter().flat_map(Copy::steps),
         ),
     };
@@ -153,6 +153,9 @@ pub(super) fn disagreement(journal: &[Entry]) -> Option<Cause> {
             ),
             copy.synced.iter().chain([&vote.step]).cloned().collect(),
         ),
+        None if copies.is_empty() || !votes.iter().any(|vote| elects(&vote)) => {
+            (format!("{leader} has begun an epoch without a committed batch"), Vec::new())
+        }
         None => (
             format!(
                 "{leader} was elected without a committed batch: none of its voters had synced that when {} committed it",
@@ -164,7 +167,7 @@ pub(super) fn disagreement(journal: &[Entry]) -> Option<Cause> {
     Cause::new(finding, evidence.into_iter().chain([commit.clone(), found.beginning.clone()]))
 }
 
-/// Why a node has another image than the log gives, if it has built that from a snapshot.
+/// The snapshot that a node with a wrong image had when it last rebuilt that. The journal has no reads to show that it was loaded.
 fn from_snapshot(violation: &str, culprit: &Culprit, journal: &[Entry]) -> Option<Cause> {
     let node = format!(
         "b{}",
@@ -179,13 +182,11 @@ fn from_snapshot(violation: &str, culprit: &Culprit, journal: &[Entry]) -> Optio
     let snapshot = own[..at]
         .iter()
         .rev()
+        .take_while(|entry| !matches!(entry.fact, Fact::DiskLost))
         .filter_map(|entry| own_step(entry))
         .find(|step| step.kind == Kind::Compaction)?;
-    let load = Step::of(own[at], Kind::Decision, "loads its metadata from that snapshot");
-    Cause::new(
-        format!("{node} has not replayed the whole log, but built its image from a snapshot"),
-        [snapshot, load],
-    )
+    let load = Step::of(own[at], Kind::Decision, "rebuilds its image");
+    Cause::new(format!("{node} has rebuilt its image after it had completed a snapshot"), [snapshot, load])
 }
 
 /// The cause of an outage, if no node led the quorum when the faults were over and the run gave up.
@@ -226,9 +227,9 @@ fn two_leaders(votes: &[&Vote], leads: impl Iterator<Item = Step>, faults: &[Ste
             );
         }
     }
+    if first.is_empty() {
+        return None;
+    }
     let steps = first.into_values().map(|vote| vote.step.clone()).chain(leads);
-    Cause::new(
-        "no node has written two votes, so one of the leaders lacks a majority of written votes",
-        steps,
-    )
+    Cause::new("the epoch has two leaders, although no node has written two votes in it", steps)
 }

@@ -53,7 +53,7 @@ pub(super) fn story(
             ("LOST" | "CHANGED" | "READ AND LOST" | "REMOVED" | "INCONSISTENT" | "MISSED", _) => {
                 record.lost()
             }
-            ("DISK-1" | "DISK-2", Some(node)) => record.unsynced(node),
+            ("DISK-1" | "DISK-2", Some(node)) => record.unsynced(node, sentence),
             ("LOG-8" | "LOG-9", Some(node)) => record.compacted(node),
             ("REPL-5" | "REPL-6", Some(node)) => record.lacking(node),
             _ => earlier.and_then(|earlier| record.repeated(earlier.first()?, &life, &recoveries)),
@@ -85,7 +85,7 @@ impl Record<'_> {
         self.copies.iter().filter(|copy| Some(copy.epoch) == epoch).collect()
     }
 
-    /// The steps that have taken a copy away. A truncation follows an election.
+    /// The steps that have taken a copy away. A truncation comes with the last election, if that began a later epoch.
     fn removal(&self, copy: &Copy) -> Vec<Step> {
         if copy.is_lost_by_recovery {
             // The crash before it was allowed, and has left the record on the disk.
@@ -93,7 +93,8 @@ impl Record<'_> {
         }
         let cut = copy.removal.last().filter(|step| step.kind == Kind::Cut);
         let election = cut
-            .and_then(|cut| self.decisions.iter().rfind(|d| d.is_election() && d.step.at <= cut.at + 10_000));
+            .and_then(|cut| self.decisions.iter().rfind(|d| d.is_election() && d.step.at <= cut.at + 10_000))
+            .filter(|election| election.after.leader_epoch.0 > copy.epoch);
         let steps =
             copy.failed_sync.iter().chain(election.map(|election| &election.step)).chain(&copy.removal);
         steps.cloned().collect()
@@ -109,14 +110,28 @@ impl Record<'_> {
         }
         let nodes = last.keys().copied().collect::<Vec<_>>().join(", ");
         let steps = last.values().flat_map(|copy| self.removal(copy)).chain([promise]);
-        let when = if last.values().all(|copy| copy.is_lost_by_recovery) { " in its recovery" } else { "" };
-        Cause::new(format!("every node that had the record has lost it{when}: {nodes}"), steps)
+        let how = if last.values().all(|copy| copy.is_lost_by_recovery) {
+            " in its recovery"
+        } else if last.values().any(|copy| copy.is_damaged()) {
+            " or had its file damaged"
+        } else {
+            ""
+        };
+        Cause::new(format!("every node that had the record has lost it{how}: {nodes}"), steps)
     }
 
-    fn unsynced(&self, node: &str) -> Option<Cause> {
+    /// Why a record that counts as durable is not. Only the `violation` says whether the device lacks its bytes or its file's name.
+    fn unsynced(&self, node: &str, violation: &str) -> Option<Cause> {
         let copy = self.copies.iter().rfind(|copy| copy.node() == node)?;
+        let lacks_name = violation.contains("lacks the name of the file");
         let finding = match (&copy.synced, &copy.failed_sync) {
-            (Some(_), _) => "the record was synced, but not the directory that has its file",
+            (Some(_), _) if lacks_name => "the record was synced, but not the directory that has its file",
+            (None, _) if lacks_name => "the device has the record, but not the directory entry of its file",
+            // The journal is enough for DISK-1, but not for a recovery point.
+            (Some(_), _) if copy.is_synced_only_in_journal && violation.starts_with("DISK-2") => {
+                "the record was synced in the journal, but not in its segment"
+            }
+            (Some(_), _) => return None,
             (None, Some(_)) => "the record counts as durable after its sync has failed",
             (None, None) => "the record counts as durable before any sync of it has completed",
         };
@@ -136,7 +151,12 @@ impl Record<'_> {
             |p: &ottla_core::controller::PartitionImage| p.in_sync.contains(&id) || p.eligible.contains(&id);
         let trust = self.decisions.iter().rfind(|d| is_trusted(d.after) && !d.before.is_some_and(is_trusted));
         let last = self.decisions.last().map(|decision| decision.step.clone());
-        match self.promised().into_iter().rfind(|copy| copy.node() == node) {
+        let promised = self.promised();
+        if promised.is_empty() {
+            // Not even the leader's write was found, so a missing write of this node proves nothing.
+            return None;
+        }
+        match promised.into_iter().rfind(|copy| copy.node() == node) {
             Some(copy) if !copy.removal.is_empty() => {
                 let steps = self.removal(copy).into_iter().chain([commit]).chain(last);
                 Cause::new(
@@ -158,10 +178,7 @@ impl Record<'_> {
                     format!("the record was committed without {node}, which may lead"),
                     last.into_iter().chain([commit]),
                 ),
-                None => Cause::new(
-                    format!("the record was committed without {node}, which its leader has proposed"),
-                    [commit],
-                ),
+                None => Cause::new(format!("the record was committed without {node}"), [commit]),
             },
         }
     }
@@ -169,6 +186,10 @@ impl Record<'_> {
     /// Whether this record and an `earlier` one were sent as the same batch.
     fn repeated(&self, earlier: &Copy, life: &[Step], recoveries: &[Step]) -> Option<Cause> {
         let again = self.copies.iter().find(|copy| copy.batch().crc() == earlier.batch().crc())?;
+        if again.batch().base_offset() == earlier.batch().base_offset() {
+            // Both offsets are in one batch, which was appended once.
+            return None;
+        }
         let is_between = |step: &&Step| (earlier.written.at..again.written.at).contains(&step.at);
         let elections =
             self.decisions.iter().filter(|decision| decision.is_election()).map(|decision| &decision.step);
@@ -218,4 +239,83 @@ fn of_replicas(offset: Option<i64>, moments: &[&Moment]) -> Vec<Step> {
         }
     }
     steps
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use ottla_core::{
+        log::journal::FILES,
+        record::{BatchBuilder, Codec},
+        types::{LeaderEpoch, Offset},
+    };
+
+    use super::{Kind, Record, Step, copies};
+    use crate::journal::{Entry, Fact};
+
+    const SEGMENT: &str = "t-0/00000000000000000000.log";
+
+    /// Writes one batch with the offsets 0 and 1.
+    fn write(path: &str) -> Fact {
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.base_offset = Offset(0);
+        batch.leader_epoch = LeaderEpoch(0);
+        batch.push(0, None, None, &[]);
+        batch.push(0, None, None, &[]);
+        Fact::Wrote { path: path.into(), at: 0, bytes: batch.build() }
+    }
+
+    fn sync(path: &str) -> Fact {
+        Fact::Synced { paths: vec![path.into()], began: Duration::ZERO, has_failed: false }
+    }
+
+    /// The record at `offset`, which b1 commits after these events.
+    fn record(offset: i64, facts: &[Fact]) -> Record<'static> {
+        let entry = |fact: &Fact| Entry { at: Duration::ZERO, node: "b1".to_owned(), fact: fact.clone() };
+        let journal: Vec<Entry> = facts.iter().map(entry).collect();
+        let commit = Some(Step::new(Duration::from_secs(1), "b1", Kind::Commit, "commits"));
+        Record { copies: copies(&journal, "t-0", offset), decisions: &[], commit, acknowledgement: None }
+    }
+
+    #[test]
+    fn the_directory_is_blamed_only_for_a_missing_name() {
+        let synced = record(0, &[write(SEGMENT), sync(SEGMENT)]);
+        assert!(synced.unsynced("b1", "DISK-1: its device lacks the bytes of offset 0").is_none());
+        let cause = synced.unsynced("b1", "DISK-1: its device lacks the name of the file with offset 0");
+        assert!(cause.unwrap().finding.contains("but not the directory"));
+    }
+
+    #[test]
+    fn the_segment_is_blamed_only_until_it_is_synced() {
+        let facts = [write(SEGMENT), write(FILES[0]), sync(FILES[0]), sync(SEGMENT)];
+        let violation = "DISK-2: its device lacks the bytes of offset 0";
+        let cause = record(0, &facts[..3]).unsynced("b1", violation);
+        assert!(cause.unwrap().finding.ends_with("but not in its segment"));
+        assert!(record(0, &facts).unsynced("b1", violation).is_none());
+    }
+
+    #[test]
+    fn the_loss_of_a_synced_record_has_no_reason() {
+        let loss = Fact::Lost { path: SEGMENT.to_owned(), from: Some(0) };
+        let lost = record(0, &[write(SEGMENT), sync(SEGMENT), loss]);
+        assert_eq!(
+            lost.copies[0].removal[0].what,
+            format!("loses {SEGMENT} from byte 0 on, which has offset 0")
+        );
+    }
+
+    #[test]
+    fn a_missing_replica_implies_no_proposal() {
+        let cause = record(0, &[write(SEGMENT)]).lacking("b2");
+        assert_eq!(cause.unwrap().finding, "the record was committed without b2");
+        assert!(record(0, &[]).lacking("b2").is_none());
+    }
+
+    #[test]
+    fn two_offsets_of_one_batch_are_no_repetition() {
+        let facts = [write(SEGMENT)];
+        let earlier = record(0, &facts);
+        assert!(record(1, &facts).repeated(&earlier.copies[0], &[], &[]).is_none());
+    }
 }

@@ -84,13 +84,17 @@ impl Cause {
         Some(Cause { finding: finding.into(), steps: steps.into_iter().collect() })
     }
 
-    /// A cause together with what it has led to, or whichever of them is known.
+    /// Both causes, or whichever of them is known. The second is called later only if its last step is.
     pub(super) fn followed_by(first: Option<Cause>, later: Option<Cause>) -> Option<Cause> {
         match (first, later) {
-            (Some(first), Some(later)) => Cause::new(
-                format!("{}; later, {}", first.finding, later.finding),
-                [first.steps, later.steps].concat(),
-            ),
+            (Some(first), Some(later)) => {
+                let end = |cause: &Cause| cause.steps.iter().map(|step| step.at).max();
+                let link = if end(&first) < end(&later) { "later" } else { "besides" };
+                Cause::new(
+                    format!("{}; {link}, {}", first.finding, later.finding),
+                    [first.steps, later.steps].concat(),
+                )
+            }
             (first, later) => first.or(later),
         }
     }

@@ -152,29 +152,37 @@ pub(super) fn story(violation: &str, culprit: &Culprit, partition: &str, journal
         .iter()
         .map(|marker| marker.and_then(|marker| marker.content.as_ref().err().copied()))
         .collect();
+    // Only the last state before the append counts: after an abort, the producer may have begun another transaction.
+    let abort = states
+        .iter()
+        .copied()
+        .rfind(|state| state.at < first.step.at)
+        .filter(|state| id == "ZOMBIE" && state.what.contains("Abort in epoch"));
     let finding = match (id, &fates[..]) {
         ("STUCK" | "LOST", [None]) => Some("no marker ever follows the record"),
         ("LOST", [Some(false)]) => {
             Some("an abort marker ends the transaction, which its client has committed")
         }
-        ("ABORTED", [Some(true)]) => {
+        // A reader can also get a record too early, whose client then commits it.
+        ("ABORTED", [Some(true)])
+            if violation.contains("has aborted") || violation.contains("to its client") =>
+        {
             Some("a commit marker ends the transaction, which its client has not committed")
         }
         ("ABORTED", [Some(false)]) => {
-            Some("the log has an abort marker for the record, so the reader was not told of that")
+            Some("the log has an abort marker for the record, and a reader has received the record")
         }
         ("WRONG FETCH", [Some(false)]) if violation.contains("shows the aborted") => {
             Some("the log has an abort marker for the record, and the response does not list its transaction")
         }
-        ("TORN", [one, other]) if one != other => {
+        ("TORN", [Some(_), None] | [None, Some(_)]) => Some("a marker follows only one of the two records"),
+        ("TORN", [Some(one), Some(other)]) if one != other => {
             Some("the records of one transaction have different markers")
         }
         ("TWICE" | "COPIED", [Some(true), Some(true)]) if named[0].content == named[1].content => {
             Some("the record was written and committed twice")
         }
-        ("ZOMBIE", [_])
-            if states.iter().any(|state| state.at < first.step.at && state.what.contains("PrepareAbort")) =>
-        {
+        ("ZOMBIE", [_]) if abort.is_some() => {
             Some("the record was appended after its coordinator had aborted the transaction")
         }
         _ => None,
@@ -184,6 +192,7 @@ pub(super) fn story(violation: &str, culprit: &Culprit, partition: &str, journal
         .iter()
         .chain(markers.iter().flatten())
         .map(|append| &append.step)
+        .chain(abort)
         .chain(last_state)
         .chain(&outcome)
         .cloned();

@@ -59,7 +59,7 @@ pub(super) fn cause(violation: &str, journal: &[Entry]) -> Option<Cause> {
             versions.insert(&record.key, version).filter(|earlier| is_named && earlier.id != id)
         {
             return Cause::new(
-                format!("a registry has overwritten {name} with another schema"),
+                format!("a registry has overwritten {name} with another schema id"),
                 [earlier.step, step],
             );
         }

@@ -86,15 +86,15 @@ fn wrong_state(earlier: Option<&Count<'_>>, count: &Count<'_>) -> Option<Cause> 
     };
     let finding = match earlier {
         Some(earlier) if earlier.record.transaction == count.record.transaction => {
-            "within one transaction, a task's store has not returned what was written to it"
+            "within one transaction, a task's count does not follow its previous one"
         }
         Some(earlier) if count.value <= earlier.value && earlier.change.is_none() => {
             "a transaction has committed a result without the change of its store"
         }
         Some(earlier) if count.value <= earlier.value => {
-            "a task has processed new input with a store that lacked the changes of an earlier transaction"
+            "a task has counted new input, and its count does not exceed that of an earlier transaction"
         }
-        _ => "a task has processed new input with a store that had changes which no transaction committed",
+        _ => "a task has counted new input, and its count does not follow from the committed counts",
     };
     let change = earlier
         .and_then(|earlier| earlier.change)
