@@ -30,6 +30,9 @@ pub(super) struct Answer<E: Env> {
     pub(super) diverging: Option<(LeaderEpoch, Offset)>,
     /// Aborted transactions are null under read_uncommitted, but empty where there is no partition.
     pub(super) aborted_null: bool,
+    /// The next stable batch exceeds a positive byte limit. Kafka then sends null aborted transactions under read_committed
+    /// too, whereas a limit of zero gives an empty list.
+    pub(super) is_batch_too_large: bool,
     /// The aborted transactions that have records among them: their producers, and where they begin.
     pub(super) aborted: Vec<(i64, i64)>,
     /// The leader and its epoch, if another broker leads the partition (KIP-951).
@@ -49,6 +52,7 @@ impl<E: Env> Answer<E> {
             partition: None,
             diverging: None,
             aborted_null: true,
+            is_batch_too_large: false,
             aborted: Vec::new(),
             leader: None,
             nearer: None,

@@ -32,6 +32,9 @@ pub struct Difference {
     pub other: String,
 }
 
+/// Ends the path of a difference that arises because the reference found the largest timestamp in a deleted record.
+pub(crate) const DELETED_MAXIMUM: &str = " (deleted maximum)";
+
 /// The id that cases write for a topic that does not exist.
 const NOBODYS_ID: [u8; 16] = 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef_u128.to_be_bytes();
 
@@ -246,6 +249,7 @@ pub fn compare(
 ) -> Vec<Difference> {
     let (mut ours, mut theirs) = (Names::default(), Names::default());
     let mut differences = Vec::new();
+    let mut deletions: Vec<Value> = Vec::new();
     for (step, (a, b)) in reference.iter().zip(other).enumerate() {
         let (Some(a), Some(b)) = (a, b) else { continue };
         let (api, version, request) = match &case.steps[step].action {
@@ -260,7 +264,13 @@ pub fn compare(
         match (a, b) {
             (Answer::Reply(a, a_ms), Answer::Reply(b, b_ms)) => {
                 let before = (ours.clone(), theirs.clone());
-                let (a, b) = (ours.normal("", a, names.0), theirs.normal("", b, names.1));
+                let mut a = ours.normal("", a, names.0);
+                let b = theirs.normal("", b, names.1);
+                match api.as_str() {
+                    "DeleteRecords" => deletions.push(a.clone()),
+                    "ListOffsets" => mark_deleted_maxima(&mut a, &b, &request, &deletions),
+                    _ => {}
+                }
                 difference(&a, &b, "", &mut add);
                 // An id that only one broker showed is a difference of this step. It must not shift the numbers of later ids.
                 if !ours.counts().eq(theirs.counts()) {
@@ -284,6 +294,56 @@ pub fn compare(
         }
     }
     differences
+}
+
+/// Appends [`DELETED_MAXIMUM`] to the field names of each ListOffsets partition for which the reference found the largest
+/// timestamp in a deleted record, and the other broker found a later record or none.
+///
+/// `deletions` are the reference's earlier DeleteRecords responses, which a [`Difference`] does not carry.
+fn mark_deleted_maxima(reference: &mut Value, other: &Value, request: &Value, deletions: &[Value]) {
+    const MAX_TIMESTAMP: i64 = -3;
+    let Some(Value::List(topics)) = reference.get_mut("topics") else { return };
+    for topic in topics {
+        let Some(name) = topic.get("name").cloned() else { continue };
+        let Some(Value::List(partitions)) = topic.get_mut("partitions") else { continue };
+        for partition in partitions {
+            let found = ["partition_index", "offset", "timestamp"]
+                .map(|field| partition.get(field).and_then(Value::int));
+            let [Some(index), Some(offset @ 0..), Some(timestamp)] = found else { continue };
+            let int = |message: &Value, field: &str| partition_field(message, &name, index, field);
+            let is_deleted = deletions.iter().any(|deletion| int(deletion, "low_watermark") > Some(offset));
+            let is_later_or_none = match (int(other, "offset"), int(other, "timestamp")) {
+                (Some(-1), Some(-1)) => true,
+                (Some(other_offset), Some(other_timestamp)) => {
+                    other_offset > offset && other_timestamp <= timestamp
+                }
+                _ => false,
+            };
+            if int(request, "timestamp") == Some(MAX_TIMESTAMP)
+                && is_deleted
+                && is_later_or_none
+                && let Value::Struct(fields) = partition
+            {
+                for (field, _) in fields {
+                    if matches!(field.as_str(), "timestamp" | "offset" | "leader_epoch") {
+                        field.push_str(DELETED_MAXIMUM);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Returns an integer field of one partition in a ListOffsets or DeleteRecords message.
+fn partition_field(message: &Value, name: &Value, index: i64, field: &str) -> Option<i64> {
+    let Value::List(topics) = message.get("topics")? else { return None };
+    topics.iter().filter(|topic| topic.get("name") == Some(name)).find_map(|topic| {
+        let Value::List(partitions) = topic.get("partitions")? else { return None };
+        let partition = partitions
+            .iter()
+            .find(|p| p.get("partition_index").and_then(Value::int).unwrap_or(0) == index)?;
+        partition.get(field)?.int()
+    })
 }
 
 /// The request that a later `wait` reads the answer of: the last one of the connection that was not waited for.
@@ -317,7 +377,9 @@ fn difference(a: &Value, b: &Value, path: &str, add: &mut impl FnMut(String, Str
             for ((name, a), (_, b)) in a_fields.iter().zip(b_fields) {
                 let path = match setting {
                     _ if path.is_empty() => name.clone(),
-                    Some(setting) if name == "value" => format!("{path}.{name} {setting}"),
+                    Some(setting) if name == "value" || name == "read_only" => {
+                        format!("{path}.{name} {setting}")
+                    }
                     _ => format!("{path}.{name}"),
                 };
                 difference(a, b, &path, add);

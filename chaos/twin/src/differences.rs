@@ -5,7 +5,11 @@
 
 use ottla_core::config;
 
-use crate::{compare::Difference, shares::is_share_api, value::Value};
+use crate::{
+    compare::{DELETED_MAXIMUM, Difference},
+    shares::is_share_api,
+    value::Value,
+};
 
 /// An intended difference.
 pub struct Meant {
@@ -37,13 +41,19 @@ fn quotes_at_length(request: &Value) -> bool {
     found
 }
 
-/// Whether a fetch has a byte limit that two batches would exceed.
-fn has_small_limit(request: &Value) -> bool {
-    let mut found = false;
-    for field in ["max_bytes", "partition_max_bytes"] {
-        request.walk(&mut |v| found |= matches!(v.get(field).and_then(Value::int), Some(1..=100)));
-    }
-    found
+/// Whether a request has batches, and each is transactional but has no producer id.
+fn has_only_transactions_without_producer(request: &Value) -> bool {
+    const TRANSACTIONAL: i64 = 16;
+    let mut has_batch = false;
+    let mut all_match = true;
+    request.walk(&mut |value| {
+        let Value::Batch(fields) = value else { return };
+        let field = |wanted: &str| fields.iter().find(|(name, _)| name == wanted).map(|(_, value)| value);
+        has_batch = true;
+        all_match &= field("bits").and_then(Value::int).is_some_and(|bits| bits & TRANSACTIONAL != 0)
+            && matches!(field("pid"), None | Some(Value::Int(-1)));
+    });
+    has_batch && all_match
 }
 
 fn mentions(value: &Value, wanted: &Value) -> bool {
@@ -65,6 +75,35 @@ fn has_codes(d: &Difference, reference: &str, other: &str) -> bool {
 fn is_below(one: &str, other: &str) -> bool {
     one.parse::<i64>().ok().zip(other.parse::<i64>().ok()).is_some_and(|(one, other)| one < other)
 }
+
+/// The settings of `fixed-settings`. They are not taken from the broker's own table, so that a mistake there is noticed.
+const FIXED_SETTINGS: &[&str] = &[
+    "config.providers",
+    "listener.security.protocol.map",
+    "listeners",
+    "metric.reporters",
+    "principal.builder.class",
+    "sasl.enabled.mechanisms",
+    "sasl.jaas.config",
+    "sasl.mechanism.inter.broker.protocol",
+    "ssl.cipher.suites",
+    "ssl.client.auth",
+    "ssl.enabled.protocols",
+    "ssl.endpoint.identification.algorithm",
+    "ssl.key.password",
+    "ssl.keystore.certificate.chain",
+    "ssl.keystore.key",
+    "ssl.keystore.location",
+    "ssl.keystore.password",
+    "ssl.keystore.type",
+    "ssl.truststore.certificates",
+    "ssl.truststore.location",
+    "ssl.truststore.password",
+    "ssl.truststore.type",
+];
+
+/// The only partition that the pattern in `consumers-regex.twin` matches.
+const REGEX_ASSIGNMENT: &str = "[{topic_id: \"topic #0\", partitions: [0]}]";
 
 /// All intended differences.
 pub const MEANT: &[Meant] = &[
@@ -137,29 +176,11 @@ pub const MEANT: &[Meant] = &[
         },
     },
     Meant {
-        id: "batch-does-not-fit",
-        kafka: "returns null as the aborted transactions of a partition whose next batch does not fit into a `read_committed` fetch",
-        ottla: "returns an empty list, as both do at the end of a log",
-        why: "the partition's response has no records to filter",
-        matches: |d| {
-            asks(d, "Fetch")
-                && d.path.ends_with("aborted_transactions")
-                && d.reference == "null"
-                && d.other == "[]"
-                && d.request.get("isolation_level").and_then(Value::int) == Some(1)
-                && has_small_limit(&d.request)
-        },
-    },
-    Meant {
         id: "deleted-timestamps",
         kafka: "finds the largest timestamp (-3) among deleted records until it removes their segments",
-        ottla: "ignores deleted records",
+        ottla: "does so too, but removes a segment as soon as all its records are deleted",
         why: "deleted records are no longer served",
-        matches: |d| {
-            asks(d, "ListOffsets")
-                && mentions(&d.request, &Value::Int(-3))
-                && [".timestamp", ".offset", ".leader_epoch"].iter().any(|end| d.path.ends_with(end))
-        },
+        matches: |d| asks(d, "ListOffsets") && d.path.ends_with(DELETED_MAXIMUM),
     },
     Meant {
         id: "isolation-levels",
@@ -176,7 +197,7 @@ pub const MEANT: &[Meant] = &[
         kafka: "stores a transactional batch that has no producer id",
         ottla: "returns INVALID_PRODUCER_ID_MAPPING (49)",
         why: "the transaction could never be completed",
-        matches: |d| asks(d, "Produce") && d.other == "49",
+        matches: |d| is_stricter(d, "49") && has_only_transactions_without_producer(&d.request),
     },
     Meant {
         id: "unreadable-records",
@@ -215,8 +236,13 @@ pub const MEANT: &[Meant] = &[
         id: "fixed-settings",
         kafka: "lists some broker settings as dynamic",
         ottla: "lists those as read-only",
-        why: "`listeners` and their security settings are read only at startup",
-        matches: |d| asks(d, "DescribeConfigs") && d.path.ends_with("read_only") && d.other == "true",
+        why: "`listeners`, their security settings, `config.providers` and `metric.reporters` are read only at startup",
+        matches: |d| {
+            let name = d.path.split_once(".read_only ").map(|(_, name)| name.trim_matches('"'));
+            asks(d, "DescribeConfigs")
+                && d.other == "true"
+                && name.is_some_and(|name| FIXED_SETTINGS.contains(&name))
+        },
     },
     Meant {
         id: "settings-without-effect",
@@ -298,12 +324,16 @@ pub const MEANT: &[Meant] = &[
         ottla: "resolves it before responding",
         why: "a member gets its partitions one heartbeat earlier",
         matches: |d| {
+            let is_ahead = match d.path.as_str() {
+                "member_epoch" => is_below(&d.reference, &d.other),
+                "assignment.topic_partitions" => d.reference == "[]" && d.other == REGEX_ASSIGNMENT,
+                _ => false,
+            };
             asks(d, "ConsumerGroupHeartbeat")
-                && d.request
-                    .get("subscribed_topic_regex")
-                    .and_then(Value::text)
-                    .is_some_and(|r| !r.is_empty())
-                && (d.path == "member_epoch" || d.path.starts_with("assignment"))
+                && is_of_group(d, "~r")
+                && d.request.get("member_epoch").and_then(Value::int) == Some(0)
+                && d.request.get("subscribed_topic_regex").and_then(Value::text) == Some("~a.*")
+                && is_ahead
         },
     },
     Meant {
@@ -494,6 +524,83 @@ pub fn page() -> String {
 
 #[cfg(test)]
 mod tests {
+    use crate::{case::Case, compare::compare, connection::Answer, value::Parser};
+
+    /// Compares steps, each a request with Kafka's and Ottla's responses. Returns the entry of each difference.
+    fn explained(steps: &[[&str; 3]]) -> Vec<Option<&'static str>> {
+        let script: Vec<String> = steps.iter().map(|step| format!("a {}", step[0])).collect();
+        let case = Case::parse(&script.join("\n")).unwrap();
+        let responses = |side: usize| -> Vec<Option<Answer>> {
+            steps
+                .iter()
+                .map(|step| Some(Answer::Reply(Parser::new(step[side]).value().unwrap(), 0)))
+                .collect()
+        };
+        let differences = compare(&case, &responses(1), &responses(2), ("c1-", "c1-"));
+        differences.iter().map(|d| super::explain(d).map(|meant| meant.id)).collect()
+    }
+
+    #[test]
+    fn the_largest_timestamp_may_differ_only_if_its_record_was_deleted() {
+        let body = |topic: &str, fields: &str| {
+            format!("{{topics: [{{name: {topic:?}, partitions: [{{partition_index: 0, {fields}}}]}}]}}")
+        };
+        let check = |truncated_topic: &str, log_start: i64, timestamp: i64, ottla: &str| {
+            let deleted = body(truncated_topic, &format!("low_watermark: {log_start}"));
+            let request = format!("ListOffsets 7 {}", body("~t", &format!("timestamp: {timestamp}")));
+            let kafka = body("c1-t", "timestamp: 40, offset: 1");
+            explained(&[["DeleteRecords 2 {}", &deleted, &deleted], [&request, &kafka, &body("c1-t", ottla)]])
+        };
+        let later = "timestamp: 25, offset: 2";
+        assert_eq!(check("c1-t", 2, -3, later), [Some("deleted-timestamps"); 2]);
+        assert_eq!(check("c1-t", 2, -3, "timestamp: -1, offset: -1"), [Some("deleted-timestamps"); 2]);
+        assert_eq!(check("c1-t", 1, -3, later), [None; 2]);
+        assert_eq!(check("c1-u", 2, -3, later), [None; 2]);
+        assert_eq!(check("c1-t", 2, 0, later), [None; 2]);
+        assert_eq!(check("c1-t", 2, -3, "timestamp: 41, offset: 2"), [None; 2]);
+        assert_eq!(check("c1-t", 2, -3, "timestamp: 25, offset: 0"), [None; 2]);
+    }
+
+    #[test]
+    fn error_49_is_accepted_only_for_a_transaction_without_producer() {
+        let check = |batch: &str, field: &str, kafka: i64| {
+            let request = format!("Produce 10 {{records: batch({batch})}}");
+            explained(&[[&request, &format!("{{{field}: {kafka}}}"), &format!("{{{field}: 49}}")]])
+        };
+        assert_eq!(check("bits=16", "error_code", 0), [Some("transactions-without-producer")]);
+        assert_eq!(check("bits=16", "error_code", 48), [None]);
+        assert_eq!(check("bits=16", "base_offset", 0), [None]);
+        assert_eq!(check("bits=16, pid=$pid", "error_code", 0), [None]);
+        assert_eq!(check("records=1", "error_code", 0), [None]);
+    }
+
+    #[test]
+    fn a_pattern_may_only_bring_the_right_assignment_early() {
+        let response = |epoch: i64, topics: &str| {
+            format!("{{member_epoch: {epoch}, assignment: {{topic_partitions: [{topics}]}}}}")
+        };
+        let check = |group: &str, epoch: i64, partition: i64| {
+            let fields = "member_epoch: 0, subscribed_topic_regex: \"~a.*\"";
+            let request = format!("ConsumerGroupHeartbeat 1 {{group_id: {group:?}, {fields}}}");
+            let topic = format!("{{topic_id: uuid\"{}\", partitions: [{partition}]}}", "1".repeat(32));
+            explained(&[[&request, &response(1, ""), &response(epoch, &topic)]])
+        };
+        assert_eq!(check("~r", 2, 0), [Some("regex-at-once"); 2]);
+        assert_eq!(check("~r", 0, 1), [None; 2]);
+        assert_eq!(check("~other", 2, 0), [None; 2]);
+    }
+
+    #[test]
+    fn only_the_listed_settings_may_be_read_only() {
+        let check = |name: &str| {
+            let response =
+                |read_only: bool| format!("{{configs: [{{name: {name:?}, read_only: {read_only}}}]}}");
+            explained(&[["DescribeConfigs 4 {}", &response(false), &response(true)]])
+        };
+        assert_eq!(check("listeners"), [Some("fixed-settings")]);
+        assert_eq!(check("log.retention.ms"), [None]);
+    }
+
     #[test]
     fn the_page_of_differences_is_this_list() {
         let page = include_str!("../../../docs/internals/differential-testing.md");

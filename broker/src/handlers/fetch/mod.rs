@@ -497,7 +497,7 @@ impl<E: Env> FetchApi<'_, E> {
         }
         if buffers.request.isolation_level == 1 {
             let read = buffers.answers.iter_mut().filter(|a| a.error.is_none() && a.diverging.is_none());
-            read.for_each(|a| a.aborted_null = false);
+            read.for_each(|a| a.aborted_null = a.is_batch_too_large);
         }
         let session = match context {
             Context::Sessionless => {

@@ -75,6 +75,7 @@ fn answered<E: Env>(
         partition: None,
         diverging,
         aborted_null: true,
+        is_batch_too_large: false,
         aborted: Vec::new(),
         leader: None,
         nearer: None,
@@ -140,7 +141,7 @@ pub(super) fn read<E: Env>(
     let request = ReadRequest { from, max_bytes: most, at_least_one: first, mode, allows_follower };
     if allows_follower {
         let read = consumer.reads.read(partition, request, Some(consumer.signal))?;
-        return check_epoch(p.leader_epoch.max(-1), read.positions.epoch).map(|()| records(read));
+        return check_epoch(p.leader_epoch.max(-1), read.positions.epoch).map(|()| records(read, request));
     }
     let positions = partition.positions()?;
     // Any negative epoch is none.
@@ -176,10 +177,14 @@ pub(super) fn read<E: Env>(
     if max_bytes < 0 && from < read.positions.high_watermark {
         return Err(ErrorCode::UnknownServerError);
     }
-    Ok(records(read))
+    Ok(records(read, request))
 }
 
-fn records<E: Env>(TieredRead { positions, records, aborted, .. }: TieredRead<E>) -> Answer<E> {
+fn records<E: Env>(read: TieredRead<E>, request: ReadRequest) -> Answer<E> {
+    let TieredRead { positions, records, aborted, is_pending } = read;
+    let is_limited = request.max_bytes > 0 && !request.at_least_one;
+    let is_batch_too_large =
+        is_limited && records.is_none() && !is_pending && request.from < positions.last_stable;
     let aborted = aborted.iter().map(|aborted| (aborted.producer.0, aborted.first.0)).collect();
-    Answer { aborted, ..answered(positions, records, None) }
+    Answer { aborted, is_batch_too_large, ..answered(positions, records, None) }
 }
