@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, io, pin::pin, sync::Arc, time::Instant};
 use futures_util::{FutureExt, future::join};
 use ottla_base::env::until;
 use parking_lot::Mutex;
-use tokio::{io::copy_bidirectional_with_sizes, net::TcpStream, sync::watch};
+use tokio::{io::copy_bidirectional_with_sizes, net::TcpStream, sync::watch, task::spawn_blocking};
 
 use super::{
     frames::discard,
@@ -72,7 +72,7 @@ pub(super) async fn forward(
 
 /// Returns once either end is isolated, or with `None` if the connection has ended.
 async fn copy_until_cut(
-    isolation: &Isolation,
+    isolation: &Arc<Isolation>,
     isolated: &mut watch::Receiver<BTreeSet<i32>>,
     node: i32,
     accepted: &mut TcpStream,
@@ -87,7 +87,11 @@ async fn copy_until_cut(
     loop {
         let nodes = isolated.borrow_and_update().clone();
         if opener.is_none() && !nodes.is_empty() {
-            opener = Some(isolation.openers.lock().find(from, to, accepted_at)?);
+            // The other connections go on meanwhile, or the nodes would time out and open ever more.
+            let isolation = isolation.clone();
+            let found = spawn_blocking(move || isolation.openers.lock().find(from, to, accepted_at));
+            opener = Some(found.await.ok()??);
+            continue;
         }
         if let Some(Opener::Node(other)) = opener
             && other != node

@@ -4,7 +4,7 @@
 //! of the socket at each end of a connection, and `/proc/PID/fd` has the inodes of a process's sockets (proc(5)).
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     fs, io,
     net::{Ipv4Addr, SocketAddr},
     time::Instant,
@@ -20,13 +20,18 @@ pub(super) enum Opener {
     Other,
 }
 
+struct Scan {
+    began: Instant,
+    /// The owners of loopback sockets, by local and remote port.
+    sockets: BTreeMap<(u16, u16), Opener>,
+}
+
 #[derive(Default)]
 pub(super) struct Openers {
     /// The process id of each node.
     processes: BTreeMap<i32, u32>,
-    /// The owners of loopback sockets at the last scan, by local and remote port.
-    sockets: BTreeMap<(u16, u16), Opener>,
-    scanned_at: Option<Instant>,
+    /// The latest scans, the newest first.
+    scans: VecDeque<Scan>,
 }
 
 impl Openers {
@@ -35,13 +40,18 @@ impl Openers {
     }
 
     /// The owner of the socket at `from` that is connected to `to`; `None` if it has been closed.
+    ///
+    /// A scan takes long on a machine with many sockets, so all connections that wait share each one.
     pub(super) fn find(&mut self, from: SocketAddr, to: SocketAddr, accepted_at: Instant) -> Option<Opener> {
-        let ports = (from.port(), to.port());
-        // In a scan from before the connection, its ports may belong to another.
-        if self.scanned_at.is_some_and(|at| accepted_at < at) && self.sockets.contains_key(&ports) {
-            return self.sockets.get(&ports).copied();
+        loop {
+            // In a scan from before the connection, its ports may belong to another.
+            let later = self.scans.iter().take_while(|scan| scan.began > accepted_at);
+            let found = later.clone().find_map(|scan| scan.sockets.get(&(from.port(), to.port())));
+            if found.is_some() || later.count() == SCANS_MAX {
+                return found.copied();
+            }
+            self.scan().ok()?;
         }
-        (0..SCANS_MAX).find_map(|_| self.scan().ok().and_then(|()| self.sockets.get(&ports).copied()))
     }
 
     pub(super) fn scan(&mut self) -> io::Result<()> {
@@ -54,9 +64,10 @@ impl Openers {
         owners.extend(socket_inodes(std::process::id()).map(|inode| (inode, Opener::Other)));
         let table = fs::read_to_string("/proc/net/tcp")?;
         let owner = |inode: u64| owners.get(&inode).copied().unwrap_or(Opener::Other);
-        self.sockets =
+        let sockets =
             table.lines().filter_map(parse_socket).map(|(ports, inode)| (ports, owner(inode))).collect();
-        self.scanned_at = Some(began);
+        self.scans.push_front(Scan { began, sockets });
+        self.scans.truncate(SCANS_MAX);
         Ok(())
     }
 }
@@ -80,4 +91,20 @@ fn parse_socket(line: &str) -> Option<((u16, u16), u64)> {
     let ports = (port(fields.nth(1)?)?, port(fields.next()?)?);
     let inode: u64 = fields.nth(6)?.parse().ok()?;
     (inode != 0).then_some((ports, inode))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn closed_connections_share_their_scans() {
+        let mut openers = Openers::default();
+        let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let accepted_at = Instant::now();
+        assert!(openers.find(address(1), address(2), accepted_at).is_none());
+        let last = openers.scans[0].began;
+        assert!(openers.find(address(3), address(2), accepted_at).is_none());
+        assert_eq!(openers.scans[0].began, last);
+    }
 }
