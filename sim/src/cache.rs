@@ -2,7 +2,8 @@
 
 use std::{cell::Cell, future::poll_fn, ops::Range};
 
-use crate::world::Task;
+/// A boxed task: the executor is compiled once for all of them.
+pub(crate) type Task = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The kernel reads ahead and evicts in runs. These are of one size here.
 const RUN_BYTES: u64 = 256 * 1024;

@@ -20,22 +20,27 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_base::env::{
-    Disk, File, OpenMode, Region,
-    disk::{Volume, check_names, parent},
+use ottla_base::{
+    env::{
+        Disk, File, OpenMode, Region,
+        disk::{Volume, check_names, parent},
+    },
+    types::Timestamp,
+};
+
+use crate::{
+    cache::Thread,
+    image::{DiskState, Entry, Inode, NameChange, PendingWrite, SECTOR},
+    trace::{hash, mix},
+    world::{
+        Counts, Life, State, World,
+        observer::Step,
+        timers::{Awaited, SimSleep},
+    },
+    written,
 };
 
 pub use crate::image::DiskFaults;
-use crate::{
-    cache::Thread,
-    env::SimEnv,
-    image::{DiskState, Entry, Inode, NameChange, PendingWrite, SECTOR},
-    observer::Step,
-    timers::{Awaited, SimSleep},
-    trace::{hash, mix},
-    world::{Counts, Life, State, World},
-    written,
-};
 
 /// The bytes that a full disk still takes. Records leave them to writes that must be done all the same.
 const RESERVED_BYTES: u64 = 1024 * 1024;
@@ -81,10 +86,10 @@ enum What {
 }
 
 impl SimDisk {
-    pub(crate) fn open(env: &SimEnv, dir: &str) -> SimDisk {
-        let key: Arc<str> = format!("{}:{dir}", env.life.node).into();
-        let disk = SimDisk { env_world: env.world.clone(), life: env.life.clone(), key };
-        let mut state = env.world.state();
+    pub(crate) fn open(world: &World, life: &Arc<Life>, dir: &str) -> SimDisk {
+        let key: Arc<str> = format!("{}:{dir}", life.node).into();
+        let disk = SimDisk { env_world: world.clone(), life: life.clone(), key };
+        let mut state = world.state();
         let draws = state.draws;
         let entity = hash(disk.key.as_bytes());
         state.disks.entry(disk.key.to_string()).or_insert_with(|| DiskState::new(draws, entity));
@@ -137,7 +142,13 @@ impl SimDisk {
     }
 
     fn observe(&self, step: Step<'_>) {
-        Thread::Outside.run(|| self.env_world.observe(&self.life.node, step));
+        if let Some(observer) = self.env_world.observer() {
+            Thread::Outside.run(|| observer.disk_step(&self.env_world, &self.life.node, &self.key, step));
+        }
+    }
+
+    fn wall_ms(&self) -> i64 {
+        self.env_world.wall_ms(&self.life.machine)
     }
 
     fn trace(&self, event: std::fmt::Arguments<'_>) {
@@ -240,6 +251,8 @@ impl SimFile {
     }
 }
 
+// A default of the trait would keep the code that depends on the answer out of every run.
+#[deny(clippy::missing_trait_methods)]
 impl File for SimFile {
     type Region = SimRegion;
 
@@ -247,11 +260,16 @@ impl File for SimFile {
         self.disk.with(|disk, _, _| Ok(disk.inodes[self.inode].cached.len() as u64))
     }
 
+    fn is_empty(&self) -> io::Result<bool> {
+        Ok(self.len()? == 0)
+    }
+
     fn set_len(&self, len: u64) -> io::Result<()> {
         let path = self.disk.with(|disk, _, _| {
             count(disk, false)?;
             disk.settle(0, disk.next_number);
             disk.inodes[self.inode].set_len(len as usize);
+            disk.inodes[self.inode].modified_ms = self.disk.wall_ms();
             disk.inodes[self.inode].buffered_end = (0, 0);
             Ok(disk.inodes[self.inode].path.clone())
         })?;
@@ -313,10 +331,35 @@ impl File for SimFile {
     }
 
     fn begins_with_hole(&self) -> bool {
-        // No other program writes to a simulated disk, but the check is a read.
         self.miss(0, 1, false).into_iter().flatten().for_each(|path| self.disk.note_wait(&path));
-        false
+        self.disk.with(|disk, _, _| Ok(disk.inodes[self.inode].cached.starts_with(&[0; 16]))).unwrap_or(false)
     }
+
+    fn modified(&self) -> io::Result<Option<Timestamp>> {
+        self.disk.with(|disk, _, _| Ok(Some(Timestamp(disk.inodes[self.inode].modified_ms))))
+    }
+
+    fn made_at(&self) -> Option<u64> {
+        self.disk.with(|disk, _, _| Ok(disk.inodes[self.inode].made_at)).ok()
+    }
+
+    /// The space is not set aside, as on a file system that copies on write.
+    fn reserve(&self, until: u64) -> bool {
+        self.len().is_ok_and(|len| self.disk.has_room(until.saturating_sub(len)))
+    }
+
+    fn read_cached(&self, at: u64, buf: &mut [u8]) -> bool {
+        self.try_read_at(at, buf).is_ok_and(|read| read == buf.len())
+    }
+
+    // These three promise nothing, and the disk takes the worst case.
+    fn prefetch(&self, _: u64, _: u64) {}
+
+    fn write_back(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn start_writeback(&self, _: u64, _: u64) {}
 
     fn region(&self, at: u64, len: u64) -> SimRegion {
         SimRegion { file: self.clone(), at, len }
@@ -350,6 +393,7 @@ impl File for SimFile {
     }
 }
 
+#[deny(clippy::missing_trait_methods)]
 impl Disk for SimDisk {
     type Region = SimRegion;
     type File = SimFile;
@@ -381,7 +425,7 @@ impl Disk for SimDisk {
             self.note_wait(path);
         }
         let mut is_emptied = false;
-        let inode = self.with(|disk, _, _| {
+        let inode = self.with(|disk, _, now| {
             check_names(path)?;
             count(disk, mode == OpenMode::Existing)?;
             let found = match disk.names.get(path) {
@@ -394,6 +438,7 @@ impl Disk for SimDisk {
                 (Some(id), OpenMode::Truncate) => {
                     disk.settle(0, disk.next_number);
                     disk.inodes[id].set_len(0);
+                    disk.inodes[id].modified_ms = self.wall_ms();
                     disk.inodes[id].buffered_end = (0, 0);
                     is_emptied = true;
                     return Ok(id);
@@ -403,6 +448,8 @@ impl Disk for SimDisk {
             }
             check_place(disk, path)?;
             let id = disk.new_inode();
+            disk.inodes[id].made_at = now + id as u64;
+            disk.inodes[id].modified_ms = self.wall_ms();
             disk.change(NameChange::Set(path.to_owned(), Some(Entry::File(id))));
             Ok(id)
         })?;
@@ -514,8 +561,12 @@ impl Disk for SimDisk {
                 written::with_offsets(path, &bytes)
             )
         });
+        let is_too_large = at + len as u64 > self.file_max_bytes();
         let submitted = self.with(|disk, counts, now| {
             count(disk, false)?;
+            if is_too_large {
+                return Err(io::ErrorKind::FileTooLarge.into());
+            }
             if disk.draws.chance(disk.faults.write_fails) {
                 counts.failed_operations += 1;
                 return Err(failing("writing"));
@@ -546,6 +597,7 @@ impl Disk for SimDisk {
                 due_ns,
             });
             disk.settle(now, 0);
+            disk.inodes[inode].modified_ms = self.wall_ms();
             let Inode { path, residency, buffered_end: (end, incarnation), .. } = &mut disk.inodes[inode];
             residency.touch(at..at + len as u64, now);
             let buffered = if *incarnation == self.life.incarnation { end.saturating_sub(at) } else { 0 };
@@ -572,6 +624,36 @@ impl Disk for SimDisk {
             Ok(capacity == u64::MAX || disk.used_bytes() + bytes <= capacity)
         });
         has_room.unwrap_or_default()
+    }
+
+    fn file_max_bytes(&self) -> u64 {
+        self.env_world.state().file_max_bytes
+    }
+
+    fn mount_id(&self) -> u64 {
+        // It is combined with the boot id, which counts the same power losses.
+        self.with(|disk, _, _| Ok(hash(&disk.mounts.to_be_bytes()))).unwrap_or(0)
+    }
+
+    fn holds(&self, path: &str, file: &SimFile, bytes: u64) -> bool {
+        let holds = self.with(|disk, _, _| {
+            let len = disk.inodes[file.inode].cached.len() as u64;
+            Ok(disk.names.get(path) == Some(&Entry::File(file.inode)) && len >= bytes)
+        });
+        holds.unwrap_or(true)
+    }
+
+    fn remove_beside(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send {
+        std::future::ready(self.remove(path))
+    }
+
+    // Free space is always known exactly, work takes no time, and changes from outside are durable at once.
+    fn was_refused(&self) {}
+
+    fn give_way(&self) {}
+
+    fn sync_foreign(&self) -> io::Result<()> {
+        Ok(())
     }
 
     fn volume(&self) -> io::Result<Volume> {

@@ -3,7 +3,7 @@
 use ottla_base::env::disk::parent;
 
 use crate::{
-    image::{DiskState, Entry},
+    image::{DiskState, Entry, is_of},
     world::World,
 };
 
@@ -39,8 +39,9 @@ impl DiskState {
 impl World {
     /// Returns what the device has of a file under this name: the least that a power loss would leave.
     pub fn durable_file(&self, node: &str, path: &str) -> Option<Vec<u8>> {
-        let (now, mut state, prefix) = (self.now_ns(), self.state(), format!("{node}:"));
-        state.disks.iter_mut().filter(|(key, _)| key.starts_with(&prefix)).find_map(|(_, disk)| {
+        let now = self.now_ns();
+        let mut state = self.state();
+        state.disks.iter_mut().filter(|(key, _)| is_of(key, node)).find_map(|(_, disk)| {
             disk.settle_syncs(now);
             let Entry::File(inode) = disk.durable_names.get(path)? else { return None };
             let has_directory = parent(path).is_empty() || disk.durable_names.contains_key(parent(path));
@@ -51,8 +52,8 @@ impl World {
     /// Returns the state of a write that [`Step::Write`](crate::observer::Step::Write) has reported.
     pub fn durability(&self, node: &str, path: &str, inode: usize, at: u64, bytes: &[u8]) -> Durability {
         let (now, mut state) = (self.now_ns(), self.state());
-        let is_own = |key: &str| key.strip_prefix(node).is_some_and(|rest| rest.starts_with(':'));
-        let own = state.disks.iter_mut().filter(|(key, _)| is_own(key));
+
+        let own = state.disks.iter_mut().filter(|(key, _)| is_of(key, node));
         let mut found = own.map(|(_, disk)| {
             disk.settle_syncs(now);
             disk.durability(path, inode, at as usize, bytes)

@@ -15,10 +15,8 @@ use crate::{
     disk::{SimDisk, SimRegion},
     net::SimNetwork,
     objects::SimStore,
-    observer::Step,
-    timers::SimSleep,
     trace::fnv,
-    world::{Life, World},
+    world::{Life, World, observer::Step, timers::SimSleep},
 };
 
 const MILLION: i64 = 1_000_000;
@@ -29,6 +27,16 @@ pub struct SimEnv {
     pub(crate) world: World,
     pub(crate) life: Arc<Life>,
     network: SimNetwork,
+}
+
+impl World {
+    /// Boots a node: it gets a new incarnation, and the disks it had.
+    ///
+    /// # Panics
+    /// The node is up already.
+    pub fn boot(&self, name: &str) -> SimEnv {
+        SimEnv::new(self.clone(), self.begin_life(name))
+    }
 }
 
 impl SimEnv {
@@ -98,9 +106,13 @@ impl Env for SimEnv {
         self.world.spawn_of(&self.life, Thread::Serving(name).host(Box::pin(task)));
     }
 
+    fn keep_descriptors(&self, files: usize) -> bool {
+        files <= self.world.state().descriptors
+    }
+
     fn open_disk(&self, dir: &str) -> io::Result<SimDisk> {
         self.life.check()?;
-        Ok(SimDisk::open(self, dir))
+        Ok(SimDisk::open(&self.world, &self.life, dir))
     }
 
     fn open_object_store(&self, config: &StoreConfig) -> io::Result<Arc<dyn ObjectStore>> {

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
 
-use crate::observer::Delivery;
+use crate::world::observer::Delivery;
 
 /// A request begins with its length, API key, version and correlation id.
 const REQUEST_HEAD: usize = 12;

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use ottla_base::env::disk::parent;
 
 use crate::{
+    crash::{Counts, Crash},
     draw::{Draws, Stream},
     trace::hash,
-    world::{Counts, Crash},
 };
 
 pub(crate) const SECTOR: usize = 512;
@@ -76,6 +76,10 @@ pub(crate) struct Inode {
     pub(crate) residency: crate::cache::Residency,
     /// The end of the bytes that were reported as buffered, and the incarnation of the node that did so.
     pub(crate) buffered_end: (u64, u64),
+    /// When it was created, in nanoseconds of the run plus its number, so that no two files have the same.
+    pub(crate) made_at: u64,
+    /// When it was last written, by its node's wall clock.
+    pub(crate) modified_ms: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,12 +130,19 @@ pub(crate) struct DiskState {
     pub(crate) next_number: u64,
     pub(crate) last_due_ns: u64,
     pub(crate) locked_by: Option<u64>,
+    /// How often it has lost its page cache.
+    pub(crate) mounts: u64,
     /// When the last sync will be done: syncs are done in the order of their calls, as a journal commits.
     pub(crate) last_sync_ns: u64,
     /// The incarnation that had a failed sync: all its later ones fail too.
     pub(crate) failed_for: Option<u64>,
     pub(crate) draws: Stream,
     pub(crate) crash_draws: Stream,
+}
+
+/// Whether the disk with this key is meant by `name`, which is that of a node or, as in `b1:data`, of one disk.
+pub(crate) fn is_of(key: &str, name: &str) -> bool {
+    key.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
 }
 
 /// A name, and all names below it.
@@ -242,6 +253,7 @@ impl DiskState {
             next_number: 1,
             last_due_ns: 0,
             locked_by: None,
+            mounts: 0,
             last_sync_ns: 0,
             failed_for: None,
             draws: draws.long_stream("disk", entity),
@@ -385,6 +397,7 @@ impl DiskState {
         let through = if kept == 0 { 0 } else { self.writes[kept - 1].number };
         self.settle(0, through);
         self.writes.clear();
+        self.mounts += u64::from(how == Crash::Power);
         match how {
             Crash::Process => self.abandon_syncs(),
             Crash::Power => self.lose_power(counts),

@@ -11,6 +11,7 @@ compile_error!(
 
 mod bucket;
 mod cache;
+mod crash;
 pub mod disk;
 pub mod draw;
 pub mod durability;
@@ -20,14 +21,15 @@ mod image;
 pub mod media;
 pub mod net;
 pub mod objects;
-pub mod observer;
-mod speaker;
-mod timers;
+
 pub mod trace;
 pub mod world;
 mod written;
 
 pub use env::SimEnv;
-pub use speaker::{log, remark};
-pub use timers::SimSleep;
-pub use world::{Crash, World, run, run_traced};
+
+pub use world::{
+    Crash, World, observer, run, run_traced,
+    speaker::{log, remark},
+    timers::SimSleep,
+};

@@ -71,6 +71,14 @@ impl World {
         self.crash_images(name, 1).swap_remove(0)
     }
 
+    /// A copy that is made file by file, as by `cp -a`. Unlike in an image, each file has a new time of creation.
+    pub fn copy_files(&self, name: &str) -> Disks {
+        let mut copy = self.copy_disks(name);
+        let now = self.now_ns();
+        copy.disks.iter_mut().flat_map(|(_, disk)| &mut disk.inodes).for_each(|inode| inode.made_at += now);
+        copy
+    }
+
     /// Puts these disks into a node, in the place of its own.
     ///
     /// # Panics

@@ -6,33 +6,34 @@
 //! that is down, or across a block, hangs and tries again as SYNs are.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
     future::poll_fn,
     io,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
     },
     task::Poll,
     time::Duration,
 };
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream, until};
 use tokio::sync::Notify;
 
 use crate::{
     disk::SimRegion,
-    draw::{self, Draws},
     frames::{Frames, Scanned},
-    observer::{Message, Segment, Step},
-    timers::{Awaited, SimSleep},
-    trace::{fnv, hash},
-    world::{Crash, Life, World},
+    trace::hash,
+    world::{
+        Life, World,
+        links::{Pipe, Port, WINDOW_BYTES},
+        observer::{Message, Segment, Step},
+        timers::{Awaited, SimSleep},
+    },
 };
 
-/// Bytes that may be under way or unread in one direction.
-const WINDOW_BYTES: usize = 256 * 1024;
+pub use crate::world::links::LinkFaults;
+
 /// A SYN is sent again after these many seconds in all; then the connection times out.
 const SYN_RETRIES_S: [u64; 7] = [1, 3, 7, 15, 31, 63, 127];
 const SEGMENT_BYTES: usize = 16 * 1024;
@@ -40,98 +41,6 @@ const SEGMENT_BYTES: usize = 16 * 1024;
 const REPEATER: &str = "net";
 /// How long it waits for the response before it closes its connection.
 const REPEAT_WAITS: Duration = Duration::from_secs(5);
-
-/// How links behave; chances are in a million segments.
-#[derive(Clone, Copy, Debug)]
-pub struct LinkFaults {
-    /// Shortest latency, in microseconds.
-    pub latency_min_us: u64,
-    /// Longest latency, in microseconds.
-    pub latency_max_us: u64,
-    /// A segment is lost and sent again.
-    pub loss: u64,
-}
-
-impl Default for LinkFaults {
-    fn default() -> Self {
-        LinkFaults { latency_min_us: 50, latency_max_us: 1_000, loss: 0 }
-    }
-}
-
-/// One direction of a connection.
-struct Pipe {
-    from: Arc<str>,
-    to: Arc<str>,
-    /// The number of its link.
-    link: usize,
-    inner: Mutex<PipeState>,
-    room: Notify,
-}
-
-#[derive(Default)]
-struct PipeState {
-    /// Bytes and when they arrive; held back where the link is blocked.
-    segments: VecDeque<(u64, Bytes)>,
-    held: bool,
-    bytes: usize,
-    last_arrival_ns: u64,
-    /// The sender has ended the stream, as of then.
-    finished_ns: Option<u64>,
-    /// The reader is told of a reset, as of then.
-    reset_ns: Option<u64>,
-    /// The peer lost its power: what is sent goes nowhere, until its kernel is back and resets.
-    silent: bool,
-    reader: Awaited,
-    /// The bytes that the reader waits for.
-    awaited_bytes: usize,
-}
-
-impl PipeState {
-    /// When a reader is woken that waits for so many bytes: as many have arrived, or as many as may be under way, or no
-    /// more will come.
-    fn readable_ns(&self, low_water: usize) -> u64 {
-        let mut bytes = 0;
-        let mut so_far = self.segments.iter().map(|(at, segment)| {
-            bytes += segment.len();
-            (*at, bytes)
-        });
-        let awaited = low_water.min(WINDOW_BYTES);
-        let enough = so_far.find(|(_, bytes)| awaited <= *bytes).map(|(at, _)| at);
-        let last_ns = self.segments.back().map_or(0, |(at, _)| *at);
-        enough.or(self.finished_ns.map(|at| at.max(last_ns))).unwrap_or(u64::MAX)
-    }
-
-    /// Moves what has arrived behind `buf`, segment by segment until it is `enough`, and no more than `room`; says how
-    /// much.
-    fn take(&mut self, now_ns: u64, enough: usize, room: usize, buf: &mut BytesMut) -> usize {
-        let mut taken = 0;
-        while taken < enough.min(room)
-            && let Some((_, front)) = self.segments.front_mut().filter(|(at, _)| *at <= now_ns)
-        {
-            let count = front.len().min(room - taken);
-            buf.extend_from_slice(&front[..count]);
-            front.advance(count);
-            if front.is_empty() {
-                self.segments.pop_front();
-            }
-            taken += count;
-        }
-        self.bytes -= taken;
-        taken
-    }
-}
-
-impl Pipe {
-    fn lock(&self) -> MutexGuard<'_, PipeState> {
-        self.inner.lock().expect("a run ends with its first panic")
-    }
-
-    fn reset(&self, at_ns: u64) {
-        self.lock().reset_ns.get_or_insert(at_ns);
-        self.lock().reader.wake();
-        self.room.notify_one();
-    }
-}
 
 /// A read in progress. Once it is given up, later bytes wake nobody: that would hide a wake-up that the reader has lost.
 struct Reading<'a>(&'a Pipe);
@@ -142,124 +51,6 @@ impl Drop for Reading<'_> {
         if let Ok(mut inner) = self.0.inner.lock() {
             inner.reader = Awaited::default();
         }
-    }
-}
-
-/// Connections that a port has not accepted yet.
-#[derive(Default)]
-struct Port {
-    incarnation: u64,
-    waiting: VecDeque<(u64, SimStream)>,
-    arrived: Arc<Notify>,
-}
-
-/// One direction between two nodes.
-struct Link {
-    blocked: bool,
-    draws: draw::Stream,
-}
-
-/// All links and ports.
-pub(crate) struct NetState {
-    pub(crate) faults: LinkFaults,
-    links: Vec<Link>,
-    /// The numbers of links, by `sender>receiver`.
-    numbers: BTreeMap<String, usize>,
-    ports: BTreeMap<(String, u16), Port>,
-    pipes: Vec<Arc<Pipe>>,
-    source: Draws,
-    next_port: u16,
-    /// How many connections were made.
-    connections: u64,
-}
-
-impl NetState {
-    pub(crate) fn new(source: Draws) -> NetState {
-        NetState {
-            faults: LinkFaults::default(),
-            links: Vec::new(),
-            numbers: BTreeMap::new(),
-            ports: BTreeMap::new(),
-            pipes: Vec::new(),
-            source,
-            next_port: 40_000,
-            connections: 0,
-        }
-    }
-
-    /// The number of a link.
-    fn link(&mut self, from: &str, to: &str) -> usize {
-        *self.numbers.entry(format!("{from}>{to}")).or_insert_with_key(|name| {
-            self.links
-                .push(Link { blocked: false, draws: self.source.long_stream("link", fnv(name.as_bytes())) });
-            self.links.len() - 1
-        })
-    }
-
-    fn latency_ns(&mut self, link: usize) -> u64 {
-        let (faults, draws) = (self.faults, &mut self.links[link].draws);
-        let lost_ns = if draws.chance(faults.loss) { draws.range(200_000_000, 1_000_000_000) } else { 0 };
-        draws.range(faults.latency_min_us, faults.latency_max_us) * 1_000 + lost_ns
-    }
-
-    fn is_blocked(&self, link: usize) -> bool {
-        self.links[link].blocked
-    }
-
-    pub(crate) fn block(&mut self, from: &str, to: &str, blocked: bool, now_ns: u64) {
-        let link = self.link(from, to);
-        self.links[link].blocked = blocked;
-        if blocked {
-            return;
-        }
-        for pipe in self.pipes.iter().filter(|pipe| pipe.link == link) {
-            // Held segments are sent again some time after the link healed.
-            let resent_ns = now_ns + self.links[link].draws.range(1_000_000, 400_000_000);
-            let mut inner = pipe.lock();
-            if std::mem::take(&mut inner.held) {
-                for segment in &mut inner.segments {
-                    if segment.0 == u64::MAX {
-                        segment.0 = resent_ns;
-                    }
-                }
-                inner.last_arrival_ns = inner.last_arrival_ns.max(resent_ns);
-            }
-            inner.reader.wake();
-        }
-    }
-
-    pub(crate) fn crash(&mut self, node: &str, how: Crash, now_ns: u64) {
-        self.ports.retain(|(host, _), _| host != node);
-        let pipes: Vec<Arc<Pipe>> =
-            self.pipes.iter().filter(|p| *p.from == *node || *p.to == *node).cloned().collect();
-        for pipe in pipes {
-            match how {
-                // A reset travels as data does, and is lost across a block.
-                Crash::Process if *pipe.from == *node && !self.is_blocked(pipe.link) => {
-                    let latency = self.latency_ns(pipe.link);
-                    pipe.reset(now_ns + latency);
-                }
-                Crash::Process | Crash::Power => pipe.lock().silent = true,
-            }
-            pipe.lock().reader.wake();
-            pipe.room.notify_one();
-        }
-        self.pipes.retain(|p| *p.from != *node && *p.to != *node);
-    }
-
-    pub(crate) fn reset(&mut self, node: &str, now_ns: u64) -> u64 {
-        let (mine, rest) = std::mem::take(&mut self.pipes)
-            .into_iter()
-            .partition(|p: &Arc<Pipe>| *p.from == *node || *p.to == *node);
-        self.pipes = rest;
-        let mine: Vec<Arc<Pipe>> = mine;
-        mine.iter().for_each(|pipe| pipe.reset(now_ns));
-        mine.len() as u64 / 2
-    }
-
-    pub(crate) fn clear(&mut self) {
-        self.ports.clear();
-        self.pipes.clear();
     }
 }
 
@@ -412,7 +203,7 @@ impl SimNetwork {
         state.net.pipes.retain(|p| 1 < Arc::strong_count(p));
         state.net.pipes.extend([there.clone(), back.clone()]);
         let bound = state.net.ports.get_mut(&key).expect("it was found");
-        bound.waiting.push_back((there_ns, theirs));
+        bound.waiting.push_back((there_ns, Box::new(theirs)));
         bound.arrived.notify_one();
         let (network, low_water) = (self.clone(), AtomicUsize::new(1));
         Some((
@@ -445,7 +236,8 @@ impl Listener for SimListener {
                 let key = (self.network.life.node.to_string(), self.port);
                 let port = state.net.ports.get_mut(&key).ok_or(io::ErrorKind::NotConnected)?;
                 if port.waiting.front().is_some_and(|(at, _)| *at <= now) {
-                    return Ok(port.waiting.pop_front().expect("it is there").1);
+                    let (_, stream) = port.waiting.pop_front().expect("it is there");
+                    return Ok(*stream.downcast().expect("a port has only streams"));
                 }
                 port.waiting.front().map(|(at, _)| *at)
             };

@@ -11,8 +11,7 @@ use ottla_base::env::objects::{
 use super::SimBucket;
 use crate::{
     bucket::{Bucket, Class, Fate, Write},
-    timers::SimSleep,
-    world::Life,
+    world::{Life, timers::SimSleep},
 };
 
 /// Small, so that the segments of a simulation need several parts.

@@ -1,5 +1,10 @@
 //! The world: nodes that boot, crash, lose power, pause and come back; faults of their disks and links.
 
+pub(crate) mod links;
+pub mod observer;
+pub(crate) mod speaker;
+pub(crate) mod timers;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
@@ -18,70 +23,21 @@ use madsim::{
     time::TimeHandle,
 };
 
-use crate::{
-    bucket::Bucket,
-    disk::DiskFaults,
-    draw::{Draws, Stream},
-    env::SimEnv,
-    image::DiskState,
-    net::{LinkFaults, NetState},
+use self::{
+    links::{LinkFaults, NetState},
     observer::{Observer, Step},
     speaker::speaking,
     timers::{Timers, keep_time},
+};
+use crate::{
+    bucket::Bucket,
+    cache::Task,
+    draw::{Draws, Stream},
+    image::{DiskFaults, DiskState, is_of},
     trace::{Lines, Trace},
 };
 
-/// A boxed task: the executor is compiled once for all of them.
-pub(crate) type Task = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
-
-/// How a node goes down.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Crash {
-    /// The process ends: the kernel keeps the page cache and resets connections.
-    Process,
-    /// The power goes: what was not synced may be lost or torn, and peers hear nothing.
-    Power,
-}
-
-/// Counts of the faults in a run, and of their effects.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counts {
-    /// Processes that crashed.
-    pub process_crashes: u64,
-    /// Nodes that lost power.
-    pub power_losses: u64,
-    /// Files whose unsynced part survived in part.
-    pub torn_files: u64,
-    /// Directory entries that were lost.
-    pub lost_entries: u64,
-    /// Syncs that failed.
-    pub failed_syncs: u64,
-    /// Reads and writes that failed.
-    pub failed_operations: u64,
-    /// Links that were blocked, and connections that were reset.
-    pub network_faults: u64,
-    /// Nodes that were paused.
-    pub pauses: u64,
-    /// Clocks that jumped.
-    pub clock_jumps: u64,
-    /// Nodes that lost their disks.
-    pub disk_losses: u64,
-}
-
-impl std::ops::AddAssign for Counts {
-    fn add_assign(&mut self, other: Counts) {
-        self.process_crashes += other.process_crashes;
-        self.power_losses += other.power_losses;
-        self.torn_files += other.torn_files;
-        self.lost_entries += other.lost_entries;
-        self.failed_syncs += other.failed_syncs;
-        self.failed_operations += other.failed_operations;
-        self.network_faults += other.network_faults;
-        self.pauses += other.pauses;
-        self.clock_jumps += other.clock_jumps;
-        self.disk_losses += other.disk_losses;
-    }
-}
+pub use crate::crash::{Counts, Crash};
 
 /// One incarnation of a node, from its boot to its crash.
 #[derive(Debug)]
@@ -135,6 +91,9 @@ pub(crate) struct State {
     pub(crate) races: BTreeMap<&'static str, Stream>,
     /// The draws that decide which reads miss the page cache, if any do.
     pub(crate) cold_reads: Option<Stream>,
+    /// The largest size of a file, and the files for which a process can reserve descriptors.
+    pub(crate) file_max_bytes: u64,
+    pub(crate) descriptors: usize,
     /// How often crash images were drawn.
     pub(crate) images: u64,
     /// The trap that is called right after the event of this number, or after a later one.
@@ -145,6 +104,8 @@ pub(crate) struct State {
 type Trap = Box<dyn FnMut(&World, &str) -> bool + Send>;
 
 /// A running world. Cloning is cheap.
+///
+/// Methods that read or damage files take a node's name, or that of one of its disks, such as `b1:data`.
 #[derive(Clone)]
 pub struct World(Arc<Inner>);
 
@@ -236,6 +197,8 @@ impl World {
             draws,
             races: BTreeMap::new(),
             cold_reads: None,
+            file_max_bytes: u64::MAX,
+            descriptors: usize::MAX,
             images: 0,
             trap: None,
         };
@@ -367,8 +330,7 @@ impl World {
         if let Some(life) = state.nodes.get(name).and_then(|node| node.life.as_ref()) {
             life.ended.store(true, Ordering::Relaxed);
         }
-        let prefix = format!("{name}:");
-        for (_, disk) in state.disks.iter_mut().filter(|(path, _)| path.starts_with(&prefix)) {
+        for (_, disk) in state.disks.iter_mut().filter(|(path, _)| is_of(path, name)) {
             disk.freeze(now);
         }
     }
@@ -389,11 +351,8 @@ impl World {
         self.state().trace.lines.to_vec()
     }
 
-    /// Boots a node: it gets a new incarnation, and the disks it had.
-    ///
-    /// # Panics
-    /// The node is up already.
-    pub fn boot(&self, name: &str) -> SimEnv {
+    /// Begins the next incarnation of a node.
+    pub(crate) fn begin_life(&self, name: &str) -> Arc<Life> {
         let handle = self.0.handle.create_node().name(name).build();
         let now = self.now_ns();
         let mut state = self.state();
@@ -427,7 +386,7 @@ impl World {
         state.trace.add(now, name, format_args!("boot incarnation={incarnation}"));
         drop(state);
         self.observe(name, Step::Boot);
-        SimEnv::new(self.clone(), life)
+        life
     }
 
     /// Starts a task on a node that is up.
@@ -483,9 +442,7 @@ impl World {
                 }
             }
             state.trace.add(now, name, format_args!("crash {how:?}"));
-            for (path, disk) in
-                state.disks.iter_mut().filter(|(path, _)| path.starts_with(&format!("{name}:")))
-            {
+            for (path, disk) in state.disks.iter_mut().filter(|(path, _)| is_of(path, name)) {
                 let before = self.0.keeps_trace.then(|| disk.clone());
                 disk.crash(how, now, &mut state.counts);
                 for loss in before.iter().flat_map(|before| crate::written::losses(before, disk)) {
@@ -517,8 +474,7 @@ impl World {
         assert!(!self.is_up(name), "{name} is taken down before its disks are");
         let now = self.now_ns();
         let mut state = self.state();
-        let prefix = format!("{name}:");
-        state.disks.retain(|path, _| !path.starts_with(&prefix));
+        state.disks.retain(|path, _| !is_of(path, name));
         state.counts.disk_losses += 1;
         state.trace.add(now, name, format_args!("its disks are lost"));
     }
@@ -565,8 +521,7 @@ impl World {
     /// Sets how a node's disks fail from now on.
     pub fn set_disk_faults(&self, name: &str, faults: DiskFaults) {
         let mut state = self.state();
-        let prefix = format!("{name}:");
-        for (_, disk) in state.disks.iter_mut().filter(|(path, _)| path.starts_with(&prefix)) {
+        for (_, disk) in state.disks.iter_mut().filter(|(path, _)| is_of(path, name)) {
             disk.faults = faults;
         }
     }
@@ -582,6 +537,16 @@ impl World {
     pub fn enable_cold_reads(&self) {
         let mut state = self.state();
         state.cold_reads = Some(state.draws.long_stream("cold reads", 0));
+    }
+
+    /// From now on no file may grow beyond this size, as with `ulimit -f`.
+    pub fn limit_file_size(&self, bytes: u64) {
+        self.state().file_max_bytes = bytes;
+    }
+
+    /// From now on a process can reserve descriptors for only so many files. Opening more still succeeds.
+    pub fn limit_descriptors(&self, files: usize) {
+        self.state().descriptors = files;
     }
 
     /// Changes a byte of a file, in the cache and on the medium; says whether the file has it.
@@ -606,16 +571,14 @@ impl World {
 
     fn disks_of(&self, name: &str, any: impl FnMut(&mut DiskState) -> bool) -> bool {
         let mut state = self.state();
-        let prefix = format!("{name}:");
-        let own = state.disks.iter_mut().filter(|(disk, _)| disk.starts_with(&prefix));
+        let own = state.disks.iter_mut().filter(|(disk, _)| is_of(disk, name));
         own.map(|(_, disk)| disk).any(any)
     }
 
     /// A byte of a file, as it is read now.
     pub fn byte_of(&self, name: &str, path: &str, at: u64) -> Option<u8> {
         let state = self.state();
-        let prefix = format!("{name}:");
-        let mut disks = state.disks.iter().filter(|(disk, _)| disk.starts_with(&prefix));
+        let mut disks = state.disks.iter().filter(|(disk, _)| is_of(disk, name));
         disks.find_map(|(_, disk)| disk.byte(path, at))
     }
 
@@ -635,8 +598,7 @@ impl World {
         assert!(!self.is_up(name), "{name} is taken down before its files are damaged");
         let now = self.now_ns();
         let mut state = self.state();
-        let prefix = format!("{name}:");
-        let mut disks = state.disks.iter_mut().filter(|(disk, _)| disk.starts_with(&prefix));
+        let mut disks = state.disks.iter_mut().filter(|(disk, _)| is_of(disk, name));
         let found = disks.any(|(_, disk)| disk.empty(path));
         state.trace.add(now, name, format_args!("{path} is emptied: {found}"));
         found
@@ -650,8 +612,7 @@ impl World {
         assert!(!self.is_up(name), "{name} is taken down before its files are removed");
         let now = self.now_ns();
         let mut state = self.state();
-        let prefix = format!("{name}:");
-        let mut disks = state.disks.iter_mut().filter(|(disk, _)| disk.starts_with(&prefix));
+        let mut disks = state.disks.iter_mut().filter(|(disk, _)| is_of(disk, name));
         let found = disks.any(|(_, disk)| disk.lose_dir(path));
         state.trace.add(now, name, format_args!("{path} is removed: {found}"));
         found
@@ -660,32 +621,20 @@ impl World {
     /// Returns the contents of a file on a node's disks, as far as they can be read.
     pub fn read_file(&self, name: &str, path: &str) -> Option<Vec<u8>> {
         let state = self.state();
-        let prefix = format!("{name}:");
-        let mut disks = state.disks.iter().filter(|(disk, _)| disk.starts_with(&prefix));
+        let mut disks = state.disks.iter().filter(|(disk, _)| is_of(disk, name));
         disks.find_map(|(_, disk)| disk.read(path))
     }
 
     /// The bytes that a node's disks hold, with those of files that have no name any more and are not gone yet.
     pub fn used_bytes(&self, name: &str) -> u64 {
-        let (state, prefix) = (self.state(), format!("{name}:"));
-        state
-            .disks
-            .iter()
-            .filter(|(disk, _)| disk.starts_with(&prefix))
-            .map(|(_, disk)| disk.used_bytes())
-            .sum()
+        let state = self.state();
+        state.disks.iter().filter(|(disk, _)| is_of(disk, name)).map(|(_, disk)| disk.used_bytes()).sum()
     }
 
     /// The files of a node's disks with their sizes.
     pub fn files(&self, name: &str) -> Vec<(String, u64)> {
         let state = self.state();
-        let prefix = format!("{name}:");
-        state
-            .disks
-            .iter()
-            .filter(|(disk, _)| disk.starts_with(&prefix))
-            .flat_map(|(_, disk)| disk.files())
-            .collect()
+        state.disks.iter().filter(|(disk, _)| is_of(disk, name)).flat_map(|(_, disk)| disk.files()).collect()
     }
 
     /// Sets the latency and the losses of all links.

@@ -2,10 +2,11 @@
 
 use std::{cell::RefCell, fmt, future::poll_fn, sync::Arc};
 
-use crate::{
+use super::{
+    Life, World,
     observer::{LogLine, Step},
-    world::{Life, Task, World},
 };
+use crate::cache::Task;
 
 type Speaker = Arc<(World, Arc<Life>)>;
 

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 
-use crate::world::{Crash, World};
+use super::{Crash, World};
 
 /// A Kafka request or response, at the moment when its first bytes are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,6 +136,12 @@ pub struct LogLine {
 pub trait Observer: Send + Sync {
     /// Takes in a step of `node`.
     fn step(&self, world: &World, node: &str, step: Step<'_>);
+
+    /// Takes in a step of `node` on the disk of this name, such as `b1:data`.
+    fn disk_step(&self, world: &World, node: &str, disk: &Arc<str>, step: Step<'_>) {
+        let _ = disk;
+        self.step(world, node, step);
+    }
 
     /// Observes the bytes that `from` sends, whether or not they will arrive. The sending task holds none of its node's locks.
     fn segment(&self, world: &World, from: &str, segment: Segment<'_>) {

@@ -17,7 +17,7 @@ use std::{
 
 use madsim::time::{Sleep, TimeHandle};
 
-use crate::world::World;
+use super::World;
 
 /// When it is due in the upper half, and its number in the lower.
 type Key = u128;
