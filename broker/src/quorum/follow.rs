@@ -152,6 +152,11 @@ impl<E: Env> Quorum<E> {
             }
             return;
         }
+        let turn = Some(self.applying.lock().await);
+        if !is_same() {
+            return;
+        }
+        ottla_core::planted!("quorum/truncates-twice": turn = turn.filter(|_| false));
         if 0 <= answer.diverging_epoch.end_offset {
             let told = &answer.diverging_epoch;
             let to = self.partition.divergence(LeaderEpoch(told.epoch), Offset(told.end_offset));
@@ -169,7 +174,9 @@ impl<E: Env> Quorum<E> {
         let high_watermark = Offset(answer.high_watermark);
         let records = answer.records.clone().unwrap_or_default();
         let now = self.env.wall();
-        let Some(end) = self.append_fetched(epoch, at.end, &records, high_watermark, now) else {
+        let appended = self.append_fetched(epoch, at.end, &records, high_watermark, now);
+        drop(turn);
+        let Some(end) = appended else {
             // The same would come again at once.
             return self.env.sleep(REFUSED_PAUSE).await;
         };

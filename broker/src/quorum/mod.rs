@@ -90,6 +90,9 @@ pub(crate) struct Quorum<E: Env> {
     /// What this node appends as the controller of a cluster that has never had a user.
     initial_users: Vec<Record>,
     snapshots: Snapshots,
+    /// Held while a response of the leader truncates or extends the log. A slow truncation can outlast its follower
+    /// task, and the next task must not append what that would cut.
+    applying: tokio::sync::Mutex<()>,
     mending: Mending,
     peers: Peers<E>,
     /// Told when there is something in the inbox, or more of the log is kept.
@@ -206,6 +209,7 @@ impl<E: Env> Quorum<E> {
             members,
             mending: Mending::new(parts.found.has_flaw),
             snapshots: Snapshots::new(parts.found, snapshots, now),
+            applying: tokio::sync::Mutex::default(),
             wake: Arc::new(Notify::new()),
             published: Arc::new(published),
             has_vote_file: parts.state.is_some(),

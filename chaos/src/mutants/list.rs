@@ -382,6 +382,12 @@ pub const ALL: &[Mutant] = &[
     mutant("fetch/reads-cold-records", "a serving thread reads what the page cache lacks", Plans::One, 0),
     mutant("log/rolls-on-the-serving-thread", "a serving thread creates a segment", Plans::One, 0),
     mutant(
+        "quorum/truncates-twice",
+        "a late truncation cuts what the next follower task has appended",
+        Plans::Several,
+        0,
+    ),
+    mutant(
         "quorum/long-poll-outlasts-timeout",
         "a short fetch timeout ends every long poll",
         Plans::Several,
