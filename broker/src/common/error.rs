@@ -40,7 +40,10 @@ where
         match step().await {
             Err(e) if matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted) => {
                 if !std::mem::replace(&mut is_said, true) {
-                    tracing::error!("{doing} failed: {e}; startup continues when disk space is freed");
+                    tracing::error!(
+                        name: "start-waits-for-space",
+                        "{doing} failed: {e}; startup continues when disk space is freed"
+                    );
                 }
             }
             result => return result.map_err(|e| StartError::disk(doing, e)),

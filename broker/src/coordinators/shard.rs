@@ -363,6 +363,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             }
             Err(code) => {
                 tracing::error!(
+                    name: "coordinator-append",
                     "{}-{}: cannot append the coordinator's records: {code}; unloading the coordinator",
                     self.partition.topic,
                     self.partition.index
@@ -479,7 +480,10 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             }
         };
         if let Err(why) = read {
-            tracing::error!("{}-{} cannot be loaded: {why}", self.partition.topic, self.partition.index);
+            tracing::error!(
+                name: "coordinator-load",
+                "{}-{} cannot be loaded: {why}", self.partition.topic, self.partition.index
+            );
             *self.lock() = State::Failed;
             return;
         }

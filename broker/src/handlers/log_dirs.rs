@@ -152,7 +152,7 @@ impl<E: Env> LogDirApis<'_, E> {
                 .push(AlterReplicaLogDirTopicResult { topic_name: Str::from(topic.to_owned()), partitions });
         }
         if let Err(e) = Box::pin(self.replicas.save_placement(|_| false)).await {
-            tracing::error!("recording the moves of replicas failed: {e}");
+            tracing::error!(name: "write-file", "recording the moves of replicas failed: {e}");
             let accepted = results
                 .iter_mut()
                 .flat_map(|topic| &mut topic.partitions)

@@ -280,6 +280,7 @@ impl<E: Env> Cleaner<E> {
             }
             match step? {
                 Step::Read(bytes) => {
+                    self.env.race("a compaction is under way").await;
                     self.dir.disk.give_way();
                     if pieces.write_back(&self.env, &mut run)? {
                         self.dir.disk.give_way();
@@ -292,6 +293,7 @@ impl<E: Env> Cleaner<E> {
                 Step::Replace(new) => {
                     let dirs: Vec<&str> = new.dirs.iter().map(String::as_str).collect();
                     self.dir.disk.sync(&new.files, &dirs).await?;
+                    self.env.race("a compacted segment is durable, and not in use").await;
                     let Some((dir, replaced)) = partition.replace(*new) else { return gives_up() };
 
                     self.dir.disk.sync(&[], &[dir.as_str()]).await?;

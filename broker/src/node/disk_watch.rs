@@ -41,6 +41,7 @@ pub(super) fn find_loss<D: Disk>(disk: &D) -> Option<io::Error> {
 fn log_stuck(label: &str, is_stuck: bool) {
     if is_stuck {
         tracing::error!(
+            name: "disk-stalled",
             "the disk of {label} has not completed a sync in time (ottla.disk.stall.ms), or has no space for the \
              metadata: other brokers lead until it recovers"
         );

@@ -56,7 +56,7 @@ impl<E: Env> Broker<E> {
                     self.snapshot_metadata().await;
                 }
                 Err(why) => {
-                    tracing::error!("{why}; this node no longer applies metadata");
+                    tracing::error!(name: "metadata-log", "{why}; this node no longer applies metadata");
                     self.stopping.cancel();
                     self.quorum.ended.cancel();
                     return;

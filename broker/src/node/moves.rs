@@ -23,7 +23,10 @@ impl<E: Env> Broker<E> {
                         must_retry = true;
                     }
                     Err(e) => {
-                        tracing::error!("{topic}-{index} cannot be moved to another log directory: {e}");
+                        tracing::error!(
+                            name: "move-replica",
+                            "{topic}-{index} cannot be moved to another log directory: {e}"
+                        );
                         let _turn = self.taken_in.lock().await;
                         self.replicas.cancel_move(&partition, to).await;
                     }

@@ -372,7 +372,10 @@ impl<E: Env> Broker<E> {
                 match self.failing() {
                     Some(why) => {
                         let label = &self.replicas.primary().label;
-                        tracing::error!("giving up leadership because the disk of {label} is failing: {why}")
+                        tracing::error!(
+                            name: "disk-failing",
+                            "giving up leadership because the disk of {label} is failing: {why}"
+                        )
                     }
                     None if !wants_fence => {
                         tracing::warn!("this broker can lead again: its disk has recovered")

@@ -79,6 +79,11 @@ async fn close<E: Env>(dir: Arc<LogDir<E>>, all: Vec<Arc<Partition<E>>>, may_mar
         let marker = clean_marker(&dir.disk)?;
         replace_file(&dir.disk, CLEAN_FILE, marker.into()).await
     };
-    let untold = |e: &io::Error| tracing::error!("writing the clean shutdown marker failed: {e}");
+    let untold = |e: &io::Error| {
+        tracing::error!(
+            name: "write-file",
+            "writing the clean shutdown marker failed: {e}"
+        )
+    };
     is_whole && may_mark && mark.await.inspect_err(untold).is_ok()
 }

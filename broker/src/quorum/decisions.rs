@@ -69,6 +69,7 @@ impl Decision<'_> {
                 let (topic, index) =
                     (self.after.topic_by_id(id).map_or("", |t| t.name.as_str()), change.index);
                 tracing::warn!(
+                    name: "unclean-election",
                     "{topic}-{index}: unclean election of broker {leader}: records that it lacks are lost"
                 );
             }

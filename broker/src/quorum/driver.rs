@@ -199,11 +199,14 @@ impl<E: Env> Quorum<E> {
             tries += 1;
             let is_for_now = matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted);
             if !is_for_now || self.is_over() {
-                tracing::error!("writing the quorum's state failed: {e}");
+                tracing::error!(name: "write-file", "writing the quorum's state failed: {e}");
                 return self.loses_log("the quorum's state cannot be written");
             }
             if tries.is_power_of_two() {
-                tracing::error!("this node cannot vote: writing the quorum's state failed: {e}; retrying");
+                tracing::error!(
+                    name: "write-file",
+                    "this node cannot vote: writing the quorum's state failed: {e}; retrying"
+                );
             }
             self.env.sleep(ROOM_PAUSE).await;
         }
@@ -277,7 +280,10 @@ impl<E: Env> Quorum<E> {
             return true;
         }
         if read.is_err() || unreadable.is_some() {
-            tracing::error!("the metadata log cannot be replayed: {read:?} {unreadable:?}");
+            tracing::error!(
+                name: "metadata-log",
+                "the metadata log cannot be replayed: {read:?} {unreadable:?}"
+            );
             return self.loses_log("the metadata log cannot be replayed");
         }
         let mut sessions = Sessions::new(&image, self.session_timeout, self.env.now());
@@ -319,7 +325,7 @@ impl<E: Env> Quorum<E> {
     }
 
     pub(super) fn gives_up(&self, why: &str) -> bool {
-        tracing::error!("{why}; this node has left the quorum");
+        tracing::error!(name: "metadata-log", "{why}; this node has left the quorum");
         self.env.trace(format_args!("leaves the quorum: {why}"));
         self.partition.fail(why);
         self.state.lock().why_ended.get_or_insert_with(|| why.to_owned());

@@ -95,7 +95,7 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
             }
             // Another snapshot and the log behind it tell the same.
             Err(e) if is_flawed(disk, id) => {
-                tracing::error!("{} is damaged, or cannot be read", path(id));
+                tracing::error!(name: "read-snapshot", "{} is damaged, or cannot be read", path(id));
                 kept.push(Kept { id, bytes: 0, last: Timestamp(0) });
                 flaw = Some(e);
             }
@@ -236,7 +236,7 @@ impl<E: Env> Quorum<E> {
             Err(e) => e.to_string(),
         };
         if !self.mending.has_flawed_snapshot.swap(true, Ordering::SeqCst) {
-            tracing::error!("{} cannot be read: {why}", path(kept.id));
+            tracing::error!(name: "read-snapshot", "{} cannot be read: {why}", path(kept.id));
         }
         self.mend_soon();
         false
@@ -271,7 +271,7 @@ impl<E: Env> Quorum<E> {
         let size = bytes.len() as u64;
         *self.snapshots.written_at.lock().expect(NO_PANIC) = self.env.now();
         if let Err(e) = replace_file(&self.disk, &path(id), bytes).await {
-            tracing::error!("writing a snapshot of the metadata log failed: {e}");
+            tracing::error!(name: "write-file", "writing a snapshot of the metadata log failed: {e}");
             return None;
         }
         self.env.trace(format_args!("metadata snapshot {}", snapshot::file_name(id)));
@@ -395,9 +395,10 @@ impl<E: Env> Quorum<E> {
             return false;
         }
         if let Err(e) = replace_file(&self.disk, &path(id), bytes.clone()).await {
-            tracing::error!("writing the leader's snapshot failed: {e}");
+            tracing::error!(name: "write-file", "writing the leader's snapshot failed: {e}");
             return false;
         }
+        self.env.race("the leader's snapshot is durable, and not installed").await;
         // From here on the next start takes it, if the log has begun behind it by then.
         if !is_current() || self.flusher.truncate(&self.partition, epoch, id.offset, true).await.is_err() {
             return false;

@@ -188,7 +188,10 @@ impl<E: Env> Access<E> {
                         tracing::warn!("uploads are paused, and records stay on the disk: {error}")
                     }
                     _ => {
-                        tracing::error!("this broker writes and deletes nothing in its object store: {error}")
+                        tracing::error!(
+                            name: "store-access",
+                            "this broker writes and deletes nothing in its object store: {error}"
+                        )
                     }
                 }
                 (state.checked_at, state.failure) = (None, Some(error.clone()));

@@ -78,7 +78,7 @@ impl<E: Env> Remote<E> {
         let Store { access, scheduler, deleted_topics } = match &self.store {
             Ok(store) => store,
             Err(problem) if self.is_configured => {
-                return tracing::error!("this broker uploads nothing: {problem}");
+                return tracing::error!(name: "store-access", "this broker uploads nothing: {problem}");
             }
             Err(_) => return,
         };

@@ -721,6 +721,7 @@ impl<E: Env> Fetcher<E> {
             return Err(ErrorCode::OffsetNotAvailable);
         } else {
             tracing::error!(
+                name: "records-lost",
                 "truncating {topic}-{index} to {to}, below its high watermark {high_watermark}: \
                  acknowledged records are lost. Its leader, broker {leader}, was elected without having \
                  them: by an unclean election, or with older files"

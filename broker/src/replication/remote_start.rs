@@ -32,6 +32,8 @@ use crate::{
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 /// A new leader needs a moment to commit its manifest, so the first failures are not logged.
 const FAILURES_EXPECTED: u32 = 4;
+/// This is no error of the follower. If the leader has one, it logs that itself.
+const NO_MANIFEST: &str = "its leader has not committed a manifest for these records: see that broker's log";
 
 /// The restarts of one broker.
 pub(super) struct RemoteStarts<E: Env> {
@@ -64,8 +66,7 @@ impl<E: Env> RemoteStarts<E> {
                 manifest.fence().epoch == at.epoch && at.end < remote.end && remote.end <= manifest.end()
             };
             let manifest = self.manifest(partition).await?.filter(is_usable);
-            let manifest = manifest
-                .ok_or("its leader has not committed a manifest for these records: see that broker's log")?;
+            let manifest = manifest.ok_or(NO_MANIFEST)?;
             // Only the end of an entry has a producer snapshot.
             let bucket = self.remote.bucket().map_err(|problem| problem.to_string())?;
             let last =
@@ -182,7 +183,11 @@ impl<E: Env> RemoteStarts<E> {
         let (topic, index) = (&partition.topic, partition.index);
         self.env.remark(format_args!("{topic}-{index} {what}: {why}"));
         if FAILURES_EXPECTED < attempt && (attempt - FAILURES_EXPECTED).is_power_of_two() {
-            tracing::error!(attempt, "{topic}-{index} {what}: {why}");
+            if why == NO_MANIFEST {
+                tracing::warn!(attempt, "{topic}-{index} {what}: {why}");
+            } else {
+                tracing::error!(name: "restart-from-store", attempt, "{topic}-{index} {what}: {why}");
+            }
         }
         self.env.sleep((PAUSE.0 * (1 << attempt.saturating_sub(1).min(10))).min(PAUSE.1)).await;
     }

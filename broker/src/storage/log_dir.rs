@@ -194,6 +194,7 @@ impl<E: Env> LogDir<E> {
         match &health {
             Health::Online => tracing::warn!("the log directory {} responds again", self.name),
             Health::Stalled => tracing::error!(
+                name: "disk-stalled",
                 "the disk of {} has not completed a sync in time (ottla.disk.stall.ms): its partitions are offline on this \
                  broker until it responds",
                 self.name
@@ -292,6 +293,7 @@ impl<E: Env> LogDir<E> {
 /// Tells the operator that a directory is offline until the node restarts.
 pub(crate) fn log_offline(name: &str, why: &str) {
     tracing::error!(
+        name: "directory-offline",
         "the log directory {name} is offline: {why}. The other directories are not affected. Repair or replace its disk, and \
          restart this broker (docs/operations/disks.md)"
     );

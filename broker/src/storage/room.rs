@@ -65,6 +65,7 @@ impl<E: Env> Room<E> {
             let name = &self.name;
             if is_full {
                 tracing::error!(
+                    name: "disk-full",
                     "the disk of {name} is full, or a limit is reached (see df, df -i, quota and ulimit \
                      -f): writes are rejected until space is freed; reading, deleting and retention \
                      continue"

@@ -89,6 +89,7 @@ impl<D: Disk> SyncState<D> {
                 Ok(()) => return,
                 Err(e) => {
                     tracing::error!(
+                        name: "write-file",
                         "recording a failed sync failed: {e}; restart the machine, not the process"
                     )
                 }

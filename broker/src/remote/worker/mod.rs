@@ -174,6 +174,9 @@ impl Worker {
         partition: &Partition<E>,
         result: Result<(), Failure>,
     ) {
+        // A new leader has taken over, and this broker's metadata does not show that yet.
+        let is_replaced = matches!(&result, Err(Failure::Bucket(error))
+            if matches!(error.kind(), BucketErrorKind::Conflict | BucketErrorKind::Fenced));
         let (problem, is_quiet) = match result {
             Ok(()) => return self.succeeded(partition),
             Err(Failure::Postponed) => return,
@@ -189,7 +192,13 @@ impl Worker {
         self.failures += 1;
         if !self.is_logged && (!is_quiet || QUIET_FAILURES <= self.failures) {
             self.is_logged = true;
-            tracing::error!("{}-{}: tiered storage has stopped: {problem}", partition.topic, partition.index);
+            let text =
+                format!("{}-{}: tiered storage has stopped: {problem}", partition.topic, partition.index);
+            if is_replaced {
+                tracing::warn!("{text}");
+            } else {
+                tracing::error!(name: "tiering-stopped", "{text}");
+            }
         }
         let pause = RETRY_PAUSES[1].min(RETRY_PAUSES[0] * (1u32 << (self.failures - 1).min(10)));
         (self.retry_at, self.problem) = (context.common.env.now() + pause, Some(problem));
@@ -312,6 +321,7 @@ impl<E: Env> Round<'_, E> {
         if let Some(lost) = taken.lost {
             let (first, last) = (lost.start, lost.end + -1);
             tracing::error!(
+                name: "records-lost",
                 "{topic}-{index}: offsets {first} to {last} are lost: this replica has deleted them from its disk, and another \
                  leader has removed them from the object store"
             );

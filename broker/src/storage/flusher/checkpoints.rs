@@ -215,6 +215,7 @@ impl<E: Env> Flusher<E> {
         drop(turn);
         let mut pace = Pace::new(touched.len(), within * 2 / 3, self.env.now());
         let is_written = loop {
+            self.env.race("a checkpoint is under way").await;
             let count = self.next_step(&mut pace).await;
             let _turn = self.turn.lock().await;
             if !self.cover(&self.checkpoints.take_uncovered(count)).await {
@@ -395,7 +396,7 @@ impl<E: Env> Flusher<E> {
         let _under_way = self.pending.begin(0, 0);
         let written = replace_file(&self.disk, file, checkpoint::print(offsets).into()).await;
         if let Err(e) = &written {
-            tracing::error!("writing {file} failed: {e}");
+            tracing::error!(name: "write-file", "writing {file} failed: {e}");
         }
         written
     }

@@ -217,7 +217,10 @@ impl<E: Env> Flusher<E> {
         if unsynced != noted.written {
             let _under_way = self.pending.begin(0, 0);
             if let Err(e) = replace_file(&self.disk, UNSYNCED_FILE, unsynced.to_file().into()).await {
-                tracing::error!("writing {UNSYNCED_FILE} failed: {e}; syncing all writes until it succeeds");
+                tracing::error!(
+                    name: "write-file",
+                    "writing {UNSYNCED_FILE} failed: {e}; syncing all writes until it succeeds"
+                );
                 return;
             }
             noted.written = unsynced;
@@ -286,6 +289,7 @@ impl<E: Env> Flusher<E> {
         if must_write {
             partition.may_truncate(self.unless_stopped(self.write_checkpoints().await)?)?;
         }
+        self.env.race("a truncation is prepared, and not done").await;
         let start = partition.checkpoint_state().log_start;
         let had_local_start = partition.has_local_start();
         let set = partition.truncate(epoch, to, reset, self.env.wall())?;
@@ -447,7 +451,7 @@ impl<E: Env> Flusher<E> {
     /// Takes the partitions that waited for a failed sync offline, and marks the disk as failed.
     fn sync_failed(&self, partitions: &[Arc<Partition<E>>], e: &io::Error) {
         partitions.iter().for_each(|partition| partition.fail(&format!("syncing failed: {e}")));
-        tracing::error!("syncing failed: {e}; {} partitions are offline", partitions.len());
+        tracing::error!(name: "sync", "syncing failed: {e}; {} partitions are offline", partitions.len());
         self.failed.cancel();
     }
 

@@ -17,6 +17,7 @@ impl<E: Env> Partition<E> {
         let is_cut = self.ends().is_ok_and(|(end, _)| end < committed);
         if is_cut {
             tracing::error!(
+                name: "log-cut",
                 "{}-{} ends before offset {committed}, which it previously reached: its file was damaged or \
                  truncated",
                 self.topic,

@@ -101,6 +101,7 @@ impl<E: Env> Partition<E> {
         let aborted = log.abort_open(epoch, self.env.wall());
         if let Ok(count @ 1..) = inner.disk_result("making a segment", aborted) {
             tracing::error!(
+                name: "records-lost",
                 "{}-{}: aborting {count} transactions whose markers were lost before their upload",
                 self.topic,
                 self.index

@@ -620,6 +620,7 @@ impl<E: Env> Partition<E> {
                         }
                     };
                     tracing::error!(
+                        name: "fetched-batch",
                         "{}-{}: a fetched batch was rejected: {why:?}. {advice}",
                         self.topic,
                         self.index

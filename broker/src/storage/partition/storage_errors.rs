@@ -69,7 +69,7 @@ impl StorageErrors {
     pub(super) fn log(&mut self, what: &str) {
         self.count = self.count.saturating_add(1);
         if self.count.is_power_of_two() {
-            tracing::error!(times = self.count, "{what}");
+            tracing::error!(name: "replica-io", times = self.count, "{what}");
         }
     }
 }
@@ -310,7 +310,10 @@ impl<E: Env> Partition<E> {
         offline.tries += 1;
         if others && OPEN_RETRIES <= offline.tries {
             let (topic, index, why) = (&self.topic, self.index, &offline.why);
-            tracing::error!("{topic}-{index}: {why}; rebuilding this replica from another broker");
+            tracing::error!(
+                name: "rebuild-replica",
+                "{topic}-{index}: {why}; rebuilding this replica from another broker"
+            );
             (offline.trouble, offline.may_open) = (Trouble::Damaged, false);
             inner.errors.alerts.troubled.notify_one();
         }
@@ -502,7 +505,7 @@ impl<E: Env> Inner<E> {
         }
         match Trouble::of(e) {
             trouble @ (Trouble::Exhausted | Trouble::Full) if !matches!(self.role, Role::Quorum { .. }) => {
-                tracing::error!("{}: {why}; reopening the log", self.dir());
+                tracing::error!(name: "replica-io", "{}: {why}; reopening the log", self.dir());
                 if let (Trouble::Full, Ok(log)) = (trouble, &self.log) {
                     log.was_refused();
                 }
@@ -510,7 +513,7 @@ impl<E: Env> Inner<E> {
                 self.errors.alerts.troubled.notify_one();
             }
             _ => {
-                tracing::error!("{}: {why}; the partition is offline", self.dir());
+                tracing::error!(name: "replica-io", "{}: {why}; the partition is offline", self.dir());
                 self.fail(&why);
             }
         }
@@ -601,7 +604,7 @@ impl<E: Env> Inner<E> {
         match trouble {
             Trouble::Exhausted | Trouble::Full => self.errors.log(&what),
             Trouble::Damaged if is_quorum && self.high_watermark <= from => {
-                tracing::error!("{what}; the metadata log is offline");
+                tracing::error!(name: "metadata-log", "{what}; the metadata log is offline");
                 self.fail(&what);
             }
             // Readers of the metadata log retry by themselves.
@@ -615,7 +618,10 @@ impl<E: Env> Inner<E> {
                 self.errors.log(&format!("{what}; retrying"));
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused if self.has_other_replica() => {
-                tracing::error!("{what}; rebuilding this replica from another broker");
+                tracing::error!(
+                    name: "rebuild-replica",
+                    "{what}; rebuilding this replica from another broker"
+                );
                 self.take_offline(&what, Trouble::Damaged);
                 self.errors.alerts.troubled.notify_one();
             }
@@ -660,7 +666,7 @@ impl<E: Env> Inner<E> {
             match Trouble::of(&e) {
                 Trouble::Exhausted | Trouble::Full => self.errors.log(&what),
                 Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
-                    tracing::error!("{what}; the partition is offline");
+                    tracing::error!(name: "replica-offline", "{what}; the partition is offline");
                     self.fail(&what);
                 }
             }
@@ -679,11 +685,14 @@ impl<E: Env> Inner<E> {
         let why = format!("{doing} failed: {e}");
         match Trouble::of(&e) {
             Trouble::Damaged if self.has_other_replica() => {
-                tracing::error!("{}: {why}; rebuilding this replica from another broker", self.dir());
+                tracing::error!(
+                    name: "rebuild-replica",
+                    "{}: {why}; rebuilding this replica from another broker", self.dir()
+                );
                 self.take_offline(&why, Trouble::Damaged);
             }
             Trouble::Failing if self.has_other_replica() && e.kind() != io::ErrorKind::NotFound => {
-                tracing::error!("{}: {why}; reopening the log", self.dir());
+                tracing::error!(name: "replica-io", "{}: {why}; reopening the log", self.dir());
                 self.fail(&why);
                 if let Err(offline) = &mut self.log {
                     offline.may_open = true;

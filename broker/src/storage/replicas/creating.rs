@@ -49,7 +49,10 @@ impl<E: Env> ReplicaManager<E> {
             for (index, log) in indexes.into_iter().zip(logs) {
                 self.pause_after_many(made.len() + 1).await;
                 if let Err(offline) = &log {
-                    tracing::error!("{}-{index} cannot be created: {}", topic.name, offline.why);
+                    tracing::error!(
+                        name: "open-replica",
+                        "{}-{index} cannot be created: {}", topic.name, offline.why
+                    );
                 }
                 let partition = self.partition(dir.map(Arc::as_ref), (topic, index), log, Offset(0));
                 if topic.partition(index).is_some_and(|image| image.leader_epoch == LeaderEpoch(0)) {

@@ -79,6 +79,7 @@ impl<E: Env> ReplicaManager<E> {
                 self.refuse_emptied(dir, partition, log, known, old.last_high_watermark()).inspect_err(
                     |offline| {
                         tracing::error!(
+                            name: "open-replica",
                             "{}-{} is offline: {}{}",
                             old.topic,
                             old.index,

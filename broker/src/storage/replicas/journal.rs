@@ -180,7 +180,10 @@ impl<E: Env> ReplicaManager<E> {
                 name = dir.name
             )));
         }
-        tracing::error!("{}: {damage}; its replicas are suspect, and catch up from other brokers", dir.name);
+        tracing::error!(
+            name: "journal-damaged",
+            "{}: {damage}; its replicas are suspect, and catch up from other brokers", dir.name
+        );
         checkpoints.in_doubt.extend(suspects);
         Ok(())
     }

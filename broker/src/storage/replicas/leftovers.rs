@@ -292,6 +292,7 @@ impl<E: Env> ReplicaManager<E> {
             // The directory was removed by hand.
             Err(e) if e.kind() == ErrorKind::NotFound => {}
             Err(e) => tracing::error!(
+                name: "write-file",
                 "renaming {} failed: {e}; remove it when the broker is stopped",
                 directory(topic, index)
             ),
@@ -332,7 +333,7 @@ impl<E: Env> ReplicaManager<E> {
             }
             // All of the copy is gone.
             Err(e) if e.kind() == ErrorKind::NotFound => {}
-            Err(e) => tracing::error!("renaming {} failed: {e}", directory(topic, index)),
+            Err(e) => tracing::error!(name: "write-file", "renaming {} failed: {e}", directory(topic, index)),
         }
     }
 

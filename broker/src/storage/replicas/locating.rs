@@ -154,6 +154,7 @@ impl<E: Env> ReplicaManager<E> {
         }
         for (dir, count) in lost {
             tracing::error!(
+                name: "directory-missing",
                 "the log directory with directory.id={dir}, last at {}, is missing with {count} replicas. Those that other \
                  brokers have are fetched again, and the rest stay offline until it is back ('Replace a disk' in \
                  docs/operations/disks.md)",

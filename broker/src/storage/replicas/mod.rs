@@ -424,6 +424,7 @@ impl<E: Env> ReplicaManager<E> {
         truncated
             .inspect_err(|code| {
                 tracing::error!(
+                    name: "truncate-replica",
                     "{}-{} cannot be truncated ({code}): restart this broker",
                     here.topic,
                     here.index

@@ -208,6 +208,7 @@ impl<E: Env> Pace for Throttled<'_, E> {
     async fn step(&self, mut bytes: u64, copied: (u64, Offset)) -> io::Result<()> {
         let Throttled { replicas, partition, to } = *self;
         *replicas.moves.progress.lock().expect(NO_PANIC) = Some((partition.id(), copied));
+        replicas.env.race("a replica is partly copied").await;
         loop {
             if !replicas.is_to_move(partition, to) {
                 return Err(interrupted("it was cancelled, or the replica was replaced"));

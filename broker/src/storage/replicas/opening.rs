@@ -153,6 +153,7 @@ impl<E: Env> ReplicaManager<E> {
                         .and_then(|log| self.refuse_emptied(dir, partition, log, known, committed))
                         .inspect_err(|offline| {
                             tracing::error!(
+                                name: "open-replica",
                                 "{}-{index} is offline: {}{}",
                                 topic.name,
                                 offline.why,
@@ -314,7 +315,7 @@ impl<E: Env> ReplicaManager<E> {
                 Ok(())
             });
             if let Err((trouble, e)) = result {
-                tracing::error!("syncing {} failed: {e}; it is offline", open.dir());
+                tracing::error!(name: "sync", "syncing {} failed: {e}; it is offline", open.dir());
                 let known =
                     Checkpointed { recovery_point: open.recovery_point(), log_start: open.log_start() };
                 **log = Err(Offline::new(format!("syncing failed: {e}"), trouble, known));
@@ -357,7 +358,7 @@ impl<E: Env> ReplicaManager<E> {
                 (Ok(log), report)
             }
             Err(offline) => {
-                tracing::error!("{dir} is offline: {}{}", offline.why, offline.remedy);
+                tracing::error!(name: "open-replica", "{dir} is offline: {}{}", offline.why, offline.remedy);
                 (Err(offline), Report::default())
             }
         }

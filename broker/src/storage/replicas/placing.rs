@@ -140,7 +140,7 @@ impl<E: Env> ReplicaManager<E> {
         }
         planted!("dirs/creates-before-placement", return Assigned::Each(assigned););
         if let Err(e) = self.save_placement(|id| assigned.contains_key(&id)).await {
-            tracing::error!("writing {PLACEMENT_FILE} failed: {e}");
+            tracing::error!(name: "write-file", "writing {PLACEMENT_FILE} failed: {e}");
             assigned.clear();
         }
         Assigned::Each(assigned)

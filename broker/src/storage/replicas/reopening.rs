@@ -114,7 +114,10 @@ impl<E: Env> ReplicaManager<E> {
                     waiting.still_unopened(partition.in_sync.iter().any(|node| *node != self.node.0));
                     return Err(Attempt::Failed);
                 }
-                Err(still) => tracing::error!("{}-{index} is offline: {}", topic.name, still.why),
+                Err(still) => tracing::error!(
+                    name: "open-replica",
+                    "{}-{index} is offline: {}", topic.name, still.why
+                ),
             }
             let mut logs = [log];
             self.sync_opened(dir, logs.iter_mut().collect()).await;
