@@ -11,8 +11,7 @@ use crate::{Plan, Verdict, run::FAULT_NAMES, validate};
 
 /// Before so many runs, every probe is rare.
 const WARM_UP: u64 = 16;
-/// The plans of lower seeds lack some of queues, tiering and races. After the warm-up, a search adds this to such a seed.
-const COMPLETE_FROM: u64 = 1_000_000;
+
 /// A probe is forgotten if none of so many runs has reached it. Its code has probably changed.
 const FORGOTTEN_AFTER: u64 = 5_000;
 
@@ -123,12 +122,8 @@ impl Corpus {
         let mut draw = Draws::new(seed).stream("search", 0);
         let total: u64 = self.probes.values().map(Probe::weight).sum();
         if self.runs < WARM_UP || total == 0 || draw.below(2) == 0 {
-            if scenario.is_none() && WARM_UP <= self.runs {
-                let complete = if seed < COMPLETE_FROM { seed + COMPLETE_FROM } else { seed };
-                return (
-                    seed,
-                    if draw.below(2) == 0 { Plan::of_races(seed) } else { Plan::from_seed(complete) },
-                );
+            if scenario.is_none() && WARM_UP <= self.runs && draw.below(2) == 0 {
+                return (seed, Plan::of_races(seed));
             }
             return (seed, scenario.map_or_else(|| Plan::from_seed(seed), |scenario| scenario.plan(seed)));
         }

@@ -3,7 +3,9 @@
 mod aim;
 mod draw;
 mod faults;
+mod hold;
 mod later;
+mod machine;
 mod mechanisms;
 mod mutate;
 mod queue;
@@ -28,6 +30,8 @@ use serde::{Deserialize, Serialize};
 use self::section::Section;
 pub use self::{
     aim::{Api, Damage, Fate, File, Operations, Point, Step, Topic},
+    hold::{HoldPlan, LongOperation, Meanwhile},
+    machine::MachinePlan,
     mechanisms::Mechanism,
     queue::{DeadLetters, QueuePlan},
     shared::SharedPlan,
@@ -107,6 +111,7 @@ pub struct Plan {
     pub quorum: QuorumPlan,
     /// Settings of all brokers, which replace the simulator's own. Those that begin with `queue.` or `tiering.` describe
     /// the [queue](Plan::queue) and [tiered storage](Plan::tiering), and those with `scenario` a [scenario](Plan::scenario).
+    /// `machine.` and `hold.` describe the [machines](Plan::machine) and a [held operation](Plan::hold).
     #[serde(default)]
     pub settings: Vec<(String, String)>,
     /// The clients' `request.timeout.ms`.
@@ -456,7 +461,9 @@ impl Plan {
     /// The `settings` that are meant for the brokers.
     pub fn broker_settings(&self) -> impl Iterator<Item = &(String, String)> {
         let is_of_section = |name: &str| {
-            [QueuePlan::PREFIX, TieringPlan::PREFIX].iter().any(|prefix| name.starts_with(prefix))
+            [QueuePlan::PREFIX, TieringPlan::PREFIX, MachinePlan::PREFIX, HoldPlan::PREFIX]
+                .iter()
+                .any(|prefix| name.starts_with(prefix))
         };
         self.settings.iter().filter(move |(name, _)| !is_of_section(name) && !scenario::is_of_scenario(name))
     }

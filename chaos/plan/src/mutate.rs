@@ -5,7 +5,6 @@ use ottla_sim::draw::{Draws, Stream};
 use super::{
     Event, Plan,
     faults::{KINDS, pick},
-    races,
 };
 
 /// Plans stop growing here: the runs of larger ones are slow, and their faults weaken each other.
@@ -34,7 +33,7 @@ impl Plan {
                     plan.events.push(Event { at_ms, fault: self.upset(draw) });
                 }
             }
-            6 if draw.below(3) != 0 => plan.add_race(races::ALL, at_ms.saturating_sub(1), draw),
+            6 if draw.below(3) != 0 => plan.add_race(at_ms.saturating_sub(1), draw),
             _ => {
                 let (at_ms, faults) = (at_ms.saturating_sub(1), self.aimed_faults(draw.below(KINDS), draw));
                 plan.events

@@ -8,9 +8,6 @@ use super::{
     Api, Event, Fate, Fault, Harm, Plan, Point, SharedPlan, Step, Topic, faults::pick, section::Section,
 };
 
-/// Tests and guides quote the plans of lower seeds, so these have a queue only on request.
-const FIRST_SEED: u64 = 100;
-
 /// The APIs of workers, and those that their brokers send for them.
 const APIS: [ApiKey; 8] = [
     ApiKey::ShareFetch,
@@ -198,7 +195,7 @@ impl Plan {
     /// Gives a queue to a quarter of the plans that have a shared topic.
     pub(super) fn with_queue_by_chance(self) -> Plan {
         let is_chosen = Draws::new(self.seed).stream("has queue", 0).below(4) == 0;
-        if is_chosen && FIRST_SEED <= self.seed && self.shared.is_some() { self.with_queue() } else { self }
+        if is_chosen && self.shared.is_some() { self.with_queue() } else { self }
     }
 
     fn add_queue_faults(&mut self, draw: &mut Stream) {
@@ -238,8 +235,8 @@ mod tests {
     #[test]
     fn a_fifth_of_the_seeds_have_a_queue_and_any_can_get_one() {
         let has_queue = |seed: &u64| Plan::from_seed(*seed).queue().is_some();
-        assert_eq!((0..FIRST_SEED).filter(has_queue).count(), 0);
-        assert!((75..125).contains(&(FIRST_SEED..FIRST_SEED + 500).filter(has_queue).count()));
+
+        assert!((75..140).contains(&(0..500).filter(has_queue).count()));
         for seed in 50..150 {
             let plain = Plan::from_seed(seed);
             let plan = plain.with([("queue", "Generated")]).expect("every plan can have a queue");

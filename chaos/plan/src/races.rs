@@ -7,30 +7,27 @@ use super::{
     Api, BrokerSetting, Event, Fate, Fault, File, Harm, Plan, Point, Setting, Step, Who, faults::pick,
 };
 
-/// Generated plans have a race from this seed on.
-pub(super) const FIRST_SEED: u64 = 2_000;
-/// The number of races, and how many of the first ones a seed's own plan chooses from.
-pub(super) const ALL: u64 = 12;
-pub(super) const OF_SEEDS: u64 = 7;
+/// The number of races.
+const KINDS: u64 = 12;
 
 fn at_step(step: Step, harm: Harm, for_ms: u64) -> Fault {
     Fault::AtStep { node: 0, step, harm, for_ms, times: 1 }
 }
 
 impl Plan {
-    /// Adds one of the first `kinds` races from `at_ms` on. Some of its faults may not fit the plan.
-    pub(super) fn add_race(&mut self, kinds: u64, at_ms: u64, draw: &mut Stream) {
-        let faults = self.race(kinds, draw);
+    /// Adds a race from `at_ms` on. Some of its faults may not fit the plan.
+    pub(super) fn add_race(&mut self, at_ms: u64, draw: &mut Stream) {
+        let faults = self.race(draw);
         self.events.extend(faults.into_iter().map(|(after, fault)| Event { at_ms: at_ms + after, fault }));
     }
 
     /// Generates the faults of one race, each with its time after the first.
-    fn race(&self, kinds: u64, draw: &mut Stream) -> Vec<(u64, Fault)> {
+    fn race(&self, draw: &mut Stream) -> Vec<(u64, Fault)> {
         let (for_ms, harm) =
             (draw.range(300, 3_500), pick(draw, &[Harm::Cut, Harm::Power, Harm::Process, Harm::Pause]));
         let hit = |who, harm| Fault::At { who, harm, for_ms };
         let partition = draw.below(self.partitions.max(1) as u64) as i32;
-        match draw.below(if self.nodes == 1 { 2 } else { kinds }) {
+        match draw.below(if self.nodes == 1 { 2 } else { KINDS }) {
             // Compaction has more keys than its table holds.
             0 => vec![(0, Fault::ConfigureBrokers { node: 0, setting: BrokerSetting::CleanerBytes(0) })],
             // A coordinator fails between the steps that end a transaction, and perhaps its successor too.

@@ -5,8 +5,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Event, Fault, File, Harm, Plan, Step, Topic, Who, faults::pick, section::Section};
 
-/// Tests and guides quote the plans of lower seeds, so these are tiered only on request.
-const FIRST_SEED: u64 = 1_000;
 /// The cluster forms and its topics are created before this time.
 const START_MS: u64 = 1_500;
 
@@ -225,7 +223,7 @@ impl Plan {
     /// Tiers a sixth of the plans.
     pub(super) fn with_tiering_by_chance(self) -> Plan {
         let is_chosen = Draws::new(self.seed).stream("has tiering", 0).below(6) == 0;
-        if is_chosen && FIRST_SEED <= self.seed { self.with_tiering() } else { self }
+        if is_chosen { self.with_tiering() } else { self }
     }
 
     fn adapt_topics(&mut self, draw: &mut Stream) {
@@ -304,10 +302,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sixth_of_the_later_seeds_are_tiered_and_any_can_be() {
+    fn a_sixth_of_the_seeds_are_tiered_and_any_can_be() {
         let is_tiered = |seed: &u64| Plan::from_seed(*seed).tiering().is_some();
-        assert_eq!((FIRST_SEED - 100..FIRST_SEED).filter(is_tiered).count(), 0);
-        assert!((30..70).contains(&(FIRST_SEED..FIRST_SEED + 300).filter(is_tiered).count()));
+
+        assert!((30..70).contains(&(0..300).filter(is_tiered).count()));
         for seed in 100..160 {
             let plain = Plan::from_seed(seed);
             let plan = plain.with([("tiering", "Generated")]).expect("every plan can be tiered");

@@ -8,7 +8,6 @@ use ottla_sim::{
 use super::{
     Event, Fault, Flush, Operations, Plan, SharedPlan, Timestamps,
     faults::{KINDS, pick},
-    races,
 };
 
 /// Settings of brokers with small limits and short times. The settings of one row go together.
@@ -57,12 +56,12 @@ const START_MS: u64 = 1_500;
 impl Plan {
     /// Returns the plan with the variations of its seed: another shape of cluster, small limits, a shared topic, a queue, tiering, and aimed faults.
     ///
-    /// Three plans in four become short and light. They cost a fraction of a long one, and most bugs need neither many records nor
+    /// Fifteen plans in sixteen become short and light. They cost a fraction of a long one, and most bugs need neither many records nor
     /// much time.
     pub fn varied(mut self) -> Plan {
         let draws = Draws::new(self.seed);
-        let pace = draws.stream("pace", 0).below(8);
-        let is_short = pace < 6;
+        let pace = draws.stream("pace", 0).below(16);
+        let is_short = pace < 15;
         if is_short {
             self.shorten(&mut draws.stream("short", 0));
         }
@@ -72,12 +71,16 @@ impl Plan {
         } else {
             self.add_aimed_faults(&mut draws.stream("aimed faults", 0));
             let draw = &mut draws.stream("race", 0);
-            if races::FIRST_SEED <= self.seed && draw.below(2) == 0 {
-                self.add_race(races::OF_SEEDS, draw.range(START_MS, 1_000 * self.seconds / 2), draw);
+            if draw.below(2) == 0 {
+                self.add_race(draw.range(START_MS, 1_000 * self.seconds / 2), draw);
             }
         }
         self.postpones = true;
-        self.without_misfits().with_queue_by_chance().with_tiering_by_chance()
+        self.without_misfits()
+            .with_queue_by_chance()
+            .with_tiering_by_chance()
+            .with_machine()
+            .with_hold_by_chance()
     }
 
     /// Returns a short plan of several nodes with a few races, one after the other. Some have a queue or tiering, with the
@@ -91,7 +94,7 @@ impl Plan {
         plan.zombies = 2;
         let draw = &mut draws.stream("race", 0);
         for at_ms in (START_MS + 500..1_000 * plan.seconds - START_MS).step_by(3_500) {
-            plan.add_race(races::ALL, at_ms + draw.below(500), draw);
+            plan.add_race(at_ms + draw.below(500), draw);
         }
         plan.postpones = true;
         let plan = plan.without_misfits();

@@ -1,0 +1,57 @@
+//! The part of a plan that describes the limits of its machines.
+
+use ottla_sim::draw::Draws;
+use serde::{Deserialize, Serialize};
+
+use super::{Plan, faults::pick, section::Section};
+
+/// A smaller limit would not hold one large record.
+const FILE_BYTES_MIN: u64 = 256 << 10;
+
+/// The machines of a plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MachinePlan {
+    /// Some reads miss the page cache, and take time.
+    pub cold_reads: bool,
+    /// The largest size of a file; 0 for no limit.
+    pub file_bytes: u64,
+    /// The number of partitions for which a broker can reserve descriptors; 0 for all.
+    pub descriptors: usize,
+    /// The fault `Copy` copies files, and not an image of the disk.
+    pub copies_files: bool,
+}
+
+impl Section for MachinePlan {
+    const PREFIX: &'static str = "machine.";
+    const NOUN: &'static str = "a machine";
+    const STORED: &'static str = "cold_reads";
+}
+
+impl MachinePlan {
+    pub(super) fn validate(self) -> Result<(), String> {
+        if (1..FILE_BYTES_MIN).contains(&self.file_bytes) {
+            return Err(format!("machine.file_bytes is 0, or at least {FILE_BYTES_MIN}"));
+        }
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// The plan's machines.
+    pub fn machine(&self) -> MachinePlan {
+        self.section().ok().flatten().unwrap_or_default()
+    }
+
+    pub(super) fn with_machine(mut self) -> Plan {
+        let draw = &mut Draws::new(self.seed).stream("machine", 0);
+        let machine = MachinePlan {
+            cold_reads: draw.below(4) == 0,
+            file_bytes: pick(draw, &[0, 0, 0, 2 * FILE_BYTES_MIN]),
+            descriptors: pick(draw, &[0, 0, 0, 4]),
+            copies_files: draw.below(2) == 0,
+        };
+        self.set_section(Some(machine).filter(|machine| *machine != MachinePlan::default()));
+        self
+    }
+}
