@@ -141,9 +141,6 @@ fn modules(sources: &[(String, String)], src: &str) -> BTreeMap<Vec<String>, Vec
     sources.iter().filter_map(module).collect()
 }
 
-/// The parts of a simulated world refer to each other, and so do those of a run. The `ottla` program links neither crate.
-const WITH_CYCLES: [&str; 2] = ["sim/src/", "chaos/run/src/"];
-
 /// A module and its own children may use each other. Neighbours in a folder may not, also by way of others.
 #[test]
 fn no_neighbours_import_each_other() {
@@ -152,7 +149,7 @@ fn no_neighbours_import_each_other() {
         sources.iter().filter_map(|(name, _)| Some(&name[..name.find("/src/")? + "/src/".len()])).collect();
     assert!(25 < crates.len(), "the crates were found");
     let mut count = 0;
-    for src in crates.into_iter().filter(|src| !WITH_CYCLES.contains(src)) {
+    for src in crates {
         let modules = modules(&sources, src);
         let mut uses = BTreeSet::new();
         for (own, used) in modules.iter().flat_map(|(own, all)| all.iter().map(move |used| (own, used))) {

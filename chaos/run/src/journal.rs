@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ottla_core::controller::PartitionImage;
 use ottla_sim::Crash;
 
-use crate::{group::Told, plan::Api};
+use crate::{plan::Api, workloads::group::Told};
 
 /// An event of a run.
 #[derive(Clone, Debug)]

@@ -1,29 +1,27 @@
 //! Carries a plan out, and judges what clients saw. Users take these items from `ottla-chaos`.
 //!
 //! The broker's generic code is compiled here, and a run spends its time here.
+//!
+//! Each layer uses only those before it: `common`, `workloads`, `excuses`, `cluster`, `checks`, `faults`, `run`.
 
-pub mod group;
 pub mod journal;
 pub mod live;
 pub mod logs;
-pub mod readers;
 pub mod run;
-pub mod transactions;
 
-mod auditor;
-mod notebook;
-mod operator;
-mod queue;
+mod checks;
+mod cluster;
+mod common;
+mod excuses;
+mod faults;
 mod serve;
-mod shared;
-mod tiering;
-mod workload;
+mod workloads;
 
-pub use ottla_chaos_check::{history, records as check};
+pub use faults::timeline::aimed;
+pub use ottla_chaos_check::{history, history::name as record_name, records as check};
 use ottla_chaos_plan as plan;
-pub use run::{LOOK, nemesis::aimed, verdict::is_invariant};
-pub use run::{Verdict, run};
+pub use run::{LOOK, Verdict, run, verdict::is_invariant};
 pub use serve::{serve, start_broker, stop_broker};
-pub use workload::{TOPIC, name as record_name};
+pub use workloads::{group, readers, target::TOPIC, transactions};
 
 const NO_PANIC: &str = "a run ends with its first panic";

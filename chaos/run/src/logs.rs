@@ -44,6 +44,8 @@ pub(crate) const INFO: &str = "INFO ";
 thread_local! {
     /// Whether lines of the level INFO are reported with their text. Only the thread of a run with a journal pays for that.
     pub(crate) static REPORTS_INFO: Cell<bool> = const { Cell::new(false) };
+    /// The id of the line that is being reported: the `name:` of its statement.
+    pub(crate) static LINE_ID: Cell<&'static str> = const { Cell::new("") };
 }
 
 /// Reports each line to the world in which it is logged.
@@ -60,6 +62,7 @@ impl<S: Subscriber> Layer<S> for Reporter {
             text.0.insert_str(0, INFO);
         }
         let source = (metadata.file().unwrap_or_default(), metadata.line().unwrap_or_default());
+        LINE_ID.set(metadata.name());
         ottla_sim::log(&LogLine { source, is_error: *metadata.level() == Level::ERROR, text: text.0 });
     }
 }

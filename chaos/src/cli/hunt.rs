@@ -90,12 +90,19 @@ struct Total {
     /// A signal has ended the sweep.
     was_stopped: bool,
     reached: Reached,
+    /// The number of runs that have relaxed each check.
+    relaxed: BTreeMap<String, u64>,
     spent: Spent,
 }
 
 impl Total {
     fn add(&mut self, plan: &Plan, verdict: &Verdict) {
         self.runs += 1;
+        let unmodelled = (!verdict.unmodelled.is_empty()).then_some("a log whose model was dropped");
+        verdict
+            .relaxed()
+            .chain(unmodelled)
+            .for_each(|check| *self.relaxed.entry(check.to_owned()).or_default() += 1);
         self.faults += plan.events.len() as u64;
         self.counts += verdict.counts;
         self.groups += verdict.groups;
@@ -273,6 +280,7 @@ impl Hunt {
                 "seeds": total.progress.runs, "failed": total.progress.failed, "acknowledged": acknowledged,
                 "simulated_seconds": simulated, "real_seconds": real, "commit": *COMMIT, "version": VERSION,
                 "faults_missed": total.missed, "faults_softened": total.softened,
+                "relaxed": total.relaxed,
                 "command": std::env::args().skip(1).collect::<Vec<_>>(),
             });
             println!("{told}");
@@ -294,6 +302,9 @@ impl Hunt {
         unlike_the_plan(total.faults, total.missed, total.softened)
             .iter()
             .for_each(|told| println!("{told}"));
+        for (check, count) in &total.relaxed {
+            println!("relaxed in {:>5.1} % of the runs: {check}", 100.0 * *count as f64 / *runs as f64);
+        }
         self.tell_reached(&total.reached);
         let mut kinds = BTreeMap::new();
         for (seed, violation) in &total.progress.failed {

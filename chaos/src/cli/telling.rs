@@ -62,6 +62,10 @@ pub(super) fn tell(plan: &Plan, file: Option<&Path>, verdict: &Verdict, telling:
         if let Some(told) = unlike_the_plan(plan.events.len() as u64, verdict.missed, verdict.softened) {
             println!("{told}");
         }
+        let relaxed = verdict.relaxed().collect::<Vec<_>>().join("; ");
+        if !verdict.has_panicked {
+            println!("relaxed checks: {}", if relaxed.is_empty() { "none" } else { &relaxed });
+        }
         if !verdict.unmodelled.is_empty() {
             println!("not compared with a model to the end: {}", verdict.unmodelled.join(", "));
         }
@@ -162,6 +166,7 @@ pub(super) fn json(plan: &Plan, v: &Verdict) -> serde_json::Value {
         "faults_missed": v.missed,
         "faults_softened": v.softened,
         "unmodelled": v.unmodelled,
+        "relaxed": v.relaxed().collect::<Vec<_>>(),
     })
 }
 

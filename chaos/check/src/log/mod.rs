@@ -109,6 +109,8 @@ struct Latest {
     /// `None` after a marker that began its epoch.
     sequence: Option<i32>,
     offset: i64,
+    /// When its last records were appended. A marker does not count.
+    active_at: Duration,
 }
 
 /// The committed records of a partition, from offset 0 on.
@@ -128,6 +130,7 @@ pub struct CommittedLog {
     /// The first offset and the marker of each transaction that has ended, in the order of the markers.
     ended: Vec<(i64, i64)>,
     producers: BTreeMap<i64, Latest>,
+    producer_expiry: Duration,
 }
 
 impl CommittedLog {
@@ -144,7 +147,13 @@ impl CommittedLog {
             decided: BTreeSet::new(),
             ended: Vec::new(),
             producers: BTreeMap::new(),
+            producer_expiry: Duration::MAX,
         }
+    }
+
+    /// From now on a broker may forget a producer that was idle for this long.
+    pub fn set_producer_expiry(&mut self, idle: Duration) {
+        self.producer_expiry = idle;
     }
 
     /// The offset after the last committed record.
@@ -229,7 +238,7 @@ impl CommittedLog {
             }
             _ => (base..self.end()).for_each(|offset| self.note_latest(offset)),
         }
-        producer.map_or(Ok(()), |producer| self.check_sequence(producer, batch))
+        producer.map_or(Ok(()), |producer| self.check_sequence(producer, batch, written))
     }
 
     fn note_latest(&mut self, offset: i64) {
@@ -241,12 +250,19 @@ impl CommittedLog {
     }
 
     /// A producer's epochs never fall, and within one its sequence numbers are consecutive.
-    fn check_sequence(&mut self, producer: i64, batch: &BatchView<'_>) -> Result<(), String> {
+    fn check_sequence(
+        &mut self,
+        producer: i64,
+        batch: &BatchView<'_>,
+        written: Duration,
+    ) -> Result<(), String> {
         let (epoch, offset, first) = (batch.producer_epoch(), batch.base_offset().0, batch.base_sequence());
         let before = self.producers.get(&producer).copied();
         let carried = before.filter(|before| before.epoch == epoch).and_then(|before| before.sequence);
         let sequence = if batch.is_control() { carried } else { Some(batch.last_sequence()) };
-        self.producers.insert(producer, Latest { epoch, sequence, offset });
+        let active_at = before.filter(|_| batch.is_control()).map_or(written, |before| before.active_at);
+        self.producers.insert(producer, Latest { epoch, sequence, offset, active_at });
+        let before = before.filter(|before| written.saturating_sub(before.active_at) < self.producer_expiry);
         // A broker forgets a producer with its last record.
         let Some(before) =
             before.filter(|before| self.rules.remembers_producers && self.start <= before.offset)

@@ -22,7 +22,7 @@ pub struct Owed {
 pub struct Evidence {
     /// When each partition's start offset was first written.
     pub started: BTreeMap<i32, Duration>,
-    /// The highest delivery count that was written for each record. It includes deliveries that no worker saw.
+    /// The highest delivery count that was written or sent for each record. It includes deliveries that no worker saw.
     pub counts: BTreeMap<Place, i16>,
     /// The records that were written as finished while the log had to retain them.
     pub finished: BTreeSet<Owed>,
@@ -100,9 +100,8 @@ impl Checker<'_> {
         self.by_place.get(&place).into_iter().flatten().copied()
     }
 
-    /// A record's last delivery follows a stored failure of the one before.
     fn may_be_exhausted(&self, place: Place) -> bool {
-        self.evidence.counts.get(&place).is_some_and(|count| self.rules.delivery_limit - 1 <= *count)
+        self.evidence.counts.get(&place).is_some_and(|count| *count >= self.rules.delivery_limit)
     }
 
     /// Says why a record cannot be finished, if so. With `is_after_reset`, earlier deliveries do not count.

@@ -80,7 +80,7 @@ fn deliveries_are_checked_alone_and_in_pairs() {
 #[test]
 fn a_finished_record_needs_an_acceptance_a_letter_or_its_limit() {
     let evidence = Evidence { started: [(0, ms(0))].into(), finished: [OWED].into(), ..Evidence::default() };
-    let exhausted = Evidence { counts: [(OWED.place, 2)].into(), ..evidence.clone() };
+    let exhausted = Evidence { counts: [(OWED.place, 3)].into(), ..evidence.clone() };
     let letter = Letter { place: OWED.place, contents: Some(0) };
     let check = |history: &[Delivery], evidence: &Evidence, letters: &[Letter], has_dead_letters| {
         let ending = Ending { letters: letters.to_vec(), ..Ending::default() };
@@ -88,6 +88,8 @@ fn a_finished_record_needs_an_acceptance_a_letter_or_its_limit() {
     };
     let [accepted, rejected] = [Kind::Accept, Kind::Reject].map(|kind| [delivery(0, 1, &[(kind, 50)])]);
     assert_eq!(check(&[], &evidence, &[], false), "UNPROCESSED");
+    let early = Evidence { counts: [(OWED.place, 2)].into(), ..evidence.clone() };
+    assert_eq!(check(&[], &early, &[], false), "UNPROCESSED");
     assert_eq!(check(&[], &exhausted, &[], false), "");
     assert_eq!(check(&[], &exhausted, &[], true), "UNPROCESSED");
     assert_eq!(check(&[], &exhausted, &[letter], true), "");

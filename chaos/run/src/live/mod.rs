@@ -24,15 +24,17 @@ use tokio_util::sync::CancellationToken;
 use self::nodes::Nodes;
 use crate::{
     NO_PANIC,
-    group::{self, GroupHistory, REBALANCE},
-    operator::{Trimmed, operate},
+    checks::judge::{Told, judge},
+    faults::{action::Action, timeline::timeline},
     plan::{Fault, Plan},
-    readers::{self, Readings},
-    run::{
-        Told, judge,
-        nemesis::{Action, timeline},
+    workloads::{
+        group::{self, GroupHistory, REBALANCE},
+        operator::{Trimmed, operate},
+        producers::{Histories, acknowledged, histories, produce, sent, stuck},
+        read_back::read_all,
+        readers::{self, Readings},
+        target::{TOPIC, Target},
     },
-    workload::{Histories, TOPIC, Target, acknowledged, histories, produce, read_all, sent, stuck},
 };
 
 /// How a plan is carried out on this machine.
@@ -205,7 +207,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
                 // Clocks and segments are the machine's: what retention must leave is not known.
                 let young = (0 < self.plan.retained_ms).then(BTreeMap::new);
                 let told = Told { histories, group, readings, trimmed, young };
-                verdict.violations.extend(judge(self.plan, &told, &read).0);
+                verdict.violations.extend(judge(self.plan, &told, &read, self.plan).violations);
             }
             Err(why) => verdict.violations.push(why),
         }

@@ -12,10 +12,7 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Options, hosts::Hosts};
-use crate::{
-    plan::Plan,
-    run::{nemesis::ClientLinks, settings},
-};
+use crate::{common::settings::settings, faults::action::ClientLinks, plan::Plan};
 
 pub(super) struct Nodes {
     plan: Plan,

@@ -1,37 +1,15 @@
 //! Carries a plan out: nodes, clients, what goes wrong, and what must hold meanwhile and in the end.
 
 mod assertion;
-mod catch_up;
-mod copies;
-mod deadlines;
-mod decisions;
-mod harm;
-mod heal;
-mod images;
-mod invariants;
-mod judge;
-mod model;
+mod draining;
 mod monitor;
-pub(crate) mod nemesis;
-mod observed;
 mod periodic;
-mod postponed;
-mod processes;
-mod queue;
-mod remains;
-mod retained;
-mod rot;
+mod recovery;
 pub mod scenario;
-mod service;
-pub(crate) mod settings;
-mod spent;
-mod state;
-mod tiering;
-mod units;
+mod tiers;
 pub(crate) mod verdict;
 
 use std::{
-    collections::{BTreeSet, VecDeque},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc,
@@ -42,48 +20,45 @@ use std::{
 
 use ottla_core::{env, situations};
 use ottla_net::messages::ApiKey;
-use ottla_sim::{Crash, SimEnv, World, draw::Stream, net::LinkFaults, trace::Lines};
+use ottla_sim::{Crash, World, trace::Lines};
 
 use self::{
-    deadlines::Deadlines,
-    decisions::Brokers,
-    invariants::Invariants,
-    model::Models,
     monitor::Monitor,
-    nemesis::{Action, timeline},
-    observed::{Changes, Recorder},
-    queue::QueueRun,
     scenario::{Counts, ScenarioRun, Workload},
-    service::Service,
-    settings::{config, config_at, remembers_producers},
-    state::{Clients, Losses, Outages, Process, Stats, Strikes},
-    tiering::TieringRun,
     verdict::{gravity, is_late},
 };
-pub(crate) use self::{
-    judge::{Told, judge},
-    settings::settings,
-};
 use crate::{
-    NO_PANIC, group,
+    NO_PANIC,
+    check::Misplaced,
+    checks::{Checker, judge::Judgement, watch::SharedWatch},
+    cluster::{Cluster, recorder::Recorder},
+    common::{settings::links, spec::Spec, spent},
+    faults::{Faults, Nemesis, action::Action, store::Store},
     history::Contents,
     journal::Fact,
     logs::LOGGER,
-    notebook::Notebook,
     plan::{Flush, Oracle, Plan},
-    readers, transactions,
-    workload::{TOPIC, Target, acknowledged, read_back, served_at, silence},
+    workloads::{
+        clients::Clients,
+        group::{self, check::Seen},
+        producers::{acknowledged, served_at, silence},
+        queue::supervisor::Supervisor,
+        read_back::read_back,
+        readers,
+        target::Target,
+        transactions,
+    },
 };
 
-pub use nemesis::FAULT_NAMES;
-pub use observed::{Moment, Observed};
-pub use spent::Spent;
-pub use verdict::Verdict;
+pub use self::verdict::Verdict;
+pub use crate::{
+    cluster::recorder::{Moment, Observed},
+    common::spent::Spent,
+    faults::action::FAULT_NAMES,
+};
 
 /// How often the invariants are looked at.
 pub const LOOK: Duration = Duration::from_millis(10);
-/// The operator's node.
-const OPERATOR: &str = "operator";
 
 /// Runs a plan; the last `keep` lines of the trace are kept. A broken assertion of the code under test is a violation like
 /// others; only the trace is told of such a run.
@@ -124,7 +99,9 @@ fn run_observed(
             place.watch();
             let _logger = tracing::dispatcher::set_default(logger);
             let began = spent::now();
-            let mut run = Run::new(&world, &plan, recorder);
+            let plan = Spec::of(plan);
+            let clients = Clients::new(&world, &plan);
+            let mut run = Run::new(&world, &plan, &clients, recorder);
             let end = match workload {
                 None => run.carry_out().await,
                 Some(workload) => {
@@ -133,17 +110,20 @@ fn run_observed(
                 }
             };
             run.violations.extend(end.err());
-            run.violations.extend(run.queue.as_ref().and_then(|queue| queue.check_deliveries(&plan)));
+            let may_lose = run.checker.has_unclean_coordinators() && plan.oracle == Oracle::Promise;
+            run.violations
+                .extend(run.checker.queue.as_ref().and_then(|queue| queue.check_deliveries(may_lose)));
             // Among losses, one with an acknowledged offset comes first: a report can follow that record.
             run.violations.sort_by_key(|text| (gravity(text), !text.contains(", acknowledged for ")));
             // What a wrong decision has led to is graver than the decision.
-            run.violations.extend(run.monitor.watch().findings.take());
-            run.observe_clients();
+            run.violations.extend(run.checker.watch.lock().findings.take());
+            run.checker.observe_clients(&run.cluster);
             // The world ends every node after this.
-            run.recorder.stop();
+            run.cluster.recorder.stop();
             let (trace_hash, events) = world.trace_hash();
             let (counts, mut probes) = run.scenario.as_ref().map(ScenarioRun::results).unwrap_or_default();
-            probes.extend(run.monitor.watch().probes.named());
+            probes.extend(run.checker.watch.lock().probes.named());
+            probes.extend(run.checker.watch.lock().excuses.probes());
             let verdict = Verdict {
                 violation: run.violations.first().cloned(),
                 violations: std::mem::take(&mut run.violations),
@@ -156,19 +136,19 @@ fn run_observed(
                 served_at: served_at(&run.clients.histories),
                 read: readers::read_of(&run.clients.readings)
                     + group::read_of(&run.clients.group)
-                    + run.queue.as_ref().map_or(0, |run| run.queue.board().deliveries.len() as u64),
+                    + clients.queue.as_ref().map_or(0, |queue| queue.board().deliveries.len() as u64),
                 simulated: world.elapsed(),
                 counts: world.counts(),
-                groups: run.stats.groups,
+                groups: run.cluster.groups,
                 seen: run.stats.seen,
                 misplaced: run.stats.misplaced.clone(),
-                hit: run.strikes.aimed.iter().map(|(node, ..)| *node).collect(),
-                missed: run.strikes.missed,
-                softened: run.strikes.softened,
+                hit: run.faults.strikes.aimed.iter().map(|(node, ..)| *node).collect(),
+                missed: run.faults.strikes.missed,
+                softened: run.faults.strikes.softened,
                 reached: situations::take(),
                 probes,
-                unmodelled: run.models.dropped(),
-                spent: Spent { total: spent::now() - began, ..run.stats.spent },
+                unmodelled: run.checker.models.dropped(),
+                spent: Spent { total: spent::now() - began, ..run.checker.spent },
                 trace: world.trace_lines().into_iter().map(named).collect(),
             };
             (verdict, counts)
@@ -192,67 +172,6 @@ fn run_observed(
     })
 }
 
-/// A plan that is being carried out.
-struct Run<'a> {
-    world: &'a World,
-    plan: &'a Plan,
-    /// By node id. The first is unused.
-    nodes: Vec<Process>,
-    operator: SimEnv,
-    clients: Clients,
-    notebook: Notebook,
-    queue: Option<QueueRun>,
-    tiering: Option<TieringRun>,
-    scenario: Option<ScenarioRun>,
-    /// The actions that are still to be done, by time.
-    timeline: VecDeque<(Duration, Action)>,
-    outages: Outages,
-    losses: Losses,
-    strikes: Strikes,
-    /// The faults are over.
-    has_healed: bool,
-    /// Partitions that were led by somebody with a wrong clock: retention may have removed anything.
-    misjudged: BTreeSet<i32>,
-    /// The first violation that a recovered image showed.
-    found: Option<String>,
-    image_draws: Stream,
-    monitor: Arc<Monitor>,
-    invariants: Invariants,
-    models: Models,
-    service: Service,
-    deadlines: Deadlines,
-    violations: Vec<String>,
-    stats: Stats,
-    recorder: Recorder,
-    changes: Changes,
-}
-
-pub(crate) fn name(node: usize) -> String {
-    format!("b{node}")
-}
-
-fn member_name(member: usize) -> String {
-    format!("m{member}")
-}
-
-fn reader_name(reader: usize) -> String {
-    format!("r{reader}")
-}
-
-/// The clients that write transactions, and the one that copies them.
-fn transactional_names(plan: &Plan) -> Vec<String> {
-    let copier = (0 < plan.writers()).then(|| "copier".to_owned());
-    (0..plan.writers()).map(|at| format!("t{at}")).chain(copier).collect()
-}
-
-fn auditor_name(auditor: usize) -> String {
-    format!("a{auditor}")
-}
-
-fn client_name(client: usize) -> String {
-    format!("c{client}")
-}
-
 /// A line of the trace, with the name of the API that a request is for: the simulated network knows only its key.
 fn named(line: String) -> String {
     let key = |rest: &str| rest.split(' ').next()?.parse::<i16>().ok();
@@ -265,72 +184,99 @@ fn named(line: String) -> String {
     }
 }
 
-/// How links are while faults go on.
-fn links(plan: &Plan) -> LinkFaults {
-    let loss = 1_000_000_u64.checked_div(plan.lost_one_in).unwrap_or(0);
-    LinkFaults { latency_max_us: 1_000 * plan.latency_ms, loss, ..LinkFaults::default() }
+/// The counts that a verdict reports.
+#[derive(Default)]
+struct Stats {
+    seen: Seen,
+    misplaced: Misplaced,
+    events_under_load: u64,
+}
+
+/// A plan that is being carried out.
+struct Run<'a> {
+    world: &'a World,
+    plan: &'a Spec,
+    clients: &'a Clients<'a>,
+    workers: Option<Supervisor>,
+    cluster: Cluster<'a>,
+    checker: Checker<'a>,
+    faults: Faults,
+    scenario: Option<ScenarioRun>,
+    violations: Vec<String>,
+    stats: Stats,
 }
 
 impl<'a> Run<'a> {
-    fn new(world: &'a World, plan: &'a Plan, recorder: Recorder) -> Run<'a> {
-        let monitor = Arc::new(Monitor::new(world, plan, recorder.clone()));
-        let nodes: Vec<Process> = (0..=plan.nodes).map(|_| Process::default()).collect();
-        monitor.watch().decisions.brokers = Brokers::new(nodes.iter().map(|node| &node.served));
-        world.set_observer(monitor.clone());
-        let notebook = Notebook::new(world);
+    fn new(world: &'a World, plan: &'a Spec, clients: &'a Clients<'a>, recorder: Recorder) -> Run<'a> {
+        let cluster = Cluster::new(world, plan, recorder.clone());
+        let watch = SharedWatch::new(plan, &cluster);
+        let faults = Faults::new(world, plan, clients.names());
+        world.set_observer(Arc::new(Monitor::new(plan, watch.clone(), faults.aims.clone(), recorder)));
+        let workers = clients
+            .queue
+            .clone()
+            .map(|queue| Supervisor::new(world, queue, Target::of(plan), &clients.notebook));
         Run {
             world,
             plan,
-            nodes,
-            operator: world.boot(OPERATOR),
-            clients: Clients::of(plan),
-            timeline: timeline(plan, plan.postpones),
-            outages: Outages { member_downs: vec![0; plan.members.len()], ..Outages::default() },
-            losses: Losses::default(),
-            strikes: Strikes::default(),
-            has_healed: false,
-            misjudged: BTreeSet::new(),
-            found: None,
-            image_draws: world.draws("image"),
-            queue: QueueRun::of(world, plan, &notebook),
-            tiering: TieringRun::of(world, plan),
+            clients,
+            workers,
+            cluster,
+            checker: Checker::new(world, plan, clients, watch),
+            faults,
             scenario: None,
-            notebook,
-            monitor,
-            invariants: Invariants::of(plan.unclean),
-            models: Models::new(config(plan, 1)),
-            service: Service::default(),
-            deadlines: Deadlines::new(plan),
             violations: Vec::new(),
             stats: Stats::default(),
-            recorder,
-            changes: Changes::default(),
+        }
+    }
+
+    fn nemesis(&mut self) -> Nemesis<'_, 'a> {
+        let Run { world, plan, clients, cluster, checker, faults, .. } = self;
+        Nemesis { world, plan, clients, cluster, checker, faults }
+    }
+
+    async fn act(&mut self, action: Action) {
+        if !matches!(action, Action::Try(..)) {
+            self.nemesis().announce(action).await;
+        }
+        if !self.act_on_host(action).await {
+            self.nemesis().apply(action).await;
         }
     }
 
     async fn carry_out(&mut self) -> Result<(), String> {
         let (world, plan) = (self.world, self.plan);
-        self.set_trap();
+        self.nemesis().set_trap();
         world.set_link_faults(links(plan));
-        (1..=plan.nodes).for_each(|node| self.boot(node));
-        let stop = Arc::new(AtomicBool::new(false));
-        let tests_cluster = !self.monitor.watch().scope.is_off;
-        if tests_cluster {
-            self.boot_clients(&stop);
+        if plan.machine.cold_reads {
+            world.enable_cold_reads();
         }
-        (0..plan.members.len()).for_each(|at| self.boot_member(at));
-        self.queue.iter_mut().for_each(|queue| queue.supervisor.start());
+        if plan.machine.file_bytes > 0 {
+            world.limit_file_size(plan.machine.file_bytes);
+        }
+        if plan.machine.descriptors > 0 {
+            world.limit_descriptors(plan.machine.descriptors);
+        }
+        (1..=plan.nodes).for_each(|node| self.cluster.boot(node));
+        let stop = Arc::new(AtomicBool::new(false));
+        let tests_cluster = !self.checker.watch.lock().scope.is_off;
+        if tests_cluster {
+            self.clients.boot(&stop);
+        }
+        (0..plan.members.len()).for_each(|at| self.clients.boot_member(at));
+        self.workers.iter_mut().for_each(Supervisor::start);
         let end = self
-            .tiering
+            .faults
+            .store
             .iter()
-            .map(TieringRun::outage_end)
+            .map(Store::outage_end)
             .fold(Duration::from_secs(plan.seconds), Duration::max);
         loop {
             // An action may add to the timeline, and a step during one may have met its fault.
-            self.spring();
-            match self.timeline.front().map(|(at, _)| *at) {
+            self.nemesis().spring();
+            match self.faults.timeline.front().map(|(at, _)| *at) {
                 Some(at) if at <= world.elapsed() => {
-                    let (_, action) = self.timeline.pop_front().expect("it was seen");
+                    let (_, action) = self.faults.timeline.pop_front().expect("it was seen");
                     self.act(action).await;
                 }
                 Some(at) => self.watch_until(at).await?,
@@ -340,11 +286,11 @@ impl<'a> Run<'a> {
             }
         }
         self.stats.events_under_load = world.trace_hash().1;
-        self.heal().await;
+        self.nemesis().heal().await;
         if !tests_cluster {
             return self.recover_scenario().await;
         }
-        let progress = self.progress();
+        let progress = self.checker.progress();
         let serves = self.serves_again().await;
         self.goes_on_late(serves)?;
         self.recover_scenario().await?;
@@ -358,42 +304,44 @@ impl<'a> Run<'a> {
             let drained = self.drain_queue().await;
             self.goes_on_late(drained)?;
         }
-        self.queue.iter_mut().for_each(|queue| queue.supervisor.stop());
+        self.workers.iter_mut().for_each(Supervisor::stop);
         stop.store(true, Ordering::Relaxed);
         self.watch_until(world.elapsed() + Duration::from_millis(500)).await?;
         // The clients end first: what they would send again is no part of what is judged.
-        for client in self.clients() {
+        for client in self.clients.names() {
             world.crash(&client, Crash::Process).await;
         }
         self.look()?;
         self.settle_tiers().await?;
         world.remark("plan", format_args!("end: restarts all nodes"));
-        self.record("plan", Fact::FinalRestart);
+        self.cluster.record("plan", Fact::FinalRestart);
         // Cut the power where records are promised to be on disk: all data on no medium is lost.
         let how = if plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
         for node in 1..=plan.nodes {
-            self.down(node, how).await;
+            self.nemesis().down(node, how).await;
         }
-        let found = self.found.take();
+        let found = self.checker.found.take();
         self.goes_on(found.map_or(Ok(()), Err))?;
-        (1..=plan.nodes).for_each(|node| self.boot(node));
+        (1..=plan.nodes).for_each(|node| self.cluster.boot(node));
         let before = spent::now();
         let reading = read_back(world, &Target::of(plan), !plan.members.is_empty());
         let read = self
             .await_result(reading, 600, "STUCK: the records cannot be read back within ten minutes")
             .await?;
         if plan.oracle == Oracle::Everything {
-            let lost = self.on_no_disk(read.as_ref().map_or(&Contents::new(), |read| &read.contents));
+            let lost = self.checker.on_no_disk(read.as_ref().map_or(&Contents::new(), |read| &read.contents));
             self.stats.misplaced.lost += lost.len() as u64;
             self.violations.extend(lost.into_iter().next());
         }
         let mut read = read?;
-        read.kept.generations.extend(self.invariants.generations());
+        read.kept.generations.extend(self.checker.invariants.generations());
         self.violations.extend(read.unreadable.clone());
         self.finish_scenario().await?;
 
         // Where a leader may lack what was committed, nothing is promised of transactions.
-        if 0 < plan.writers() && (!plan.unclean || plan.oracle == Oracle::Everything) {
+        if 0 < plan.writers()
+            && (!self.checker.has_unclean_coordinators() || plan.oracle == Oracle::Everything)
+        {
             let finishing = transactions::finish(world, Target::of(plan), plan.transactional);
             let found = self
                 .await_result(
@@ -410,20 +358,13 @@ impl<'a> Run<'a> {
         let of_queue = self.check_queue().await?;
         self.violations.extend(of_queue);
         // The last restart may have let a node lead whose clock is wrong.
-        self.note_clocks();
+        self.checker.note_clocks(&self.cluster);
         if plan.oracle == Oracle::Promise {
-            self.violations.extend(self.models.finish().err());
+            self.violations.extend(self.checker.models.finish().err());
         }
-        let trimmed = self.clients.trimmed.of(TOPIC);
-        let (histories, group, readings) =
-            (&self.clients.histories, &self.clients.group, &self.clients.readings);
-        let young = self.young();
-        let (mut found, seen) = judge(plan, &Told { histories, group, readings, trimmed, young }, &read);
-        if self.tiering.as_ref().is_some_and(TieringRun::has_gap) {
-            found.retain(|violation| !violation.starts_with("GAP"));
-        }
+        let Judgement { violations: found, seen, .. } = self.checker.compare_histories(&read);
         self.stats.seen = seen;
-        self.stats.spent.judging += spent::now() - before;
+        self.checker.spent.judging += spent::now() - before;
         self.clients
             .histories
             .iter()

@@ -6,8 +6,7 @@ use ottla_broker::GroupStats;
 use ottla_core::situations::Reached;
 use ottla_sim::world::Counts;
 
-use super::spent::Spent;
-use crate::{check::Misplaced, group::check::Seen};
+use crate::{check::Misplaced, common::spent::Spent, excuses::PROBE_PREFIX, workloads::group::check::Seen};
 
 /// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,6 +61,11 @@ pub struct Verdict {
 }
 
 impl Verdict {
+    /// The checks that the run has relaxed, in words. All others were in force throughout.
+    pub fn relaxed(&self) -> impl Iterator<Item = &str> {
+        self.probes.keys().filter_map(|probe| probe.strip_prefix(PROBE_PREFIX))
+    }
+
     /// The id of the violation: the name of an anomaly or an invariant, or `PANIC`.
     pub fn id(&self) -> Option<&str> {
         self.violation.as_deref().map(|text| text.split(':').next().unwrap_or(text))

@@ -10,9 +10,12 @@ mod operator;
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
-use ottla_chaos_plan::{Event, Fate, Fault, File, Flush, Harm, Plan, Step};
+use ottla_chaos_plan::{
+    Event, Fate, Fault, File, Flush, Harm, HoldPlan, LongOperation, Meanwhile, Plan, Step,
+};
 use ottla_chaos_run::run::scenario::Control;
 use ottla_client::messages::ApiKey;
+use ottla_sim::draw::Stream;
 
 use self::{ledger::Ledger, mover::Mover, operator::Operator};
 use crate::{
@@ -69,7 +72,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         Step::Rename(File::LogStarts),
         Step::Rename(File::RecoveryPoints),
     ],
-    shape: |plan, _| (plan.session_ms, plan.lag_ms, plan.rebalance_s) = (2_000, 30_000, 5),
+    shape,
     fits,
     takes,
     settings,
@@ -79,6 +82,16 @@ pub(crate) const SCENARIO: Scenario = Scenario {
 
 /// The first one has the metadata.
 const DIRS: [&str; 3] = ["d0", "d1", "d2"];
+
+fn shape(plan: &mut Plan, draw: &mut Stream) {
+    (plan.session_ms, plan.lag_ms, plan.rebalance_s) = (2_000, 30_000, 5);
+    let mut hold = HoldPlan::default();
+    hold.operation = LongOperation::Move;
+    hold.times = draw.below(4);
+    hold.meanwhile =
+        faults::pick(draw, &[Meanwhile::Nothing, Meanwhile::Crash, Meanwhile::Power, Meanwhile::Cut]);
+    plan.set_hold(Some(hold).filter(|hold| hold.times > 0));
+}
 
 fn fits(plan: &Plan) -> Result<(), String> {
     let is_usual = plan.flush == Flush::Each && plan.images == 0 && 3 <= plan.voters();

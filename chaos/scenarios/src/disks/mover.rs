@@ -6,7 +6,7 @@ use ottla_admin::{
     log_dirs::{self, LogDir},
     nodes::Nodes,
 };
-use ottla_chaos_plan::Fault;
+
 use ottla_chaos_run::run::scenario::Control;
 use ottla_client::cluster_admin::Place;
 use ottla_sim::{SimEnv, draw::Stream};
@@ -19,7 +19,12 @@ pub(super) struct Mover<'a> {
     nodes: Nodes<SimEnv>,
     draws: Stream,
     /// Where each broker has agreed to move a replica. `None` if a request without a response, or a second one, may have changed that.
-    targets: BTreeMap<(usize, Place), Option<String>>,
+    targets: BTreeMap<(usize, Place), Option<Target>>,
+}
+
+struct Target {
+    path: String,
+    asked_at: Duration,
 }
 
 impl<'a> Mover<'a> {
@@ -44,6 +49,7 @@ impl<'a> Mover<'a> {
             // A replica that is away misses the deletion, and may lead before it has learned of it.
             self.ledger.trim(&place, place.0 == "single").await;
         }
+        let asked_at = self.run.world().elapsed();
         let outcomes = log_dirs::move_replicas(&self.nodes, &address, &[(place.clone(), path.clone())]).await;
         let is_accepted = outcomes.is_ok_and(|all| all.iter().all(|(_, outcome)| outcome.is_ok()));
         if is_accepted {
@@ -56,19 +62,15 @@ impl<'a> Mover<'a> {
         self.targets
             .entry((broker, place))
             .and_modify(|target| *target = None)
-            .or_insert(is_accepted.then_some(path));
+            .or_insert(is_accepted.then_some(Target { path, asked_at }));
     }
 
     /// Checks that the moves have ended where they should, by the directories of each broker.
     pub(super) fn check(&self, all: &BTreeMap<usize, Vec<LogDir>>) -> Result<(), String> {
-        // A move whose target fails is given up.
-        let fails_disk =
-            |fault: Fault| matches!(fault, Fault::FailedSyncs { .. } | Fault::FailedWrites { .. });
-        if self.run.plan().events.iter().any(|event| fails_disk(event.fault)) {
-            return Ok(());
-        }
         for ((broker, place), target) in &self.targets {
-            if let Some(path) = target
+            // A move whose target fails is given up.
+            if let Some(Target { path, asked_at }) = target
+                && !self.run.had_failed_writes(*broker, *asked_at)
                 && !all[broker].iter().any(|dir| dir.path == *path && dir.replicas.contains_key(place))
             {
                 return Err(format!(

@@ -85,10 +85,7 @@ impl<'a> Operator<'a> {
             "missing disks" => self.unmount(&victim).await,
             "old disks" => self.mount_old_copy(&victim).await,
             "hung disks" => self.strike(&victim, self.hang()).await,
-            "full disks" => {
-                self.run.excuse_error("is full, or a limit is reached");
-                self.strike(&victim, DiskFaults { capacity_bytes: 0, ..faults }).await
-            }
+            "full disks" => self.strike(&victim, DiskFaults { capacity_bytes: 0, ..faults }).await,
             _ => {
                 let (sync_fails, write_fails) = if failure == 2 { (ALWAYS, 0) } else { (0, ALWAYS) };
                 let result = self.strike(&victim, DiskFaults { sync_fails, write_fails, ..faults }).await;
@@ -252,7 +249,7 @@ impl<'a> Operator<'a> {
     /// Lets the broker run for a while with another disk in the victim's place, or with an empty one.
     async fn run_with(&mut self, victim: &Victim, other: Option<Disks>) -> Result<(), String> {
         let (run, world, dir) = (self.run, self.world, DIRS[victim.at]);
-        run.excuse_error("is missing with");
+
         let replace = async || {
             run.impair(victim.broker).await;
             world.replace_disk(&victim.name, dir, other)

@@ -13,14 +13,12 @@ use ottla_sim::{Crash, SimEnv, World, disk::DiskFaults};
 
 use crate::{
     NO_PANIC,
+    checks::{scope::TopicChecks, watch::SharedWatch},
+    cluster::recorder::Recorder,
+    faults::action::Action,
     journal::Fact,
     plan::{Fault, Plan},
-    run::{
-        LOOK,
-        monitor::{Monitor, scope::TopicChecks},
-        nemesis::Action,
-        observed::Recorder,
-    },
+    run::LOOK,
 };
 
 /// The node on which a scenario's clients run.
@@ -70,7 +68,7 @@ pub(super) struct State {
 struct Shared {
     env: SimEnv,
     plan: Plan,
-    monitor: Arc<Monitor>,
+    watch: SharedWatch,
     recorder: Recorder,
     state: Mutex<State>,
 }
@@ -83,9 +81,9 @@ struct Shared {
 pub struct Control(Arc<Shared>);
 
 impl Control {
-    pub(super) fn new(world: &World, plan: &Plan, monitor: Arc<Monitor>, recorder: Recorder) -> Control {
+    pub(super) fn new(world: &World, plan: &Plan, watch: SharedWatch, recorder: Recorder) -> Control {
         let (env, plan) = (world.boot(CLIENTS), plan.clone());
-        Control(Arc::new(Shared { env, plan, monitor, recorder, state: Mutex::default() }))
+        Control(Arc::new(Shared { env, plan, watch, recorder, state: Mutex::default() }))
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -235,14 +233,20 @@ impl Control {
         self.carry_out(Request::Impair(broker)).await;
     }
 
+    /// Whether writes or syncs of a broker's disks may have failed since then.
+    #[doc(hidden)]
+    pub fn had_failed_writes(&self, broker: usize, since: Duration) -> bool {
+        self.0.watch.lock().excuses.disks.had_failed_writes(broker, since)
+    }
+
     /// Chooses the cluster's checks for a topic, in both clusters. Call it before the topic is created.
     pub fn check_topic(&self, topic: &str, checks: TopicChecks) {
-        self.0.monitor.watch().scope.set(topic, checks);
+        self.0.watch.lock().scope.set(topic, checks);
     }
 
     /// From now on, brokers may log ERROR lines that contain this text.
     pub fn excuse_error(&self, part: &'static str) {
-        self.0.monitor.watch().errors.excused.insert(part);
+        self.0.watch.lock().errors.expected.insert(part);
     }
 
     /// Runs a check whenever the invariants are checked. Its error is a violation.

@@ -15,8 +15,8 @@ use ottla_sim::{Crash, SimEnv, World};
 use super::control::{Control, ProcessMain};
 use crate::{
     NO_PANIC,
+    common::settings::config_at,
     plan::{Flush, Plan},
-    run::settings::config_at,
 };
 
 /// A process that ends is started again after this time. An aimed fault that has made it end has crashed it by then.

@@ -7,26 +7,27 @@ use std::{collections::BTreeMap, pin::Pin, time::Duration};
 
 use ottla_sim::{Crash, disk::DiskFaults};
 
-pub use self::control::Control;
 use self::{
     control::{CLIENTS, Phase, Request},
     hosts::Host,
 };
-pub use super::monitor::scope::TopicChecks;
-use super::{
-    Action, LOOK, Observed, Run, Verdict,
-    invariants::{Invariants, Look},
-    monitor::errors::Ailment,
-    name,
-    nemesis::moments,
-    observed::Recorder,
-    run_observed,
-};
+use super::{LOOK, Run, run_observed, verdict::Verdict};
 use crate::{
     NO_PANIC,
+    checks::invariants::Invariants,
+    cluster::{
+        look::Look,
+        recorder::{Observed, Recorder},
+    },
+    common::hosts::name,
+    excuses::Elections,
+    faults::{action::Action, timeline::moments},
     journal::Fact,
     plan::{Oracle, Plan},
 };
+
+pub use self::control::Control;
+pub use crate::checks::scope::TopicChecks;
 
 /// No workload takes longer than this after the plan's faults. Each has shorter deadlines of its own.
 const WORKLOAD_MAX: Duration = Duration::from_secs(900);
@@ -38,7 +39,7 @@ pub type Main = Pin<Box<dyn Future<Output = Result<(), String>>>>;
 
 /// What a scenario adds to a plan.
 pub struct Workload {
-    pub(super) settings: Vec<(String, String)>,
+    pub(crate) settings: Vec<(String, String)>,
     main: Box<dyn FnOnce(Control) -> Main + Send>,
     is_alone: bool,
 }
@@ -79,7 +80,7 @@ impl Workload {
 }
 
 /// A run's side of its scenario.
-pub(super) struct ScenarioRun {
+pub(crate) struct ScenarioRun {
     control: Control,
     /// The nodes after the plan's brokers.
     hosts: Vec<Host>,
@@ -103,7 +104,7 @@ impl Drop for ScenarioRun {
 
 impl ScenarioRun {
     /// The counts, and a coverage probe for each.
-    pub(super) fn results(&self) -> (Counts, BTreeMap<String, Duration>) {
+    pub(crate) fn results(&self) -> (Counts, BTreeMap<String, Duration>) {
         let (state, scenario) = (self.control.state(), self.control.plan().scenario().unwrap_or_default());
         let counts = state.counts.iter().map(|(what, (count, _))| (*what, *count));
         let probes = state.counts.iter().map(|(what, (_, at))| (format!("{scenario}: {what}"), *at));
@@ -111,7 +112,7 @@ impl ScenarioRun {
     }
 
     /// The hosts that an isolated node cannot reach, beside the brokers and their clients.
-    pub(super) fn names(&self) -> impl Iterator<Item = String> + '_ {
+    pub(crate) fn names(&self) -> impl Iterator<Item = String> + '_ {
         self.hosts.iter().map(|host| host.name.clone()).chain([CLIENTS.to_owned()])
     }
 
@@ -129,13 +130,15 @@ impl ScenarioRun {
 
 impl Run<'_> {
     /// Adds a scenario to the run, and returns the future that drives its workload. That future never ends.
-    pub(super) fn add_scenario(&mut self, workload: Workload) -> Pin<Box<dyn Future<Output = ()>>> {
-        let control = Control::new(self.world, self.plan, self.monitor.clone(), self.recorder.clone());
+    pub(crate) fn add_scenario(&mut self, workload: Workload) -> Pin<Box<dyn Future<Output = ()>>> {
+        let control =
+            Control::new(self.world, self.plan, self.checker.watch.clone(), self.cluster.recorder.clone());
         let hosts =
             (self.plan.nodes + 1..=self.plan.hosts()).map(|node| Host::new(self.plan, node)).collect();
-        let invariants = Invariants::of(false);
-        self.monitor.watch().scope.is_off = workload.is_alone;
+        let invariants = Invariants::default();
+        self.checker.watch.lock().scope.is_off = workload.is_alone;
         self.scenario = Some(ScenarioRun { control: control.clone(), hosts, invariants, calm_since: None });
+        self.faults.other_hosts.extend(self.scenario.iter().flat_map(ScenarioRun::names));
         Box::pin(async move {
             if let Err(violation) = (workload.main)(control.clone()).await {
                 control.fail(violation);
@@ -146,7 +149,7 @@ impl Run<'_> {
     }
 
     /// Carries out what the workload has asked for, and starts the processes that are due.
-    pub(super) async fn serve_scenario(&mut self) {
+    pub(crate) async fn serve_scenario(&mut self) {
         let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else { return };
         let requests = std::mem::take(&mut control.state().requests);
         for request in requests {
@@ -154,17 +157,17 @@ impl Run<'_> {
                 Request::Act(action) => Box::pin(self.act(action)).await,
                 Request::Inject(fault) => {
                     for (at, action) in moments(self.plan, self.world.elapsed().as_millis() as u64, fault) {
-                        self.schedule(at, action);
+                        self.nemesis().schedule(at, action);
                     }
                 }
                 Request::Start(node, main) => self.host(node).replace(main),
                 Request::Disk(node, dir, faults) => {
                     // This notes what the faults excuse.
-                    self.set_disk_faults(node, faults);
+                    self.nemesis().set_disk_faults(node, faults);
                     self.world.set_disk_faults(&name(node), DiskFaults::default());
                     self.world.set_faults_of_disk(&name(node), &dir, faults);
                 }
-                Request::Impair(node) => self.monitor.watch().errors.afflict(node, Ailment::DiskErrors),
+                Request::Impair(node) => self.checker.watch.lock().excuses.disks.exchange(node),
             }
             control.state().done += 1;
         }
@@ -179,7 +182,7 @@ impl Run<'_> {
     }
 
     /// Carries out an action that strikes a peer or a process. Returns `false` for any other.
-    pub(super) async fn act_on_host(&mut self, action: Action) -> bool {
+    pub(crate) async fn act_on_host(&mut self, action: Action) -> bool {
         let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
             return false;
         };
@@ -191,26 +194,25 @@ impl Run<'_> {
                 self.host(node).down(world, Crash::Power).await;
                 // No check determines whether the second cluster would survive the loss.
                 if control.peers().contains(&node) {
-                    self.soften();
+                    self.nemesis().soften();
                 } else {
                     world.lose_disks(&plan.host(node));
-                    self.record(&plan.host(node), Fact::DiskLost);
+                    self.cluster.record(&plan.host(node), Fact::DiskLost);
                 }
             }
             Action::Hold(node) | Action::Release(node) if plan.nodes < node => {
                 let is_paused = matches!(action, Action::Hold(_));
-                self.record(&plan.host(node), Fact::Held(is_paused));
+                self.cluster.record(&plan.host(node), Fact::Held(is_paused));
                 self.host(node).pause(world, is_paused);
             }
             Action::Block(from, to) | Action::Unblock(from, to) if plan.nodes < from.max(to) => {
-                self.block(&plan.host(from), &plan.host(to), matches!(action, Action::Block(..)));
+                self.cluster.block(&plan.host(from), &plan.host(to), matches!(action, Action::Block(..)));
             }
             Action::Reset(node) if plan.nodes < node => world.reset_connections(&plan.host(node)),
             Action::Jump(node, by_ms) if plan.nodes < node => {
-                self.models.has_wrong_clocks = true;
                 // A machine has no clock before its first start.
                 if self.host(node).incarnation == 0 {
-                    self.miss();
+                    self.nemesis().miss();
                 } else {
                     world.jump_clock(&plan.host(node), by_ms);
                 }
@@ -221,7 +223,7 @@ impl Run<'_> {
     }
 
     /// Checks the workload's own rules, and the invariants of the second cluster.
-    pub(super) fn check_scenario(&mut self) -> Result<(), String> {
+    pub(crate) fn check_scenario(&mut self) -> Result<(), String> {
         let Some(scenario) = &mut self.scenario else { return Ok(()) };
         scenario.check_workload()?;
         if scenario.calm_since.is_some_and(|since| since + WORKLOAD_MAX < self.world.elapsed())
@@ -242,16 +244,19 @@ impl Run<'_> {
             .filter_map(|(at, running)| Some((at + 1, peers[at].incarnation, running.as_ref()?)))
             .collect();
         let mut look = Look::at(&up);
-        self.monitor.watch().scope.leave_out(&mut look.replicas);
-        scenario.invariants.check(&look).map_err(|violation| format!("{violation} (among the peers)"))
+        self.checker.watch.lock().scope.leave_out(&mut look.replicas);
+        scenario
+            .invariants
+            .check(&look, &Elections::default())
+            .map_err(|violation| format!("{violation} (among the peers)"))
     }
 
     /// Notifies the workload that the plan's faults are over, and returns whether it may still inject its own.
-    pub(super) fn scenario_goes_on(&mut self) -> bool {
+    pub(crate) fn scenario_goes_on(&mut self) -> bool {
         let Some(scenario) = &mut self.scenario else { return false };
         if scenario.calm_since.is_none() {
             scenario.calm_since = Some(self.world.elapsed());
-            self.strikes.missed += self.monitor.watch().aims.disarm();
+            self.faults.strikes.missed += self.faults.aims.lock().disarm();
             self.world.at_event(u64::MAX, |_, _| true);
         }
         let mut state = scenario.control.state();
@@ -260,12 +265,12 @@ impl Run<'_> {
     }
 
     /// Lets the workload check the healed cluster.
-    pub(super) async fn recover_scenario(&mut self) -> Result<(), String> {
+    pub(crate) async fn recover_scenario(&mut self) -> Result<(), String> {
         self.follow_scenario(Phase::Healed).await
     }
 
     /// Gives the peers a power loss too, and lets the workload check what is left.
-    pub(super) async fn finish_scenario(&mut self) -> Result<(), String> {
+    pub(crate) async fn finish_scenario(&mut self) -> Result<(), String> {
         let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
             return Ok(());
         };

@@ -1,0 +1,282 @@
+//! A model of the bucket, built from the changes that the nodes make, and the invariants that each change must keep.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use ottla_core::{
+    log::local_start::LocalStart,
+    remote::{
+        Entry, Lookup, Manifest, ObjectId, Page, Pages,
+        keys::{self, DataKind},
+    },
+    types::{LeaderEpoch, Offset, PartitionId, PartitionIndex},
+};
+use ottla_sim::objects::{Change, ChangeKind};
+
+use crate::workloads::operator::SIDE_TOPIC;
+
+/// Correct clocks of two nodes differ by less than this.
+const CLOCK_ERROR_MS: i64 = 2_200;
+
+pub(super) const POINTS: &str = "backup/points/";
+
+type Name = (DataKind, ObjectId);
+
+/// What the bucket has of one partition.
+#[derive(Default)]
+pub(super) struct Folder {
+    /// The objects of its data folder.
+    objects: BTreeMap<Name, Bytes>,
+    /// The deleted ones, so that a second write of their keys can be compared.
+    deleted: BTreeMap<Name, Bytes>,
+    /// The versions of the manifest that exist.
+    versions: BTreeSet<u64>,
+    /// Each manifest that was the newest when it was written.
+    manifests: Vec<Manifest>,
+    /// The entries of the last one, and the objects that it needs.
+    pub(super) entries: Vec<Entry>,
+    listed: BTreeSet<Name>,
+    /// When the last manifest was written in which clients could read a segment.
+    readable_at: BTreeMap<ObjectId, i64>,
+    /// The local starts that replicas have had, each with the epoch of the record before it.
+    local_starts: BTreeSet<(Offset, LeaderEpoch)>,
+    /// The highest local start at which a new leader began its log, because the manifest no longer had its earlier records.
+    lost_below: i64,
+}
+
+/// The bucket.
+#[derive(Default)]
+pub(super) struct Contents {
+    pub(super) folders: BTreeMap<PartitionId, Folder>,
+    /// The partitions in which an unclean election has lost uploaded records.
+    pub(super) gaps: BTreeSet<String>,
+    /// The true time at which each restore point was written, by its key.
+    pub(super) points: BTreeMap<String, i64>,
+}
+
+fn partition_of(key: &str) -> Option<PartitionId> {
+    let mut parts = key.strip_prefix(keys::TOPICS)?.split('/');
+    Some(PartitionId {
+        topic: parts.next()?.parse().ok()?,
+        index: PartitionIndex(parts.next()?.parse().ok()?),
+    })
+}
+
+impl Contents {
+    /// Takes in a change. Retired segments must stay for `retention_ms`.
+    ///
+    /// # Errors
+    /// The violation.
+    pub(super) fn apply(
+        &mut self,
+        change: &Change,
+        retention_ms: impl Fn(&str) -> i64,
+    ) -> Result<(), String> {
+        let Change { node, key, .. } = change;
+        if change.kind == ChangeKind::Replaced {
+            return Err(format!("TIER-2: {node} has replaced the object {key}"));
+        }
+        if key.starts_with(POINTS) {
+            self.points.entry(key.clone()).or_insert(change.at_ms);
+        }
+        let Some(partition) = partition_of(key) else { return Ok(()) };
+        let folder = self.folders.entry(partition).or_default();
+        let applied = match keys::parse_data(partition, key) {
+            Some(name) => folder.change_data(name, change, retention_ms(&folder.name())),
+            None => folder.change_manifest(partition, change),
+        };
+        self.gaps.extend(folder.entries.iter().any(|entry| entry.is_gap).then(|| folder.name()));
+        // The objects of a deleted topic go in any order, also while a leader that has not heard of the deletion writes.
+        if folder.is_of_side_topic() { Ok(()) } else { applied }
+    }
+
+    /// Notes that a replica has deleted its records below `start`.
+    pub(super) fn note_local_start(&mut self, partition: &str, start: &LocalStart) {
+        let Some(epoch) = start.epochs.epoch_at(start.offset + -1) else { return };
+        for folder in self.folders.values_mut().filter(|folder| folder.name() == partition) {
+            folder.local_starts.insert((start.offset, epoch));
+        }
+    }
+
+    /// TIER-1: the records below a replica's new local start are in a manifest that was committed, in the replica's epochs.
+    pub(super) fn check_local_start(
+        &self,
+        node: usize,
+        partition: &str,
+        start: &LocalStart,
+    ) -> Result<(), String> {
+        let last = start.offset + -1;
+        let covers = |manifest: &Manifest| {
+            last < manifest.log_start()
+                || manifest.epoch_at(last).is_some_and(|epoch| start.epochs.epoch_at(last) == Some(epoch))
+        };
+        let mut folders = self.folders.values().filter(|folder| folder.name() == partition);
+        if last < start.log_start
+            || partition.starts_with(SIDE_TOPIC)
+            || folders.any(|folder| folder.manifests.iter().rev().any(covers))
+        {
+            return Ok(());
+        }
+        Err(format!(
+            "TIER-1: node {node} deletes offset {last} of {partition} from its disk, and no manifest has had that record"
+        ))
+    }
+}
+
+impl Folder {
+    /// The newest manifest.
+    pub(super) fn manifest(&self) -> Option<&Manifest> {
+        self.manifests.last()
+    }
+
+    /// The partition's name, such as `history-0`; empty before its first manifest.
+    pub(super) fn name(&self) -> String {
+        self.manifest().map_or(String::new(), |m| format!("{}-{}", m.topic(), m.partition().index))
+    }
+
+    /// The offset of the first record that must remain if those below `removed` may go. It is higher if unclean elections have
+    /// lost the next ones from both tiers.
+    pub(super) fn first_remaining(&self, removed: i64) -> i64 {
+        let gaps = self.entries.iter().filter(|entry| entry.is_gap);
+        gaps.fold(removed.max(self.lost_below), |first, gap| {
+            if (gap.start.0..gap.end.0).contains(&first) { gap.end.0 } else { first }
+        })
+    }
+
+    /// Whether `next` is a takeover that starts at a replica's local start, and the newest manifest lacks the record before it.
+    fn gives_up_records(&self, next: &Manifest) -> bool {
+        let Some(before) = self.manifest() else { return false };
+        let start = next.log_start();
+        let is_lost = |(offset, epoch): &(Offset, LeaderEpoch)| {
+            *offset == start && before.epoch_at(start + -1) != Some(*epoch)
+        };
+        before.fence() < next.fence() && before.log_start() < start && self.local_starts.iter().any(is_lost)
+    }
+
+    fn is_of_side_topic(&self) -> bool {
+        self.manifest().is_some_and(|manifest| manifest.topic().starts_with(SIDE_TOPIC))
+    }
+
+    /// Describes something that the bucket should not keep for good. An object that a late write has brought back does not
+    /// count: only the daily sweep finds it.
+    pub(super) fn garbage(&self, partition: PartitionId, is_deleted: bool) -> Option<String> {
+        let is_needed = |name: &Name| !is_deleted && self.listed.contains(name);
+        let unneeded = self.objects.keys().find(|name| !is_needed(name) && !self.deleted.contains_key(name));
+        match (unneeded, self.manifest()) {
+            (Some((kind, id)), _) => {
+                Some(format!("{} of {}", keys::data(partition, *kind, *id), self.name()))
+            }
+            (None, Some(_)) if is_deleted && !self.versions.is_empty() => {
+                Some(format!("the manifest of the deleted {}", self.name()))
+            }
+            (None, Some(manifest)) if !is_deleted && manifest.has_retired() => {
+                Some(format!("the records of {} below offset {}", self.name(), manifest.log_start()))
+            }
+            _ => None,
+        }
+    }
+
+    fn change_data(&mut self, name: Name, change: &Change, retention_ms: i64) -> Result<(), String> {
+        let Change { node, key, body, at_ms, .. } = change;
+        if change.kind != ChangeKind::Deleted {
+            self.objects.insert(name, body.clone());
+            return match self.deleted.get(&name).filter(|old| *old != body) {
+                Some(_) => Err(format!("TIER-2: {node} has written {key} again, with other contents")),
+                None => Ok(()),
+            };
+        }
+        self.deleted.extend(self.objects.remove_entry(&name));
+        if self.listed.contains(&name) {
+            return Err(format!(
+                "TIER-3: {node} has deleted {key}, which the manifest of {} lists",
+                self.name()
+            ));
+        }
+        let readable_at = self.readable_at.get(&name.1).filter(|_| name.0 == DataKind::Log);
+        match readable_at.map(|readable_at| at_ms - readable_at) {
+            Some(kept_ms) if kept_ms + CLOCK_ERROR_MS < retention_ms => Err(format!(
+                "TIER-5: {node} has deleted {key} of {} at most {kept_ms} ms after it could be read, and a restore may need it for \
+                 {retention_ms} ms",
+                self.name()
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    fn change_manifest(&mut self, partition: PartitionId, change: &Change) -> Result<(), String> {
+        let Change { node, key, .. } = change;
+        let Some(version) = keys::parse_version(&keys::manifest_folder(partition), key) else {
+            return Ok(());
+        };
+        let newest = self.manifest().map_or(0, Manifest::version);
+        if change.kind == ChangeKind::Deleted {
+            self.versions.remove(&version);
+            return match version == newest {
+                true => Err(format!("TIER-3: {node} has deleted the newest manifest of {}", self.name())),
+                false => Ok(()),
+            };
+        }
+        self.versions.insert(version);
+        // A stale writer has taken a number that was free again. That version is never read.
+        if version <= newest {
+            return Ok(());
+        }
+        let manifest = Manifest::decode(partition, &change.body)
+            .map_err(|damage| format!("TIER-3: {node} has written {key}, and {damage}"))?;
+        let is_fenced = self.manifest().is_some_and(|before| manifest.fence() < before.fence());
+        if self.gives_up_records(&manifest) {
+            self.lost_below = self.lost_below.max(manifest.log_start().0);
+        }
+        let listed = self.list(&manifest, change.at_ms);
+        self.manifests.push(manifest);
+        match listed {
+            Err(what) => Err(format!("TIER-3: {node} has committed a manifest of {} {what}", self.name())),
+            Ok(()) if is_fenced => {
+                Err(format!("TIER-3: {node} has lowered the fence of the manifest of {}", self.name()))
+            }
+            Ok(()) => Ok(()),
+        }
+    }
+
+    /// Notes what a new manifest lists.
+    ///
+    /// # Errors
+    /// The rest of a sentence about an object or an offset that it lacks.
+    fn list(&mut self, manifest: &Manifest, at_ms: i64) -> Result<(), String> {
+        let missing =
+            |(kind, id): Name| format!("whose {} is missing", keys::data(manifest.partition(), kind, id));
+        let mut pages = Pages::new();
+        let entries =
+            |pages: &Pages| -> Lookup<Vec<Entry>> { manifest.entries(Offset(0)..manifest.end(), pages) };
+        self.entries = loop {
+            let page = match entries(&pages) {
+                Ok(entries) => break entries,
+                Err(page) => page,
+            };
+            let name = (DataKind::Page, page.id);
+            let decoded = self.objects.get(&name).and_then(|object| Page::decode(&page, object).ok());
+            pages.insert(page.id, Arc::new(decoded.ok_or_else(|| missing(name))?));
+        };
+        let segments = self
+            .entries
+            .iter()
+            .flat_map(|entry| [(DataKind::Log, entry.log), (DataKind::Index, entry.index)]);
+        let copies = manifest.superseded().map(|id| (DataKind::Superseded, id));
+        self.listed = segments.chain(pages.keys().map(|id| (DataKind::Page, *id))).chain(copies).collect();
+        if let Some(name) = self.listed.iter().find(|name| !self.objects.contains_key(name)) {
+            return Err(missing(*name));
+        }
+        let mut next = manifest.log_start();
+        for entry in self.entries.iter().filter(|entry| manifest.log_start() < entry.end) {
+            if next < entry.start {
+                return Err(format!("that lacks offset {next}"));
+            }
+            next = entry.end;
+            self.readable_at.insert(entry.log, at_ms);
+        }
+        Ok(())
+    }
+}

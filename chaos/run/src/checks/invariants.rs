@@ -1,0 +1,504 @@
+//! The invariants of a cluster in every moment, seen from outside: all nodes' logs and metadata at once.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use ottla_broker::{
+    Running,
+    inspect::{QuorumView, ReplicaState},
+};
+use ottla_core::{
+    config::is_tiered,
+    controller::Image,
+    record::BatchView,
+    types::{LeaderEpoch, NodeId, Offset, PartitionIndex, Uuid},
+};
+use ottla_sim::SimEnv;
+
+use super::units::{Unit, is_compacted, units};
+use crate::{
+    cluster::look::{Look, Replica},
+    excuses::Elections,
+    workloads::{
+        group::generations::{Generations, generations_of},
+        target::OFFSETS_TOPIC,
+    },
+};
+
+/// A partition.
+type Place = (Uuid, PartitionIndex);
+
+/// The part of a replica's log that its disk must not lose.
+pub(crate) struct Kept {
+    /// Topic and number.
+    pub(crate) partition: (String, PartitionIndex),
+    /// Where its log starts.
+    pub(crate) start: Offset,
+    /// Where what is on disk ends.
+    pub(crate) end: Offset,
+    pub(crate) is_compacted: bool,
+    /// Whether its disk may lack the records below a local start.
+    pub(crate) is_tiered: bool,
+    pub(crate) units: Vec<Unit>,
+}
+
+/// The known part of one replica's log.
+#[derive(Default)]
+struct Log {
+    /// Where its partition is in [`Invariants::partitions`].
+    partition: usize,
+    /// The process and the cuts that it was read in.
+    read_in: (u64, u64),
+    units: Vec<Unit>,
+    /// How many of them were compared with what is committed.
+    compared: usize,
+    /// How many of them were compared because they are below its high watermark.
+    vouched: usize,
+    /// The epoch and the high watermark that it had last.
+    watermark: (LeaderEpoch, Offset),
+}
+
+/// The committed part of one partition: it never changes.
+#[derive(Default)]
+struct Committed {
+    end: Offset,
+    units: Vec<Unit>,
+}
+
+/// All that was seen of one partition, on any node.
+#[derive(Default)]
+struct Seen {
+    /// A replica that lacked committed records may have led.
+    was_unclean: bool,
+    committed: Committed,
+    leaders: BTreeMap<LeaderEpoch, usize>,
+    /// Every batch, and every record of a compacted log, by who appended it and where it is.
+    appended: BTreeMap<LeaderEpoch, BTreeMap<Offset, Unit>>,
+    /// Where each key of a compacted log was written last, by its hash.
+    last_written: BTreeMap<u64, Offset>,
+    /// The generations of the members' group, by who appended them.
+    generations: BTreeMap<LeaderEpoch, Generations>,
+}
+
+/// The memory of a run.
+#[derive(Default)]
+pub(crate) struct Invariants {
+    /// The log of each replica with its node, in the order of the last look.
+    logs: Vec<((usize, Place), Log)>,
+    partitions: Vec<Seen>,
+    numbers: BTreeMap<Place, usize>,
+    quorum_leaders: BTreeMap<LeaderEpoch, NodeId>,
+    images: BTreeMap<Offset, Arc<Image>>,
+    /// The one that each node had when it was last looked at.
+    compared: BTreeMap<usize, (Offset, Arc<Image>)>,
+    /// The latest of them, whether anybody who has it is up or not.
+    newest: (Offset, Arc<Image>),
+    /// Replicas whose disks have changed what was written: what they hold is not compared.
+    pub(crate) rotten: BTreeSet<(usize, String)>,
+    /// How often something was looked at.
+    pub(crate) looks: u64,
+}
+
+impl Invariants {
+    /// The end of what a partition was seen to commit.
+    pub(crate) fn committed_end(&self, topic: &str, index: i32) -> i64 {
+        let number =
+            self.newest.1.topic(topic).and_then(|topic| self.numbers.get(&(topic.id, PartitionIndex(index))));
+        number.map_or(0, |number| self.partitions[*number].committed.end.0)
+    }
+
+    /// Returns the logs that a node's disk must not lose now, as far as they were read.
+    pub(crate) fn kept(&self, node: usize, incarnation: u64, running: &Running<SimEnv>) -> Vec<Kept> {
+        let image = running.quorum().image;
+        let kept = |state: ReplicaState| {
+            let (_, log) = self.logs.iter().find(|(of, _)| *of == (node, (state.topic_id, state.index)))?;
+            let topic = image.topic_by_id(state.topic_id)?;
+            let partition = (topic.name.to_string(), state.index);
+            let is_same = log.read_in == (incarnation, state.cuts);
+            let seen = log.units.last().map_or(state.log_start, |unit| unit.end);
+            let (end, is_compacted) = (state.kept_end.min(seen), is_compacted(topic));
+            is_same.then(|| Kept {
+                partition,
+                start: state.log_start,
+                end,
+                is_compacted,
+                is_tiered: is_tiered(&topic.configs),
+                units: log.units.clone(),
+            })
+        };
+        running.replicas().into_iter().filter_map(kept).collect()
+    }
+
+    /// Returns the generations of the members' group that were committed, also those that compaction has removed since.
+    pub(crate) fn generations(&self) -> Generations {
+        let mut committed = Generations::new();
+        for Seen { committed: known, generations, .. } in &self.partitions {
+            for (epoch, generations) in generations {
+                let is_committed = |at: i64| {
+                    let found = known.units.binary_search_by_key(&Offset(at), |unit| unit.base);
+                    found.is_ok_and(|found| known.units[found].epoch == *epoch)
+                };
+                committed.extend(generations.iter().filter(|(at, _)| is_committed(**at)));
+            }
+        }
+        committed
+    }
+
+    /// Looks at all nodes that are up.
+    ///
+    /// # Errors
+    /// The violation, as a sentence that begins with its id.
+    pub(crate) fn check(
+        &mut self,
+        Look { up, views, replicas: states }: &Look<'_>,
+        elections: &Elections,
+    ) -> Result<(), String> {
+        self.looks += 1;
+        for ((node, ..), view) in up.iter().zip(views) {
+            self.check_quorum(*node, view)?;
+        }
+        self.forget_images(views);
+        for view in views {
+            if self.newest.0 < view.replayed {
+                self.newest = (view.replayed, view.image.clone());
+            }
+        }
+
+        self.line_up(states);
+        for (number, replica) in states.iter().enumerate() {
+            self.read_log(number, replica)?;
+        }
+        for (number, replica) in states.iter().enumerate() {
+            self.check_replica(number, replica)?;
+        }
+        let newest = self.newest.1.clone();
+        for (number, ((leader, ..), state)) in states.iter().enumerate().filter(|(_, (_, state))| state.leads)
+        {
+            let counts = |node: usize| {
+                // A copy that the controller knows to be damaged is fetched again, whether the leader's node knows that or not.
+                if newest
+                    .partition(state.topic_id, state.index)
+                    .is_some_and(|partition| partition.damaged.contains(&(node as i32)))
+                {
+                    return false;
+                }
+                let own =
+                    up.iter().find(|(other, ..)| *other == node).map(|(.., running)| running.broker_epoch());
+                let view = up.iter().zip(views).find(|((node, ..), _)| node == leader);
+                view.is_some_and(|(_, view)| is_counted(&view.image, state, NodeId(node as i32), own))
+            };
+            self.commit(states, number, counts)?;
+        }
+        for ((_, state), (_, log)) in states.iter().zip(&self.logs).filter(|_| elections.was_any_unclean()) {
+            self.partitions[log.partition].was_unclean |=
+                elections.was_unclean(&format!("{}-{}", state.topic, state.index));
+        }
+
+        self.check_followers(&newest, states)?;
+        self.check_candidates(&newest, states)
+    }
+
+    /// Gives each replica's log the number that the replica has in this look. A replica that moved away and comes back has a
+    /// log of its own again.
+    fn line_up(&mut self, states: &[Replica<'_>]) {
+        let replicas = || states.iter().map(|((node, ..), state)| (*node, (state.topic_id, state.index)));
+        if replicas().eq(self.logs.iter().map(|(replica, _)| *replica)) {
+            return;
+        }
+        let mut known: BTreeMap<_, _> = self.logs.drain(..).collect();
+        for replica @ (_, place) in replicas() {
+            let partition = *self.numbers.entry(place).or_insert(self.partitions.len());
+            self.partitions.resize_with(self.numbers.len(), Seen::default);
+            self.logs.push((replica, Log { partition, ..known.remove(&replica).unwrap_or_default() }));
+        }
+    }
+
+    /// RAFT-2, META-3, ISR-2: one leader of the quorum in each epoch, whoever is asked; nodes that have replayed as much
+    /// have the same image, and in it nobody is fenced and in sync.
+    fn check_quorum(&mut self, node: usize, view: &QuorumView) -> Result<(), String> {
+        let leads = view.leader.map(|leader| (view.epoch, leader));
+        let controls = view.controls.map(|epoch| (epoch, view.replica.node));
+        for (epoch, leader) in leads.into_iter().chain(controls) {
+            let known = *self.quorum_leaders.entry(epoch).or_insert(leader);
+            if known != leader {
+                return Err(format!(
+                    "RAFT-2: b{known} and b{leader} both lead the quorum in epoch {epoch}, as node {node} shows"
+                ));
+            }
+        }
+        let is_known =
+            |(at, image): &(Offset, Arc<Image>)| *at == view.replayed && Arc::ptr_eq(image, &view.image);
+        if self.compared.get(&node).is_some_and(is_known) {
+            return Ok(());
+        }
+        self.compared.insert(node, (view.replayed, view.image.clone()));
+        match self.images.get(&view.replayed) {
+            Some(known) if **known != *view.image => Err(format!(
+                "META-3: node {node} has another image at offset {} than another node had",
+                view.replayed
+            )),
+            Some(_) => Ok(()),
+            None => {
+                self.images.insert(view.replayed, view.image.clone());
+                no_fenced_in_sync(&view.image)
+            }
+        }
+    }
+
+    /// Drops old images that every node that is up has passed.
+    fn forget_images(&mut self, views: &[QuorumView]) {
+        if 1_000 < self.images.len() {
+            let oldest = views.iter().map(|view| view.replayed).min().unwrap_or(Offset(0));
+            self.images = self.images.split_off(&oldest);
+        }
+    }
+
+    /// Reads what is new in a replica's log. REPL-2: a batch is what it was appended as, and a record in a compacted log.
+    /// LOG-8: the last record of a key is not compacted away.
+    fn read_log(&mut self, number: usize, (up, state): &Replica<'_>) -> Result<(), String> {
+        let (node, incarnation, running) = **up;
+        let (place, log) = ((state.topic_id, state.index), &mut self.logs[number].1);
+        // A copy that was found damaged is fetched again from an empty log, once the controller knows of it.
+        let is_replaced = state.log_end < log.watermark.1
+            && self.newest.1.partition(place.0, place.1).is_some_and(|p| p.damaged.contains(&(node as i32)));
+        if log.read_in != (incarnation, state.cuts) || is_replaced {
+            log.read_in = (incarnation, state.cuts);
+            log.units.clear();
+            (log.compared, log.vouched) = (0, 0);
+            log.watermark = (LeaderEpoch(-1), Offset(0));
+        }
+        if !self.rotten.is_empty()
+            && self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)))
+        {
+            log.units.clear();
+            (log.compared, log.vouched) = (0, 0);
+            return Ok(());
+        }
+        let from = log.units.last().map_or(state.log_start, |unit| unit.end);
+        if state.readable_end <= from {
+            return Ok(());
+        }
+        let image = running.quorum().image;
+        let Some(topic) = image.topic_by_id(place.0) else { return Ok(()) };
+        let is_compacted = is_compacted(topic);
+        let local_start = is_tiered(&topic.configs).then(|| running.local_start(place.0, place.1)).flatten();
+        let from = local_start.map_or(from, |start| start.max(from));
+        let mut wrong = None;
+        let Seen { appended, last_written, generations, .. } = &mut self.partitions[log.partition];
+        let (is_of_groups, mut gone) = (topic.name.as_str() == OFFSETS_TOPIC, Vec::new());
+        let read = running.read_replica(place.0, place.1, from, state.readable_end, |bytes| {
+            if is_of_groups {
+                let epoch = BatchView::new(bytes).expect("it is whole").leader_epoch();
+                generations.entry(epoch).or_default().extend(generations_of(bytes));
+            }
+            // A compacted batch may begin earlier than what it took the place of.
+            for unit in units(bytes, is_compacted).into_iter().filter(|unit| from < unit.end) {
+                let (at, epoch) = (unit.base, unit.epoch);
+                let known = appended.entry(epoch).or_default().entry(at).or_insert(unit);
+                if !known.agrees(&unit) {
+                    wrong = Some(format!(
+                        "REPL-2: node {node} has another batch at offset {at} in epoch {epoch} of {}-{} than another node",
+                        topic.name, place.1
+                    ));
+                }
+                if known.is_gone() {
+                    *known = unit;
+                }
+                if let Some(key) = known.key {
+                    let last = last_written.entry(key).or_insert(at);
+                    *last = at.max(*last);
+                    gone.extend((known.is_kept && unit.is_gone()).then_some((key, at)));
+                }
+                log.units.push(unit);
+            }
+        });
+        // Offline, or gone by now.
+        let _ = read;
+        if let Some((_, at)) = gone.into_iter().find(|(key, at)| last_written[key] == *at) {
+            return Err(format!(
+                "LOG-8: node {node} has compacted the last record of a key away, at offset {at} of {}-{}",
+                topic.name, place.1
+            ));
+        }
+        wrong.map_or(Ok(()), Err)
+    }
+
+    /// REPL-3: one leader in each epoch. REPL-4: a high watermark never falls within an epoch, and never exceeds the
+    /// log.
+    fn check_replica(&mut self, number: usize, (up, state): &Replica<'_>) -> Result<(), String> {
+        let (node, incarnation, _) = **up;
+        let (place, log) = ((state.topic_id, state.index), &mut self.logs[number].1);
+        if state.leads {
+            let known = *self.partitions[log.partition].leaders.entry(state.epoch).or_insert(node);
+            if known != node {
+                return Err(format!(
+                    "REPL-3: nodes {known} and {node} lead {}-{} in epoch {}",
+                    state.topic, place.1, state.epoch
+                ));
+            }
+        }
+        if state.log_end < state.high_watermark {
+            return Err(format!("REPL-4: node {node}'s high watermark exceeds its log: {state:?}"));
+        }
+        let (epoch, watermark) = log.watermark;
+        if log.read_in.0 == incarnation && epoch == state.epoch && state.high_watermark < watermark {
+            return Err(format!("REPL-4: node {node}'s high watermark fell from {watermark}: {state:?}"));
+        }
+        log.watermark = (state.epoch, state.high_watermark);
+        Ok(())
+    }
+
+    /// Takes in the batches that a leader has committed. REPL-5: every replica in sync that is up has them on
+    /// disk. A replica that has heard of a newer epoch belongs to the newer leader: it may have been moved
+    /// away, and come back with nothing. `counts` says which other nodes are judged.
+    fn commit(
+        &mut self,
+        states: &[Replica<'_>],
+        number: usize,
+        counts: impl Fn(usize) -> bool,
+    ) -> Result<(), String> {
+        let (leader, log) = (&states[number].1, &self.logs[number].1);
+        let place = (leader.topic_id, leader.index);
+        for (((node, ..), other), (_, others)) in states.iter().zip(&self.logs) {
+            let counts = || leader.maximal_in_sync.contains(&(*node as i32)) && counts(*node);
+            let is_same = others.partition == log.partition && other.epoch <= leader.epoch;
+            if is_same && other.kept_end < leader.high_watermark && counts() {
+                return Err(format!(
+                    "REPL-5: {}-{} is committed up to {} in epoch {}, and node {node}, which is in sync or proposed, lacks offset {} on disk",
+                    leader.topic, place.1, leader.high_watermark, leader.epoch, other.kept_end
+                ));
+            }
+        }
+        let committed = &mut self.partitions[log.partition].committed;
+        if leader.high_watermark <= committed.end {
+            return Ok(());
+        }
+        let from = log.units.partition_point(|unit| unit.base < committed.end);
+        for unit in log.units[from..].iter().take_while(|unit| unit.end <= leader.high_watermark) {
+            committed.units.push(*unit);
+            committed.end = unit.end;
+        }
+        Ok(())
+    }
+
+    /// REPL-7: what is below a follower's high watermark is committed. It serves those records, and keeps them if it leads.
+    fn check_followers(&mut self, image: &Image, states: &[Replica<'_>]) -> Result<(), String> {
+        for (((node, ..), state), (_, log)) in states
+            .iter()
+            .zip(&mut self.logs)
+            .filter(|((_, state), (_, log))| !state.leads && !self.partitions[log.partition].was_unclean)
+        {
+            let (committed, end) = (&self.partitions[log.partition].committed, state.high_watermark);
+            let violation = |what: String| {
+                Err(format!(
+                    "REPL-7: node {node} has the high watermark {end} for {}-{}, and {what}",
+                    state.topic, state.index
+                ))
+            };
+            while let Some(unit) =
+                log.units.get(log.vouched).filter(|unit| unit.end <= end.min(committed.end))
+            {
+                let known =
+                    committed.units.get(committed.units.partition_point(|known| known.end <= unit.base));
+                if known.is_some_and(|known| known.base < unit.end && !known.agrees(unit)) {
+                    return violation(format!("another record at offset {} than was committed", unit.base));
+                }
+                log.vouched += 1;
+            }
+            // A leader may have committed more than it was seen to, just before it went down. All in-sync replicas have that.
+            let same = || {
+                states.iter().filter(|(_, other)| {
+                    (other.topic_id, other.index, other.epoch) == (state.topic_id, state.index, state.epoch)
+                })
+            };
+            if committed.end < end
+                && let Some((_, leader)) = same().find(|(_, other)| other.leads)
+                && let Some(partition) = image.partition(state.topic_id, state.index)
+                && let Some(((lacking, ..), other)) = same().find(|((other, ..), state)| {
+                    let id = *other as i32;
+                    state.kept_end < end
+                        && partition.in_sync.contains(&id)
+                        && leader.maximal_in_sync.contains(&id)
+                })
+            {
+                return violation(format!("b{lacking}, which is in sync, lacks offset {}", other.kept_end));
+            }
+        }
+        Ok(())
+    }
+
+    /// REPL-6: whoever could be elected, in sync or eligible, has everything that was ever committed, on disk.
+    fn check_candidates(&mut self, image: &Image, states: &[Replica<'_>]) -> Result<(), String> {
+        for (((node, ..), state), (_, log)) in states.iter().zip(&mut self.logs) {
+            let place = (state.topic_id, state.index);
+            let Seen { committed, was_unclean, .. } = &self.partitions[log.partition];
+            if *was_unclean || committed.end <= state.kept_end && log.compared == log.units.len() {
+                continue;
+            }
+            let Some(partition) = image.partition(place.0, place.1) else { continue };
+            let id = *node as i32;
+            if !partition.in_sync.contains(&id) && !partition.eligible.contains(&id) {
+                continue;
+            }
+            if state.kept_end < committed.end {
+                return Err(format!(
+                    "REPL-6: node {node} could lead {}-{} after epoch {}, lacks offset {} on disk, and all below {} was committed; in sync {:?}, eligible {:?}",
+                    state.topic,
+                    place.1,
+                    partition.leader_epoch,
+                    state.kept_end,
+                    committed.end,
+                    partition.in_sync,
+                    partition.eligible
+                ));
+            }
+
+            while let Some(unit) = log.units.get(log.compared) {
+                // There may be holes in what is known: a leader that is stopping commits where nobody looks, and when its
+                // next life is read, retention has removed some of that.
+                let at = committed.units.partition_point(|known| known.end <= unit.base);
+                let Some(known) = committed.units.get(at) else { break };
+                if known.base < unit.end && !known.agrees(unit) {
+                    return Err(format!(
+                        "REPL-6: node {node} could lead {}-{}, and has a batch of epoch {} at offset {} where one of epoch {} was committed",
+                        state.topic, place.1, unit.epoch, unit.base, known.epoch
+                    ));
+                }
+                log.compared += 1;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether a leader that has a node in its set means that node as it is now, registered in the broker epoch `own`. Its
+/// disk may be another than that of earlier epochs; and a leader whose set is of before what its own node has replayed
+/// has still to take out whoever is not in sync there: it counts on a fetch of that one's earlier life, and cannot
+/// commit more by it. A proposal that names an earlier life means that one: the controller refuses it, or REPL-6 fails.
+fn is_counted(image: &Image, leader: &ReplicaState, node: NodeId, own: Option<i64>) -> bool {
+    let is_known = own.is_some() && image.broker(node).map(|broker| broker.epoch.0) == own;
+    let is_decided = image.partition(leader.topic_id, leader.index).is_some_and(|partition| {
+        let is_earlier = leader.proposed.iter().any(|(other, epoch)| *other == node.0 && Some(epoch.0) < own);
+        leader.partition_epoch == Some(partition.partition_epoch.0) && !is_earlier
+            || partition.in_sync.contains(&node.0)
+    });
+    is_known && is_decided
+}
+
+/// ISR-2: nobody is fenced and in sync.
+fn no_fenced_in_sync(image: &Image) -> Result<(), String> {
+    for topic in image.topics() {
+        for (index, partition) in topic.partitions.iter().enumerate() {
+            let is_fenced = |n: &&i32| image.broker(NodeId(**n)).is_none_or(|broker| broker.is_fenced);
+            if let Some(fenced) = partition.in_sync.iter().find(is_fenced) {
+                return Err(format!(
+                    "ISR-2: broker {fenced} is fenced and in sync of {}-{index}",
+                    topic.name
+                ));
+            }
+        }
+    }
+    Ok(())
+}

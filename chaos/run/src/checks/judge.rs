@@ -1,0 +1,136 @@
+//! Compares the histories of the clients with what is read back in the end.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use crate::{
+    NO_PANIC,
+    check::{Removed, check},
+    common::settings::remembers_producers,
+    excuses::{Relaxed, may_be_forgotten},
+    history::{ClientHistory, Outcome},
+    plan::{Oracle, Plan},
+    workloads::{
+        group::{self, GroupHistory, check::Seen},
+        producers::Histories,
+        read_back::ReadBack,
+        readers::{self, Allowed, Readings, Saw},
+    },
+};
+
+/// The history of the clients of a run or a real cluster.
+pub(crate) struct Told<'a> {
+    pub(crate) histories: &'a Histories,
+    pub(crate) group: &'a GroupHistory,
+    pub(crate) readings: &'a Readings,
+    /// How far operators had records removed.
+    pub(crate) trimmed: BTreeMap<i32, i64>,
+    /// Where records are removed by time: what must be left, as [`Removed`] has it.
+    pub(crate) young: Option<BTreeMap<i32, i64>>,
+}
+
+/// What is known of the changes of leaders in the history topic.
+pub(crate) trait Leaderships {
+    /// Whether a partition may have had an unclean election.
+    fn was_unclean(&self, partition: i32) -> bool;
+
+    /// Whether the group may have lost records or commits by one.
+    fn affects_group(&self) -> bool;
+
+    /// Whether a change of leader explains the loss of the record that a leader had at this offset.
+    fn may_be_replaced(&self, partition: i32, offset: i64) -> bool;
+
+    /// Whether a replica's wrong clock may have let a producer expire early.
+    fn had_wrong_clock(&self, partition: i32) -> bool;
+}
+
+/// Of real processes, only their plan is known.
+impl Leaderships for Plan {
+    fn was_unclean(&self, _: i32) -> bool {
+        self.unclean
+    }
+
+    fn affects_group(&self) -> bool {
+        self.unclean
+    }
+
+    fn may_be_replaced(&self, _: i32, _: i64) -> bool {
+        true
+    }
+
+    fn had_wrong_clock(&self, _: i32) -> bool {
+        false
+    }
+}
+
+/// The result of the final comparison.
+#[derive(Default)]
+pub(crate) struct Judgement {
+    pub(crate) violations: Vec<String>,
+    pub(crate) seen: Seen,
+    pub(crate) relaxed: Vec<Relaxed>,
+}
+
+/// Reduces a producer's history to what it was promised.
+fn keep_promised(
+    plan: &Plan,
+    acks: i16,
+    leaders: &dyn Leaderships,
+    history: &mut ClientHistory,
+    relaxed: &mut Vec<Relaxed>,
+) {
+    let partition = history.partition;
+    let was_unclean = leaders.was_unclean(partition);
+    let may_expire_early = !remembers_producers(plan) && leaders.had_wrong_clock(partition);
+    let is_forgotten = history.idempotent && (may_expire_early || may_be_forgotten(plan, history));
+    relaxed.extend(is_forgotten.then_some(Relaxed::IdleProducer));
+    history.idempotent &= !is_forgotten && !was_unclean;
+    for sent in &mut history.records {
+        let Outcome::Acknowledged(offset) = sent.outcome else { continue };
+        // The response to a duplicate may have no offset.
+        let is_replaced = || offset < 0 || leaders.may_be_replaced(partition, offset);
+        relaxed.push(match acks {
+            0 => Relaxed::NoAcks,
+            _ if was_unclean && is_replaced() => Relaxed::UncleanElection,
+            1 if plan.nodes > 1 && is_replaced() => Relaxed::LeaderAck,
+            _ => continue,
+        });
+        sent.outcome = Outcome::Unknown;
+    }
+}
+
+/// Judges what clients were told, and what is there in the end.
+pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn Leaderships) -> Judgement {
+    let mut judgement = Judgement::default();
+    let is_promise = plan.oracle == Oracle::Promise;
+    match group::check::check(&told.group.lock().expect(NO_PANIC), &read.kept, &plan.members) {
+        Ok(seen) => judgement.seen = seen,
+        Err(_) if is_promise && leaders.affects_group() => {}
+        Err(violation) => judgement.violations.push(violation),
+    }
+    let mut clients: Vec<_> =
+        told.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone()).collect();
+    for (history, client) in clients.iter_mut().zip(&plan.clients).filter(|_| is_promise) {
+        keep_promised(plan, client.acks, leaders, history, &mut judgement.relaxed);
+    }
+    // A partition that nobody can read is not known to have lost anything.
+    clients.retain(|client| read.contents.contains_key(&client.partition));
+    let removed = Removed {
+        anywhere: 0 < plan.retained_bytes + plan.retained_ms,
+        below: told.trimmed.clone(),
+        young: told.young.clone(),
+    };
+    judgement.violations.extend(check(&clients, &read.contents, &removed));
+    for partition in 0..plan.partitions {
+        let of_partition = |reading: &Mutex<Vec<Saw>>| {
+            let is_own = |(Saw::Record(of, ..) | Saw::End(of, _)): &&Saw| *of == partition;
+            reading.lock().expect(NO_PANIC).iter().filter(is_own).cloned().collect()
+        };
+        let readings: Vec<_> = told.readings.iter().map(of_partition).collect();
+        let allowed = Allowed {
+            removed: removed.anywhere || removed.below.contains_key(&partition),
+            lost: is_promise && leaders.was_unclean(partition),
+        };
+        judgement.violations.extend(readers::check(&readings, &read.contents, allowed));
+    }
+    judgement
+}

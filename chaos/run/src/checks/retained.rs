@@ -1,0 +1,72 @@
+//! The records that retention by time must leave: those younger than `retention.ms`, as long as the leader's
+//! clock is right.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use super::Checker;
+use crate::{NO_PANIC, cluster::Cluster, history::Outcome, plan::Timestamps, workloads::target::TOPIC};
+
+/// Clocks that are no further off are right: retention may come so much earlier.
+const CLOCK_ERROR_MAX_MS: u64 = 3_000;
+
+impl Checker<'_> {
+    /// Notes the partitions about which a node decides while its clock is wrong.
+    pub(crate) fn note_clocks(&self, cluster: &Cluster<'_>) {
+        let clocks = &mut self.watch.lock().excuses.clocks;
+        if !(1..=self.plan.nodes).any(|node| clocks.is_wrong(node)) {
+            return;
+        }
+        // A node acts on its own metadata, which may be old, and also while it starts or stops.
+        for (_, view) in cluster.quorum() {
+            for (topic, (index, partition)) in
+                view.image.topics().flat_map(|topic| topic.indexed().map(move |p| (topic, p)))
+            {
+                if partition.replicas.iter().any(|node| clocks.is_wrong(*node as usize)) {
+                    let leads = partition.leader.is_some_and(|leader| clocks.is_wrong(leader.0 as usize));
+                    clocks.note_replica(format!("{}-{index}", topic.name), leads);
+                }
+            }
+        }
+    }
+
+    /// Where records are removed by time: the first offset of each partition that must be left.
+    pub(crate) fn young(&self) -> Option<BTreeMap<i32, i64>> {
+        if self.plan.retained_ms == 0 {
+            return None;
+        }
+        let kept = Duration::from_millis(self.plan.retained_ms.saturating_sub(CLOCK_ERROR_MAX_MS));
+        let since = self.world.elapsed().saturating_sub(kept);
+        let mut young = BTreeMap::new();
+        for (history, client) in self.clients.histories.iter().zip(&self.plan.clients) {
+            let history = history.lock().expect(NO_PANIC);
+            let partition = format!("{TOPIC}-{}", history.partition);
+            let excuses = &self.watch.lock().excuses;
+            let is_young = |made: Timestamps, sent: Duration| match made {
+                Timestamps::Now => since < sent,
+                Timestamps::Future => true,
+                // A segment is as old as the newest time in it: one that has a time hides those that have none, as in Kafka.
+                Timestamps::Absent => client.timestamps == Timestamps::Absent && since < sent,
+                Timestamps::Past | Timestamps::Mixed => false,
+            };
+            let acknowledged = history.records.iter().filter_map(|sent| match sent.outcome {
+                Outcome::Acknowledged(offset) if 0 <= offset => {
+                    Some((is_young(sent.made, sent.sent), offset))
+                }
+                _ => None,
+            });
+            let (young_ones, others): (Vec<_>, Vec<_>) = acknowledged.partition(|(is_young, _)| *is_young);
+            // An unclean election may bring an earlier log back, with older records at the same offsets.
+            let old = others
+                .iter()
+                .map(|(_, offset)| *offset)
+                .max()
+                .filter(|_| excuses.elections.was_unclean(&partition));
+            let mut offsets = young_ones.into_iter().map(|(_, offset)| offset).collect::<Vec<_>>();
+            offsets.retain(|offset| old.is_none_or(|old| old < *offset));
+            if let Some(first) = offsets.into_iter().min().filter(|_| !excuses.clocks.has_led(&partition)) {
+                young.insert(history.partition, first);
+            }
+        }
+        Some(young)
+    }
+}

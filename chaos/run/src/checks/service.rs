@@ -1,0 +1,256 @@
+//! Clients are served while a fault lasts, as long as enough nodes are healthy.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use ottla_core::{
+    controller::{Image, TopicImage},
+    types::PartitionIndex,
+};
+
+use super::{Checker, probes::Probe, steady::SteadyPartitions};
+use crate::{
+    NO_PANIC,
+    cluster::Cluster,
+    common::hosts::{client_name, name, reader_name},
+    excuses::Ailment,
+    plan::{Oracle, Plan, Topic},
+    workloads::{group::Told, operator::SIDE_TOPIC, readers::Saw, shared},
+};
+
+/// How often progress is sampled.
+const SAMPLE: Duration = Duration::from_millis(250);
+
+/// The progress of the clients.
+#[derive(Default)]
+pub(crate) struct Service {
+    sampled: Duration,
+    /// Service is owed since then: no fault has begun or ended, and enough nodes have been healthy.
+    owed_since: Duration,
+    partitions: SteadyPartitions,
+    /// Each client's successes, and when the last one was seen.
+    progress: BTreeMap<String, (u64, Duration)>,
+}
+
+impl Checker<'_> {
+    /// Counts the successes of every client, by a name for messages. Readers and the group count for each partition.
+    pub(crate) fn progress(&self) -> BTreeMap<String, u64> {
+        let (plan, mut progress) = (self.plan, self.clients.notebook.notes().progress.clone());
+        for (at, history) in self.clients.histories.iter().enumerate() {
+            progress.insert(client_name(at), history.lock().expect(NO_PANIC).acknowledged());
+        }
+        let mut count_reads = |client: &str, partitions: &mut dyn Iterator<Item = i32>| {
+            let mut counts = vec![0; plan.partitions as usize];
+            partitions.for_each(|partition| counts[partition as usize] += 1);
+            progress.extend(
+                counts
+                    .into_iter()
+                    .enumerate()
+                    .map(|(at, count)| (format!("{client} in history-{at}"), count)),
+            );
+        };
+        for (at, saw) in self.clients.readings.iter().enumerate() {
+            let partition =
+                |saw: &Saw| if let Saw::Record(partition, ..) = saw { Some(*partition) } else { None };
+            count_reads(&reader_name(at), &mut saw.lock().expect(NO_PANIC).iter().filter_map(partition));
+        }
+        let group = self.clients.group.lock().expect(NO_PANIC);
+        if !plan.members.is_empty() {
+            let partition = |(_, told): &(usize, Told)| {
+                if let Told::Read((_, index), _) = told { Some(*index) } else { None }
+            };
+            count_reads("the group", &mut group.iter().filter_map(partition));
+            // Others commit too rarely for any bound.
+            if plan.members.iter().all(|member| member.commits_one_in * member.work_ms <= 2_000) {
+                let commits = group.iter().filter(|(_, told)| matches!(told, Told::Committed(_))).count();
+                progress.insert("the group's committer".into(), commits as u64);
+            }
+        }
+        let transactions = self.clients.transactions.lock().expect(NO_PANIC);
+        for at in 0..plan.writers() {
+            let start = format!("{}{at}-", if at < plan.transactional { 't' } else { 'z' });
+            let committed = transactions.iter().filter(|written| written.is_committed == Some(true));
+            let own = committed
+                .filter(|written| written.records.iter().any(|(_, value)| value.starts_with(&start)));
+            progress.insert(format!("t{at}"), own.count() as u64);
+        }
+        progress
+    }
+
+    /// Restarts the deadlines that depend on these nodes, because a fault begins or ends there.
+    pub(crate) fn disturb(&mut self, nodes: &[usize]) {
+        self.service.owed_since = self.world.elapsed();
+        self.service.partitions.disturb(nodes);
+        self.deadlines.restart();
+    }
+
+    /// Whether an unclean election may have taken records from a coordinator or from a transaction.
+    pub(crate) fn has_unclean_coordinators(&self) -> bool {
+        self.watch.lock().excuses.elections.affects_coordinators()
+    }
+
+    pub(crate) fn is_damaged(&self, node: i32, topic: &TopicImage, index: PartitionIndex) -> bool {
+        self.watch.lock().excuses.disks.is_damaged(node as usize, &format!("{}-{index}", topic.name))
+    }
+
+    /// UNSERVED: a partition whose leader and in-sync replicas are healthy serves its producer, whatever fails elsewhere.
+    fn check_partitions(&mut self, cluster: &Cluster<'_>, now: Duration) -> Result<(), String> {
+        let quorum = self.healthy_quorum(cluster);
+        for (index, history) in (0..).map(PartitionIndex).zip(self.clients.histories.iter()) {
+            let steady = quorum.as_ref().and_then(|(healthy, image)| {
+                let topic = image.topic(Topic::History.name())?;
+                let partition = topic.partition(index)?;
+                let leader = cluster.nodes[partition.leader?.0 as usize]
+                    .served
+                    .lock()
+                    .expect(NO_PANIC)
+                    .as_ref()?
+                    .replica(topic.id, index)?;
+                let is_well =
+                    |node: &i32| healthy.contains(&(*node as usize)) && !self.is_damaged(*node, topic, index);
+                let min_in_sync = image.min_in_sync(topic, partition.replicas.len() - partition.adding.len());
+                let is_steady = leader.leads
+                    && partition.in_sync.len() >= min_in_sync
+                    && partition.in_sync.iter().chain(&leader.maximal_in_sync).all(is_well);
+                is_steady.then_some(partition)
+            });
+            let was_owed =
+                self.service.partitions.check(self.plan, now, steady, &history.lock().expect(NO_PANIC))?;
+            if was_owed && quorum.as_ref().is_some_and(|(healthy, _)| healthy.len() < self.plan.nodes) {
+                self.watch
+                    .lock()
+                    .probes
+                    .reach(Probe::Race("a partition had to serve beside a faulty node"), now);
+            }
+        }
+        Ok(())
+    }
+
+    /// UNSERVED: no producer or reader waits for longer than the cluster may need to work around a fault.
+    pub(crate) fn check_service(&mut self, cluster: &Cluster<'_>) -> Result<(), String> {
+        let now = self.world.elapsed();
+        if self.plan.oracle == Oracle::Everything
+            || cluster.outages.has_healed
+            || now < self.service.sampled + SAMPLE
+        {
+            return Ok(());
+        }
+        self.service.sampled = now;
+        self.check_partitions(cluster, now)?;
+        let Some(healthy) = self.enough_healthy(cluster) else {
+            self.service.owed_since = now;
+            return Ok(());
+        };
+        let has_hung_disk =
+            (1..=self.plan.nodes).any(|node| self.watch.lock().excuses.disks.has(node, Ailment::HungDisk));
+        let bound = Duration::from_millis(
+            self.plan.service_bound_ms() + if has_hung_disk { Plan::HUNG_DISK_MS } else { 0 },
+        );
+        // A client that stalls only in the second half of the bound is noticed half a bound later.
+        if now < self.service.owed_since + bound / 2 {
+            self.service.progress.clear();
+            return Ok(());
+        }
+        for (client, count) in self.progress() {
+            let owed_since = self.service.owed_since;
+            let (before, since) = self.service.progress.entry(client.clone()).or_insert((count, owed_since));
+            if *before != count {
+                (*before, *since) = (count, now);
+            }
+            let waited = now - *since;
+            // A reader that has fallen behind needs the store.
+            let is_excused = self.has_store_faults() && client.starts_with('r');
+            if 0 < count
+                && !is_excused
+                && self.longest_pause(&client).is_some_and(|pause| bound + pause < waited)
+            {
+                return Err(format!(
+                    "UNSERVED: {client} has made no progress since {:.3?}, although the nodes {healthy:?} are healthy, and enough",
+                    (now - waited).max(owed_since + bound / 2)
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn has_store_faults(&self) -> bool {
+        self.watch.lock().excuses.store.affects_any()
+    }
+
+    /// How long a client may be idle by itself; `None` for one that depends on other clients, which may be down.
+    fn longest_pause(&self, client: &str) -> Option<Duration> {
+        let slowest = self.plan.clients.iter().map(|client| client.every_ms).max().unwrap_or(0);
+        let [producers, writers, _] = self.plan.shared.as_ref().map(shared::names).unwrap_or_default();
+        // Only a producer with acks=all notices that its leader was replaced. The partition of another may get no records.
+        let read = client.split_once(" in history-").and_then(|(_, index)| index.parse::<usize>().ok());
+        let ms = match client {
+            _ if read.is_some_and(|index| self.plan.clients[index].acks != -1) => return None,
+            _ if client.starts_with(['c', 'r']) => 2 * slowest,
+            _ if producers.iter().any(|name| name == client) => 1_000,
+            _ if writers.iter().any(|name| name == client) && !self.has_unclean_coordinators() => 10_000,
+            _ => return None,
+        };
+        Some(Duration::from_millis(ms))
+    }
+
+    /// The healthy nodes, if they are a majority of the voters and reach each other, with the newest metadata.
+    fn healthy_quorum(&self, cluster: &Cluster<'_>) -> Option<(BTreeSet<usize>, Arc<Image>)> {
+        let (nodes, views, watch) = (1..=self.plan.nodes, cluster.quorum(), self.watch.lock());
+        let is_blocked = |from: &str, to: &str| {
+            cluster.outages.blocks.get(&(from.to_owned(), to.to_owned())).is_some_and(|count| 0 < *count)
+        };
+        let is_cut_off = |node: usize| {
+            let mut others = nodes.clone().filter(|other| *other != node).map(name);
+            1 < self.plan.nodes
+                && (others.clone().all(|other| is_blocked(&name(node), &other))
+                    || others.all(|other| is_blocked(&other, &name(node))))
+        };
+        let is_healthy = |node: &usize| {
+            !cluster.outages.held.contains(node)
+                && !watch.excuses.disks.is_ailing(*node)
+                && !is_cut_off(*node)
+        };
+        let healthy: BTreeSet<usize> = views.iter().map(|(node, _)| *node).filter(is_healthy).collect();
+        let is_impaired =
+            |end: &String| nodes.clone().any(|node| !healthy.contains(&node) && name(node) == *end);
+        let are_connected = cluster
+            .outages
+            .blocks
+            .iter()
+            .all(|((from, to), count)| *count == 0 || is_impaired(from) || is_impaired(to));
+        let (_, newest) = views.iter().max_by_key(|(_, view)| view.replayed)?;
+        let voting = views
+            .iter()
+            .filter(|(node, view)| healthy.contains(node) && newest.members.voters.has(view.replica));
+        let has_majority = newest.members.voters.len() / 2 < voting.count();
+        (has_majority && are_connected && !cluster.outages.is_hindered)
+            .then(|| (healthy, newest.image.clone()))
+    }
+
+    /// Those nodes, if they can serve every partition.
+    pub(crate) fn enough_healthy(&self, cluster: &Cluster<'_>) -> Option<BTreeSet<usize>> {
+        let (healthy, image) = self.healthy_quorum(cluster)?;
+        let can_serve =
+            image.topics().filter(|topic| !topic.name.as_str().starts_with(SIDE_TOPIC)).all(|topic| {
+                topic.indexed().all(|(index, p)| {
+                    let has = |node: &&i32| {
+                        healthy.contains(&(**node as usize)) && !self.is_damaged(**node, topic, index)
+                    };
+                    let staying: Vec<&i32> =
+                        p.replicas.iter().filter(|node| !p.adding.contains(node)).collect();
+                    let min = image.min_in_sync(topic, staying.len());
+                    // A replica that is out of sync may need the store to catch up.
+                    let can_join = |node: &&i32| !self.has_store_faults() || p.in_sync.contains(node);
+                    min <= staying.into_iter().filter(has).filter(can_join).count()
+                        && p.in_sync.iter().chain(&p.eligible).any(|node| has(&node))
+                })
+            });
+        // A topic with more replicas than there are healthy nodes cannot be created meanwhile.
+        let has_topics = self.plan.shared.is_none_or(|shared| shared.transactional == 0)
+            || [Topic::Offsets, Topic::Transactions].iter().all(|topic| image.topic(topic.name()).is_some());
+        (can_serve && has_topics).then_some(healthy)
+    }
+}

@@ -1,0 +1,83 @@
+//! After the last fault: everything serves again within a bound.
+
+use std::time::Duration;
+
+use ottla_broker::{Running, inspect::ReplicaState};
+use ottla_core::{
+    controller::PartitionImage,
+    types::{PartitionIndex, Uuid},
+};
+
+use super::Checker;
+use crate::{NO_PANIC, cluster::Cluster, workloads::producers::stuck};
+
+/// How long a cluster has, once nothing goes wrong any more, to serve everything again.
+pub(crate) const HEAL: Duration = Duration::from_secs(60);
+
+/// The state of a partition and of its replicas.
+fn in_words(p: &PartitionImage, states: &[(usize, ReplicaState)]) -> String {
+    let mut words = p.leader.map_or("has no leader".to_owned(), |leader| format!("is led by b{leader}"));
+    words += &format!(" in epoch {}, with {:?} of {:?} in sync", p.leader_epoch, p.in_sync, p.replicas);
+    let lists = [
+        ("eligible", &p.eligible),
+        ("damaged", &p.damaged),
+        ("being added", &p.adding),
+        ("being removed", &p.removing),
+    ];
+    for (what, nodes) in lists.into_iter().filter(|(_, nodes)| !nodes.is_empty()) {
+        words += &format!(", {nodes:?} {what}");
+    }
+    for (node, state) in states {
+        words += &format!(", b{node} ends at {} in epoch {}", state.log_end, state.epoch);
+    }
+    words
+}
+
+impl Checker<'_> {
+    /// A partition's replicas, by their nodes.
+    fn states_of(&self, cluster: &Cluster<'_>, topic: Uuid, index: i32) -> Vec<(usize, ReplicaState)> {
+        let mut states = Vec::new();
+        for node in 1..=self.plan.nodes {
+            let served = cluster.nodes[node].served.lock().expect(NO_PANIC);
+            let all = served.as_ref().map_or_else(Vec::new, Running::replicas);
+            states.extend(
+                all.into_iter()
+                    .filter(|s| (s.topic_id, s.index) == (topic, PartitionIndex(index)))
+                    .map(|s| (node, s)),
+            );
+        }
+        states
+    }
+
+    /// Returns the reasons why the cluster does not serve everything yet.
+    pub(crate) fn missing(&self, cluster: &Cluster<'_>, marks: &[usize]) -> Vec<String> {
+        let mut missing = Vec::new();
+        let mut views = Vec::new();
+        for node in 1..=self.plan.nodes {
+            match &*cluster.nodes[node].served.lock().expect(NO_PANIC) {
+                Some(running) => views.push(running.quorum()),
+                None => missing.push(format!("node {node} does not serve")),
+            }
+        }
+        let Some(newest) = views.iter().max_by_key(|view| view.replayed) else { return missing };
+        for view in &views {
+            if view.replica.node.0 as usize <= self.plan.voters() && !newest.members.voters.has(view.replica)
+            {
+                missing.push(format!("b{} is no voter with its present disk", view.replica.node));
+            }
+        }
+        for topic in newest.image.topics() {
+            for (index, p) in topic.partitions.iter().enumerate() {
+                let is_moving = !p.adding.is_empty() || !p.removing.is_empty();
+                let is_preferred = p.leader.map(|leader| leader.0) == p.replicas.first().copied();
+                let is_led = p.leader.is_some() && (is_preferred || HEAL.as_secs() < self.plan.rebalance_s);
+                if !is_led || p.in_sync.len() < p.replicas.len() || is_moving {
+                    let states = self.states_of(cluster, topic.id, index as i32);
+                    missing.push(format!("{}-{index} {}", topic.name, in_words(p, &states)));
+                }
+            }
+        }
+        missing.extend(stuck(&self.clients.histories, marks));
+        missing
+    }
+}

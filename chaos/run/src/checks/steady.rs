@@ -1,0 +1,67 @@
+//! The deadline of each producer, which only faults of its own partition's nodes restart.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use ottla_core::controller::PartitionImage;
+
+use crate::{
+    history::{ClientHistory, Outcome},
+    plan::Plan,
+    workloads::target::TOPIC,
+};
+
+/// A time in which a partition has been unchanged, and its in-sync replicas healthy.
+struct Period {
+    partition: PartitionImage,
+    since: Duration,
+}
+
+#[derive(Default)]
+pub(crate) struct SteadyPartitions(BTreeMap<i32, Period>);
+
+impl SteadyPartitions {
+    /// Ends the periods of the partitions that depend on these nodes.
+    pub(crate) fn disturb(&mut self, nodes: &[usize]) {
+        self.0.retain(|_, period| {
+            !period.partition.in_sync.iter().any(|node| nodes.contains(&(*node as usize)))
+        });
+    }
+
+    /// Checks a producer, given the state of its partition if that is `steady`. Returns whether the period has lasted
+    /// for longer than the deadline.
+    ///
+    /// # Errors
+    /// The violation.
+    pub(crate) fn check(
+        &mut self,
+        plan: &Plan,
+        now: Duration,
+        steady: Option<&PartitionImage>,
+        history: &ClientHistory,
+    ) -> Result<bool, String> {
+        let index = history.partition;
+        let period = self.0.remove(&index).filter(|period| Some(&period.partition) == steady);
+        let Some(partition) = steady.filter(|_| !history.records.is_empty()) else { return Ok(false) };
+        let since = period.map_or(now, |period| period.since);
+        self.0.insert(index, Period { partition: partition.clone(), since });
+
+        let client = plan.clients[index as usize];
+        let last = history.records.iter().rfind(|sent| matches!(sent.outcome, Outcome::Acknowledged(_)));
+        let served_at = last.and_then(|last| last.told).unwrap_or_default().max(since);
+        // Until then it may wait for nodes that do not respond. Only `acks=all` shows that it has the present leader.
+        let has_leader = client.acks == -1 && last.is_some_and(|last| last.sent > since);
+        let search_ms = if has_leader { 0 } else { plan.service_bound_ms() };
+        let losses_ms = if plan.lost_one_in == 0 { 0 } else { 10_000 };
+        let limit = Duration::from_millis(
+            1_500 + 20 * plan.latency_ms + 10 * client.every_ms + losses_ms + search_ms,
+        );
+        if now > served_at + limit {
+            return Err(format!(
+                "UNSERVED: c{index} has made no progress since {served_at:.3?}, although {TOPIC}-{index} has its leader, \
+                 and the healthy nodes {:?} in sync",
+                partition.in_sync
+            ));
+        }
+        Ok(now > since + limit)
+    }
+}

@@ -1,0 +1,74 @@
+//! The units that replicas must agree about: a batch, as it was appended; or, where logs are compacted, a record.
+
+use ottla_core::{
+    controller::TopicImage,
+    record::{BatchView, batch::records, retain::plain},
+    types::{LeaderEpoch, Offset},
+};
+use ottla_sim::trace;
+
+/// The hash of a record that a replica has compacted away.
+const GONE: u64 = 0;
+
+/// A batch, or a record of a compacted log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unit {
+    pub(crate) base: Offset,
+    pub(crate) end: Offset,
+    pub(crate) epoch: LeaderEpoch,
+    hash: u64,
+    /// The hash of the record's key.
+    pub(crate) key: Option<u64>,
+    /// Compaction keeps the record until a later one has its key.
+    pub(crate) is_kept: bool,
+}
+
+impl Unit {
+    /// Whether two replicas that have these at one place agree.
+    pub(crate) fn agrees(&self, other: &Unit) -> bool {
+        let is_same = (self.base, self.end, self.epoch) == (other.base, other.end, other.epoch);
+        is_same && (self.hash == other.hash || self.is_gone() || other.is_gone())
+    }
+
+    /// Whether the record was compacted away.
+    pub(crate) fn is_gone(&self) -> bool {
+        self.hash == GONE
+    }
+}
+
+/// Whether replicas compact the logs of a topic.
+pub(crate) fn is_compacted(topic: &TopicImage) -> bool {
+    topic.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+}
+
+/// The units of a batch.
+///
+/// # Panics
+/// `bytes` are no whole batch.
+pub(crate) fn units(bytes: &[u8], is_compacted: bool) -> Vec<Unit> {
+    let view = BatchView::new(bytes).expect("it is whole");
+    let (base, end, epoch) = (view.base_offset(), view.last_offset() + 1, view.leader_epoch());
+    if !is_compacted {
+        return vec![Unit {
+            base,
+            end,
+            epoch,
+            hash: trace::hash(bytes).max(GONE + 1),
+            key: None,
+            is_kept: false,
+        }];
+    }
+    let gone =
+        |at| Unit { base: Offset(at), end: Offset(at + 1), epoch, hash: GONE, key: None, is_kept: false };
+    let mut units: Vec<Unit> = (base.0..end.0).map(gone).collect();
+    let plain = plain(&view).expect("nobody has damaged it");
+    for record in records(&plain) {
+        let written_at = view.base_timestamp().wrapping_add(record.timestamp_delta);
+        let content = [record.key, record.value].map(|bytes| bytes.map_or(0, trace::hash));
+        let unit = &mut units[record.offset_delta as usize];
+        unit.hash = content.into_iter().fold(trace::mix(0, written_at as u64), trace::mix).max(GONE + 1);
+        unit.key = record.key.map(trace::fnv);
+        unit.is_kept = !view.is_control() && !view.is_transactional() && record.value.is_some();
+    }
+    units
+}

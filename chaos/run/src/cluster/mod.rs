@@ -1,0 +1,175 @@
+//! The brokers of a run and the links between them. Faults change these, and checks read them.
+
+pub(crate) mod look;
+pub(crate) mod outages;
+pub(crate) mod recorder;
+
+use std::{
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use ottla_broker::{
+    Broker, GroupStats, Running,
+    inspect::{QuorumView, ReplicaState},
+};
+use ottla_core::{env::Env, group::partition_of};
+use ottla_sim::{SimEnv, World};
+use tokio_util::sync::CancellationToken;
+
+use self::{outages::Outages, recorder::Recorder};
+use crate::{
+    NO_PANIC,
+    common::{hosts::name, settings::config, spec::Spec},
+    journal::Fact,
+    plan::Who,
+    workloads::{
+        group,
+        target::{OFFSETS_TOPIC, TOPIC},
+    },
+};
+
+/// The process of one node.
+#[derive(Default)]
+pub(crate) struct Process {
+    /// The broker, while it serves.
+    pub(crate) served: Arc<Mutex<Option<Running<SimEnv>>>>,
+    /// Cancelled to stop the node before it serves.
+    pub(crate) starting: CancellationToken,
+    /// Its start was refused, so the process ends.
+    pub(crate) refused: Arc<AtomicBool>,
+    /// When its disk failed its metadata log, which ends the process too.
+    pub(crate) ended: Option<Duration>,
+    /// How often it was started.
+    pub(crate) incarnation: u64,
+    /// How many faults hold it down.
+    pub(crate) downs: u32,
+}
+
+pub(crate) struct Cluster<'a> {
+    world: &'a World,
+    plan: &'a Spec,
+    /// By node id. The first is unused.
+    pub(crate) nodes: Vec<Process>,
+    pub(crate) outages: Outages,
+    pub(crate) recorder: Recorder,
+    /// The counts of the coordinators that have ended.
+    pub(crate) groups: GroupStats,
+}
+
+impl<'a> Cluster<'a> {
+    pub(crate) fn new(world: &'a World, plan: &'a Spec, recorder: Recorder) -> Cluster<'a> {
+        let nodes = (0..=plan.nodes).map(|_| Process::default()).collect();
+        let outages = Outages { member_downs: vec![0; plan.members.len()], ..Outages::default() };
+        Cluster { world, plan, nodes, outages, recorder, groups: GroupStats::default() }
+    }
+
+    pub(crate) fn boot(&mut self, node: usize) {
+        let env = self.world.boot(&name(node));
+        self.nodes[node].incarnation += 1;
+        let (config, served) = (config(self.plan, node), self.nodes[node].served.clone());
+        self.nodes[node].refused = Arc::default();
+        let refused = self.nodes[node].refused.clone();
+        self.nodes[node].starting = CancellationToken::new();
+        let (told, recorder) = (self.nodes[node].starting.clone(), self.recorder.clone());
+        self.world.spawn(&name(node), async move {
+            match Broker::start_unless(env.clone(), config, &told).await {
+                Ok(Some(running)) => {
+                    env.trace(format_args!("serves on {:?}", running.addresses));
+                    recorder.record(env.world().elapsed(), &name(node), || Fact::Serves);
+                    *served.lock().expect(NO_PANIC) = Some(running);
+                }
+                Ok(None) => env.trace(format_args!("stops before it serves")),
+                Err(e) => {
+                    env.trace(format_args!("did not start: {e}"));
+                    recorder.record(env.world().elapsed(), &name(node), || Fact::Refused(e.to_string()));
+                    env.sleep(Duration::from_millis(200)).await;
+                    refused.store(true, Ordering::Relaxed);
+                }
+            }
+            // The node serves until it goes down.
+            std::future::pending::<()>().await;
+        });
+    }
+
+    /// A node is told to stop; it is gone when its process ends.
+    pub(crate) fn stop(&mut self, node: usize) {
+        let Some(running) = self.nodes[node].served.lock().expect(NO_PANIC).take() else {
+            return self.nodes[node].starting.cancel();
+        };
+        self.groups += running.group_stats();
+        self.world.spawn(&name(node), running.stop());
+    }
+
+    /// How those that are up see the quorum.
+    pub(crate) fn quorum(&self) -> Vec<(usize, QuorumView)> {
+        let view =
+            |node: usize| Some((node, self.nodes[node].served.lock().expect(NO_PANIC).as_ref()?.quorum()));
+        (1..=self.plan.nodes).filter_map(view).collect()
+    }
+
+    pub(crate) fn replicas(&self) -> Vec<(usize, ReplicaState)> {
+        let of = |node: usize| {
+            self.nodes[node].served.lock().expect(NO_PANIC).as_ref().map_or_else(Vec::new, Running::replicas)
+        };
+        (1..=self.plan.nodes).flat_map(|node| of(node).into_iter().map(move |state| (node, state))).collect()
+    }
+
+    pub(crate) fn block(&mut self, from: &str, to: &str, is_blocked: bool) {
+        let count = self.outages.blocks.entry((from.to_owned(), to.to_owned())).or_default();
+        match (is_blocked, *count) {
+            (true, 0) => self.world.block(from, to, true),
+            (false, 1) => self.world.block(from, to, false),
+            _ => {}
+        }
+        *count = if is_blocked { *count + 1 } else { count.saturating_sub(1) };
+    }
+
+    /// Returns the node that an aimed fault hits now, by the newest metadata of the nodes that are up.
+    pub(crate) fn find(&self, who: Who) -> Option<usize> {
+        let views = self.quorum();
+        let newest = views.iter().map(|(_, view)| view).max_by_key(|view| view.replayed)?;
+        let partition = |topic: &str, index: i32| newest.image.topic(topic)?.partitions.get(index as usize);
+        let node = match who {
+            Who::Leader(index) => partition(TOPIC, index)?.leader?.0,
+            Who::Follower(index, n) => {
+                let partition = partition(TOPIC, index)?;
+                let leader = partition.leader.map(|leader| leader.0);
+                *partition.replicas.iter().filter(|node| Some(**node) != leader).nth(n)?
+            }
+            Who::LastInSync(index) => match partition(TOPIC, index)?.in_sync[..] {
+                [last] => last,
+                _ => return None,
+            },
+            Who::Controller => {
+                return views
+                    .iter()
+                    .filter_map(|(node, view)| Some((view.controls?, *node)))
+                    .max()
+                    .map(|(_, node)| node);
+            }
+            Who::Coordinator => {
+                let count = newest.image.topic(OFFSETS_TOPIC)?.partitions.len() as i32;
+                partition(OFFSETS_TOPIC, partition_of(group::GROUP, count))?.leader?.0
+            }
+        };
+        usize::try_from(node).ok()
+    }
+
+    /// Whether nothing that `from` sends can reach `to`.
+    pub(crate) fn is_silent(&self, from: usize, to: usize) -> bool {
+        let was_held = |incarnation: &u64| *incarnation == self.nodes[from].incarnation;
+        !self.world.is_up(&name(from))
+            || self.outages.held.contains(&from)
+                && self.outages.held_incarnations.get(&from).is_some_and(was_held)
+            || self.outages.blocks.get(&(name(from), name(to))).is_some_and(|count| 0 < *count)
+    }
+
+    /// Adds a fact of this moment to the journal.
+    pub(crate) fn record(&self, node: &str, fact: Fact) {
+        self.recorder.record(self.world.elapsed(), node, || fact);
+    }
+}

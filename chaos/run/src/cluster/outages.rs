@@ -1,0 +1,42 @@
+//! The faults of links and processes that are in force.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use ottla_core::types::LeaderEpoch;
+
+/// A node that is asked for its vote by two halves of the others.
+pub(crate) struct Split {
+    pub(crate) asked: usize,
+    /// The epoch in which it led.
+    pub(crate) epoch: LeaderEpoch,
+    pub(crate) halves: [Vec<usize>; 2],
+    pub(crate) for_ms: u64,
+    pub(crate) until: Duration,
+}
+
+/// The faults of links and processes that are in force.
+#[derive(Default)]
+pub(crate) struct Outages {
+    /// How many faults block each link.
+    pub(crate) blocks: BTreeMap<(String, String), u32>,
+    /// How many faults hold each member of the group down.
+    pub(crate) member_downs: Vec<u32>,
+    /// Nodes that are paused, once for each pause.
+    pub(crate) held: Vec<usize>,
+    /// The last process of each node that was paused. One that boots during the pause is not affected.
+    pub(crate) held_incarnations: BTreeMap<usize, u64>,
+    /// Nodes of which a copy was started.
+    pub(crate) copied: BTreeSet<usize>,
+    pub(crate) split: Option<Split>,
+    /// When the last `SlowSyncs` fault ends. Healing does not complete the syncs that have begun.
+    pub(crate) slow_syncs_end: Duration,
+    /// Aimed faults may hold up messages or tasks.
+    pub(crate) is_hindered: bool,
+    /// The same, or they may repeat a message.
+    pub(crate) is_disturbed: bool,
+    /// All faults are over.
+    pub(crate) has_healed: bool,
+}

@@ -1,0 +1,50 @@
+//! A plan as a run uses it.
+
+use std::{sync::Arc, time::Duration};
+
+use super::{
+    hosts::name,
+    settings::{LOG_DIR, producer_expiry},
+};
+use crate::plan::{HoldPlan, MachinePlan, Plan, QueuePlan, TieringPlan};
+
+/// A plan with its sections parsed. The public [`Plan`] cannot gain fields, and keeps them among its settings.
+pub(crate) struct Spec {
+    plan: Plan,
+    pub(crate) queue: Option<QueuePlan>,
+    pub(crate) tiering: Option<TieringPlan>,
+    pub(crate) machine: MachinePlan,
+    pub(crate) hold: Option<HoldPlan>,
+    pub(crate) producer_expiry: Duration,
+    /// The names of each node's disks in the world, by node id.
+    disks: Vec<Vec<Arc<str>>>,
+}
+
+impl Spec {
+    pub(crate) fn of(plan: Plan) -> Spec {
+        let dirs =
+            plan.settings.iter().rfind(|(name, _)| name == "log.dirs").map_or(LOG_DIR, |(_, dirs)| dirs);
+        let disks_of = |node| dirs.split(',').map(|dir| format!("{}:{dir}", name(node)).into()).collect();
+        Spec {
+            queue: plan.queue(),
+            tiering: plan.tiering(),
+            machine: plan.machine(),
+            hold: plan.hold(),
+            producer_expiry: producer_expiry(&plan),
+            disks: (0..=plan.nodes).map(disks_of).collect(),
+            plan,
+        }
+    }
+
+    pub(crate) fn disks(&self, node: usize) -> &[Arc<str>] {
+        &self.disks[node]
+    }
+}
+
+impl std::ops::Deref for Spec {
+    type Target = Plan;
+
+    fn deref(&self) -> &Plan {
+        &self.plan
+    }
+}

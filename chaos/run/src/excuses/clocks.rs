@@ -1,0 +1,47 @@
+//! The partitions about which a node has decided while its wall clock was wrong.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Default)]
+pub(crate) struct Clocks {
+    /// The sum of the jumps of each node that has had one.
+    errors_ms: BTreeMap<usize, i64>,
+    /// The partitions that such a node has led, and those of which it had a replica.
+    led: BTreeSet<String>,
+    held: BTreeSet<String>,
+}
+
+impl Clocks {
+    pub(crate) fn jump(&mut self, node: usize, by_ms: i64) {
+        let error_ms = self.errors_ms.entry(node).or_default();
+        *error_ms = error_ms.saturating_add(by_ms);
+    }
+
+    pub(crate) fn is_wrong(&self, node: usize) -> bool {
+        self.errors_ms.get(&node).is_some_and(|error_ms| *error_ms != 0)
+    }
+
+    pub(crate) fn was_wrong(&self, node: usize) -> bool {
+        self.errors_ms.contains_key(&node)
+    }
+
+    pub(crate) fn was_any_wrong(&self) -> bool {
+        !self.errors_ms.is_empty()
+    }
+
+    /// Notes a replica of a node whose clock is wrong.
+    pub(crate) fn note_replica(&mut self, partition: String, leads: bool) {
+        self.led.extend(leads.then(|| partition.clone()));
+        self.held.insert(partition);
+    }
+
+    /// Whether a leader's decisions may be wrong: retention, timeouts of transactions, and uploads.
+    pub(crate) fn has_led(&self, partition: &str) -> bool {
+        self.led.contains(partition)
+    }
+
+    /// Whether a decision that each replica makes may be wrong: compaction, and the expiry of producers.
+    pub(crate) fn has_held(&self, partition: &str) -> bool {
+        self.held.contains(partition)
+    }
+}

@@ -1,0 +1,192 @@
+//! What faults have done to the disks of each node, and until when that explains anything.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use ottla_core::env::disk::parent;
+use ottla_sim::disk::DiskFaults;
+
+use crate::{common::settings::METADATA_LOG, plan::File};
+
+/// The time that a node has to notice that a fault has ended.
+const RECOVERY: Duration = Duration::from_secs(5);
+
+/// A fault of a node's disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Ailment {
+    /// A failed write or sync is final, so this lasts until the process ends.
+    FailedWrites,
+    FailedReads,
+    FullDisk,
+    HungDisk,
+}
+
+#[derive(Default)]
+pub(crate) struct Disks {
+    now: Duration,
+    /// The ailments that each node's process has had, with their ends.
+    ailments: BTreeMap<(usize, Ailment), Duration>,
+    /// The damaged files of each node, with the end of their effects.
+    damaged: BTreeMap<(usize, String), Duration>,
+    /// When each node last had failing writes.
+    failed_at: BTreeMap<usize, Duration>,
+    /// The nodes in which a scenario has exchanged one disk of several.
+    pub(super) exchanged: BTreeSet<usize>,
+}
+
+impl Disks {
+    pub(super) fn advance(&mut self, now: Duration) {
+        self.now = now;
+        self.damaged.retain(|_, until| now < *until);
+        let failing = self.ailments.keys().filter(|(_, ailment)| *ailment == Ailment::FailedWrites);
+        self.failed_at.extend(failing.map(|(node, _)| (*node, now)));
+    }
+
+    /// Notes an ailment whose fault lasts until `end`.
+    pub(crate) fn afflict(&mut self, node: usize, ailment: Ailment, end: Duration) {
+        let until = self.ailments.entry((node, ailment)).or_default();
+        *until = end.saturating_add(RECOVERY).max(*until);
+    }
+
+    /// Notes how a node's disk fails from now on, and returns those ailments.
+    pub(crate) fn set_faults(&mut self, node: usize, faults: DiskFaults) -> Vec<Ailment> {
+        for ailment in [Ailment::FailedReads, Ailment::FullDisk] {
+            self.ailments
+                .entry((node, ailment))
+                .and_modify(|until| *until = (self.now + RECOVERY).min(*until));
+        }
+        let all = [
+            (Ailment::FailedWrites, faults.sync_fails + faults.write_fails + faults.fails_at > 0),
+            (Ailment::FailedReads, faults.read_fails > 0),
+            (Ailment::FullDisk, faults.room_taken > 0 || faults.capacity_bytes != u64::MAX),
+            (Ailment::HungDisk, faults.syncs_from_ns > 0),
+        ];
+        let begun: Vec<_> = all.into_iter().filter_map(|(ailment, is)| is.then_some(ailment)).collect();
+        for &ailment in &begun {
+            let is_hung = ailment == Ailment::HungDisk;
+            self.afflict(
+                node,
+                ailment,
+                if is_hung { Duration::from_nanos(faults.syncs_from_ns) } else { Duration::MAX },
+            );
+        }
+        begun
+    }
+
+    /// Notes that a node is about to start without one of its disks.
+    pub(crate) fn exchange(&mut self, node: usize) {
+        self.exchanged.insert(node);
+        self.afflict(node, Ailment::FailedWrites, Duration::MAX);
+    }
+
+    /// Ends the ailments of a node whose process has ended.
+    pub(crate) fn process_ended(&mut self, node: usize) {
+        self.ailments.retain(|(of, _), _| *of != node);
+    }
+
+    pub(crate) fn has(&self, node: usize, ailment: Ailment) -> bool {
+        self.ailments.get(&(node, ailment)).is_some_and(|until| self.now < *until)
+    }
+
+    pub(super) fn has_ailments(&self) -> bool {
+        !self.ailments.is_empty()
+    }
+
+    /// Whether a node's disk may return errors.
+    pub(crate) fn is_failing(&self, node: usize) -> bool {
+        self.has(node, Ailment::FailedWrites) || self.has(node, Ailment::FailedReads)
+    }
+
+    pub(crate) fn had_failed_writes(&self, node: usize, since: Duration) -> bool {
+        self.failed_at.get(&node).is_some_and(|at| *at >= since)
+    }
+
+    /// Whether a compaction of a node's process may have failed. Its log then rests for a minute or longer.
+    pub(crate) fn may_delay_compaction(&self, node: usize) -> bool {
+        self.ailments.keys().any(|(of, ailment)| *of == node && *ailment != Ailment::HungDisk)
+    }
+
+    /// Whether a node as a whole may be unable to work.
+    pub(crate) fn is_ailing(&self, node: usize) -> bool {
+        self.ailments.iter().any(|((of, _), until)| *of == node && self.now < *until)
+            || self.is_damaged(node, METADATA_LOG)
+    }
+
+    /// Notes that a fault has damaged a node's file.
+    pub(crate) fn damage(&mut self, node: usize, path: &str) {
+        self.damaged.insert((node, path.to_owned()), Duration::MAX);
+    }
+
+    /// Notes that a node no longer uses the files that a directory had. `""` stands for the checkpoints and the
+    /// journal, which only a start reads.
+    pub(crate) fn replaced(&mut self, node: usize, dir: &str) {
+        for (_, until) in self.damaged.iter_mut().filter(|((of, path), _)| *of == node && parent(path) == dir)
+        {
+            *until = (self.now + RECOVERY).min(*until);
+        }
+    }
+
+    /// Notes that a node has got an empty disk.
+    pub(crate) fn emptied(&mut self, node: usize) {
+        for (_, until) in self.damaged.iter_mut().filter(|((of, _), _)| *of == node) {
+            *until = (self.now + RECOVERY).min(*until);
+        }
+    }
+
+    pub(super) fn has_damage(&self) -> bool {
+        !self.damaged.is_empty()
+    }
+
+    /// The damaged files, each with its node.
+    pub(super) fn damaged(&self) -> impl Iterator<Item = (usize, &str)> {
+        self.damaged.keys().map(|(node, path)| (*node, path.as_str()))
+    }
+
+    /// Whether a replica has a damaged file, or depends on a damaged checkpoint or journal.
+    pub(crate) fn is_damaged(&self, node: usize, partition: &str) -> bool {
+        self.damaged().any(|(of, path)| of == node && [partition, ""].contains(&parent(path)))
+    }
+
+    /// The nodes whose replica may have and serve wrong records until they notice.
+    pub(crate) fn misled(&self, partition: &str) -> impl Iterator<Item = usize> {
+        let misleads =
+            |path| matches!(File::of(path), File::Segment | File::OffsetIndex | File::LeaderEpochs);
+        self.damaged()
+            .filter(move |(_, path)| parent(path) == partition && misleads(path))
+            .map(|(node, _)| node)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_ailment_ends_with_its_fault_unless_writes_have_failed() {
+        let mut disks = Disks::default();
+        disks.set_faults(1, DiskFaults { read_fails: 1, ..DiskFaults::default() });
+        disks.set_faults(2, DiskFaults { sync_fails: 1, ..DiskFaults::default() });
+        disks.advance(10 * RECOVERY);
+        assert_eq!([1, 2, 3].map(|node| disks.is_ailing(node)), [true, true, false]);
+        disks.set_faults(1, DiskFaults::default());
+        disks.set_faults(2, DiskFaults::default());
+        disks.advance(11 * RECOVERY);
+        assert_eq!([1, 2].map(|node| disks.is_ailing(node)), [false, true]);
+        disks.process_ended(2);
+        assert!(!disks.is_ailing(2));
+    }
+
+    #[test]
+    fn damage_covers_one_replica_until_it_is_replaced() {
+        let mut disks = Disks::default();
+        disks.damage(1, "t-0/00000000000000000000.log");
+        disks.process_ended(1);
+        assert_eq!(Vec::from_iter(disks.misled("t-0")), [1]);
+        assert!(!disks.is_damaged(1, "t-1") && !disks.is_damaged(2, "t-0") && !disks.is_ailing(1));
+        disks.replaced(1, "t-0");
+        disks.advance(RECOVERY);
+        assert!(!disks.is_damaged(1, "t-0"));
+    }
+}

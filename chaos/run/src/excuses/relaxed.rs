@@ -1,0 +1,67 @@
+//! The checks that a run can relax, as its verdict names them.
+
+use crate::{
+    common::settings::producer_expiry,
+    history::{ClientHistory, Outcome},
+    plan::{Flush, Oracle, Plan},
+};
+
+/// Begins the name of a probe that stands for a relaxed check.
+pub(crate) const PROBE_PREFIX: &str = "relaxed: ";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Relaxed {
+    Everything,
+    NoAcks,
+    PageCache,
+    LeaderAck,
+    IdleProducer,
+    UncleanElection,
+    FaultyDisk,
+    DamagedFile,
+    WrongClock,
+    FaultyStore,
+    OutrunReader,
+    RefusedRestore,
+}
+
+impl Relaxed {
+    /// Those that a plan relaxes without any fault, because its configuration promises less.
+    pub(super) fn by_plan(plan: &Plan) -> impl Iterator<Item = Relaxed> {
+        let is_everything = plan.oracle == Oracle::Everything;
+        let all = [
+            (Relaxed::Everything, is_everything),
+            (Relaxed::NoAcks, !is_everything && plan.clients.iter().any(|client| client.acks == 0)),
+            (Relaxed::PageCache, !is_everything && plan.flush == Flush::PageCache),
+        ];
+        all.into_iter().filter_map(|(relaxed, is)| is.then_some(relaxed))
+    }
+
+    pub(super) fn describe(self) -> &'static str {
+        match self {
+            Relaxed::Everything => "invariants and models, with oracle=Everything",
+            Relaxed::NoAcks => "loss of records with acks=0",
+            Relaxed::PageCache => "syncs before acknowledgements, with flush=PageCache",
+            Relaxed::LeaderAck => "loss of uncommitted records with acks=1 at a change of leader",
+            Relaxed::IdleProducer => "duplicates of a producer that may have expired",
+            Relaxed::UncleanElection => "loss in a partition after its unclean election",
+            Relaxed::FaultyDisk => "deadlines and errors of a node while its disk is faulty",
+            Relaxed::DamagedFile => "files and responses of a damaged replica",
+            Relaxed::WrongClock => "ages that a node with a wrong clock has judged",
+            Relaxed::FaultyStore => "errors and remote reads while the object store is faulty",
+            Relaxed::OutrunReader => "progress of readers that retention outruns on a slow link",
+            Relaxed::RefusedRestore => "a restore from a bucket without a complete restore point",
+        }
+    }
+}
+
+/// Whether a broker may have forgotten a producer while that retried a batch. It is then stored again, as in Kafka.
+pub(crate) fn may_be_forgotten(plan: &Plan, history: &ClientHistory) -> bool {
+    let expiry = producer_expiry(plan);
+    let end = history.records.last().map(|last| last.sent).unwrap_or_default();
+    history
+        .records
+        .iter()
+        .filter(|sent| sent.outcome != Outcome::Refused)
+        .any(|sent| sent.told.unwrap_or(end).saturating_sub(sent.sent) >= expiry)
+}

@@ -1,0 +1,200 @@
+//! The faults that wait for a step, a message or a race point.
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+use ottla_sim::{World, draw::Stream, observer::Message};
+
+use crate::{
+    NO_PANIC,
+    common::{hosts, spec::Spec},
+    plan::{Api, Fate, Fault, Harm, HoldPlan, Point, Step},
+};
+
+/// A fault that is waiting.
+struct Armed {
+    fault: Fault,
+    until: Duration,
+    strikes: u64,
+    /// The node that it has struck last, which it spares until that harm is over.
+    resting: (usize, Duration),
+}
+
+/// The aimed faults of a run.
+pub(crate) struct Aims {
+    nodes: usize,
+    /// The names of the brokers, and then of a scenario's further nodes.
+    hosts: Vec<String>,
+    armed: Vec<Armed>,
+    /// Nodes that were struck at a step, with the harm and its duration. The run takes them down, and ends the harm.
+    pub(crate) struck: Vec<(usize, Harm, u64)>,
+    /// What is left of the plan's hold, and when the present one ends.
+    hold: Option<HoldPlan>,
+    held_until: Duration,
+    /// A node whose operation has just been held. The run does what is to happen meanwhile.
+    pub(crate) held: Option<(usize, HoldPlan)>,
+    draws: Stream,
+}
+
+fn number(hosts: &[String], host: &str) -> Option<usize> {
+    hosts.iter().position(|known| known == host).map(|at| at + 1)
+}
+
+impl Aims {
+    fn new(world: &World, plan: &Spec) -> Aims {
+        let (nodes, hosts) = (plan.nodes, (1..=plan.hosts()).map(|node| plan.host(node)).collect());
+        Aims {
+            nodes,
+            hosts,
+            armed: Vec::new(),
+            struck: Vec::new(),
+            hold: plan.hold,
+            held_until: Duration::ZERO,
+            held: None,
+            draws: world.draws("aimed faults"),
+        }
+    }
+
+    /// The number that faults have for a host.
+    pub(crate) fn number(&self, host: &str) -> Option<usize> {
+        number(&self.hosts, host)
+    }
+
+    pub(crate) fn arm(&mut self, now: Duration, fault: Fault) {
+        let until = match fault {
+            Fault::Message { for_ms, .. } | Fault::Stall { for_ms, .. } => {
+                now + Duration::from_millis(for_ms)
+            }
+            _ => Duration::MAX,
+        };
+        self.armed.push(Armed { fault, until, strikes: 0, resting: (0, now) });
+    }
+
+    /// Ends all faults, and returns how many of them have never struck.
+    pub(crate) fn disarm(&mut self) -> u64 {
+        self.hold = None;
+        self.armed.drain(..).filter(|armed| armed.strikes == 0).count() as u64
+    }
+
+    /// Whether any fault may still strike.
+    pub(crate) fn is_armed(&self, now: Duration) -> bool {
+        let waits =
+            |armed: &Armed| matches!(armed.fault, Fault::AtStep { times, .. } if armed.strikes < times);
+        self.hinders(now) || self.hold.is_some() || self.armed.iter().any(waits)
+    }
+
+    /// Whether messages or tasks may be held up now.
+    pub(crate) fn hinders(&self, now: Duration) -> bool {
+        now < self.held_until
+            || self.armed.iter().any(|armed| match armed.fault {
+                Fault::Message { fate: Fate::Delay(ms), .. } | Fault::Stall { by_ms: ms, .. } => {
+                    now < armed.until + Duration::from_millis(ms)
+                }
+                Fault::Message { .. } => now < armed.until,
+                _ => false,
+            })
+    }
+
+    /// The same, or a message may be repeated.
+    pub(crate) fn disturbs(&self, now: Duration) -> bool {
+        let repeats = |armed: &Armed| match armed.fault {
+            Fault::Message { fate: Fate::Repeat(ms), .. } => now < armed.until + Duration::from_millis(ms),
+            _ => false,
+        };
+        self.hinders(now) || self.armed.iter().any(repeats)
+    }
+
+    /// Begins a harm if a fault waits for this step, before the node goes on.
+    pub(crate) fn strike(&mut self, world: &World, node: usize, taken: Step) -> Option<Harm> {
+        if self.struck.iter().any(|(struck, ..)| *struck == node) {
+            return None;
+        }
+        let (armed, harm, for_ms) = self.armed.iter_mut().find_map(|armed| {
+            let Fault::AtStep { node: wanted, step, harm, for_ms, times } = armed.fault else { return None };
+            let is_due = step == taken && (wanted == 0 || wanted == node) && armed.strikes < times;
+            (is_due && (armed.resting.0 != node || armed.resting.1 <= world.elapsed()))
+                .then_some((armed, harm, for_ms))
+        })?;
+        armed.strikes += 1;
+        armed.resting = (node, world.elapsed() + Duration::from_millis(for_ms));
+        let name = self.hosts[node - 1].clone();
+        match harm {
+            Harm::Process | Harm::Power | Harm::Disk => world.freeze(&name),
+            Harm::Pause => world.hold(&name),
+            Harm::Isolate | Harm::Cut => {
+                for other in (1..=self.nodes).filter(|other| *other != node).map(hosts::name) {
+                    world.block(&name, &other, true);
+                    world.block(&other, &name, true);
+                }
+            }
+        }
+        self.struck.push((node, harm, for_ms));
+        Some(harm)
+    }
+
+    /// The fate of a message, if a fault hits it.
+    pub(crate) fn fate(&mut self, world: &World, from: &str, message: Message<'_>) -> Option<(Api, Fate)> {
+        self.armed.iter_mut().find_map(|armed| {
+            let Fault::Message { api, response, node, one_in, fate, .. } = armed.fault else { return None };
+            let is_of_kind = (api.0 as i16, response) == (message.api, message.is_response);
+            let is_of_node = || {
+                node == 0 || [from, message.to].map(|host| number(&self.hosts, host)).contains(&Some(node))
+            };
+            // Version 1 of the transaction protocol, which some of these clients speak, cannot tell a repeated request from a new one.
+            let is_exempt = matches!(fate, Fate::Repeat(_)) && (from.starts_with('t') || from == "net");
+            let hits = is_of_kind
+                && world.elapsed() < armed.until
+                && is_of_node()
+                && !is_exempt
+                && self.draws.below(one_in) == 0;
+            armed.strikes += u64::from(hits);
+            hits.then_some((api, fate))
+        })
+    }
+
+    /// Returns the plan's hold, if that begins now, as a broker comes to this race point.
+    pub(crate) fn hold(&mut self, now: Duration, node: usize, point: &str) -> Option<HoldPlan> {
+        let mut hold = self.hold.filter(|hold| node <= self.nodes && hold.operation.race_point() == point)?;
+        if now < self.held_until.max(Duration::from_millis(hold.at_ms)) {
+            return None;
+        }
+        hold.times -= 1;
+        self.hold = (hold.times > 0).then_some(hold);
+        self.held_until = now + Duration::from_millis(hold.for_ms);
+        self.held = Some((node, hold));
+        Some(hold)
+    }
+
+    /// For how long a task is held at a race point, if a fault does that.
+    pub(crate) fn stall(
+        &mut self,
+        world: &World,
+        at: Option<usize>,
+        name: &str,
+    ) -> Option<(Point, Duration)> {
+        self.armed.iter_mut().find_map(|armed| {
+            let Fault::Stall { node, point, by_ms, .. } = armed.fault else { return None };
+            let hits = (node == 0 || at == Some(node))
+                && world.elapsed() < armed.until
+                && Point::named(name) == Some(point);
+            armed.strikes += u64::from(hits);
+            hits.then_some((point, Duration::from_millis(by_ms)))
+        })
+    }
+}
+
+/// The aimed faults, which the observer of the world shares with the other faults.
+#[derive(Clone)]
+pub(crate) struct SharedAims(Arc<Mutex<Aims>>);
+
+impl SharedAims {
+    pub(crate) fn new(world: &World, plan: &Spec) -> SharedAims {
+        SharedAims(Arc::new(Mutex::new(Aims::new(world, plan))))
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Aims> {
+        self.0.lock().expect(NO_PANIC)
+    }
+}

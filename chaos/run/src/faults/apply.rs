@@ -1,0 +1,247 @@
+//! Carries out the actions of faults.
+
+use std::time::Duration;
+
+use ottla_core::situations;
+use ottla_sim::{Crash, disk::DiskFaults};
+
+use super::{
+    Nemesis,
+    action::{Action, ClientLinks, kind},
+};
+use crate::{
+    common::hosts::{OPERATOR, member_name, name},
+    excuses::Ailment,
+    journal::Fact,
+    plan::{Flush, Oracle},
+    workloads::{
+        operator::{Operation, operate},
+        target::Target,
+    },
+};
+
+impl Nemesis<'_, '_> {
+    pub(crate) fn schedule(&mut self, at: Duration, action: Action) {
+        let place = self.faults.timeline.partition_point(|(planned, _)| *planned <= at);
+        self.faults.timeline.insert(place, (at, action));
+    }
+
+    /// Tells the trace and the checks that an action is about to happen.
+    pub(crate) async fn announce(&mut self, action: Action) {
+        let Nemesis { world, plan, .. } = *self;
+        world.trace("plan", format_args!("{action:?}"));
+
+        if let Some(nodes) = action.nodes(plan) {
+            self.checker.disturb(&nodes);
+        }
+        if let Some((kind, is_on)) = kind(&action) {
+            situations::fault(kind, is_on);
+            // A copy may only be there while its node is.
+            if is_on && !matches!(action, Action::StartCopy(_) | Action::Operate(_)) {
+                self.end_copies().await;
+            }
+        }
+    }
+
+    pub(crate) async fn apply(&mut self, action: Action) {
+        let Nemesis { world, plan, .. } = *self;
+        match action {
+            Action::Down(node, how) => {
+                self.cluster.nodes[node].downs += 1;
+                self.crash(node, how).await;
+            }
+            Action::Up(node) => {
+                self.cluster.nodes[node].downs -= 1;
+                if self.cluster.nodes[node].downs == 0 && !world.is_up(&name(node)) {
+                    self.cluster.boot(node);
+                }
+            }
+            Action::Hold(node) => {
+                if world.is_up(&name(node)) {
+                    self.cluster
+                        .outages
+                        .held_incarnations
+                        .extend(self.cluster.nodes.get(node).map(|state| (node, state.incarnation)));
+                } else {
+                    self.miss();
+                }
+                self.cluster.outages.held.push(node);
+                self.cluster.record(&name(node), Fact::Held(true));
+                world.hold(&name(node));
+            }
+            Action::Release(node) => {
+                if let Some(at) = self.cluster.outages.held.iter().position(|held| *held == node) {
+                    self.cluster.outages.held.remove(at);
+                }
+                if !self.cluster.outages.held.contains(&node) {
+                    self.cluster.record(&name(node), Fact::Held(false));
+                    world.release(&name(node));
+                }
+            }
+            Action::Block(from, to) => self.cluster.block(&name(from), &name(to), true),
+            Action::Unblock(from, to) => self.cluster.block(&name(from), &name(to), false),
+            Action::BlockClients(links) => self.block_clients(links, true),
+            Action::UnblockClients(links) => self.block_clients(links, false),
+            Action::Reset(node) => world.reset_connections(&name(node)),
+            Action::Jump(node, by_ms) => {
+                self.checker.note_clocks(self.cluster);
+                self.checker.watch.lock().excuses.clocks.jump(node, by_ms);
+                self.checker.note_clocks(self.cluster);
+                world.jump_clock(&name(node), by_ms);
+            }
+            // After a sync that failed the page cache is not believed.
+            Action::Disk(_, faults) | Action::FailDisk(_, faults)
+                if plan.flush == Flush::PageCache && 0 < faults.sync_fails && !self.may_harm() => {}
+            // A copy that cannot be read is given up, and fetched from the others.
+            Action::Disk(_, faults) | Action::FailDisk(_, faults)
+                if 0 < faults.read_fails && 1 < plan.nodes && !self.may_harm() => {}
+            Action::Disk(node, faults) => self.set_disk_faults(node, faults),
+            Action::FailDisk(node, faults) => {
+                self.faults.losses.failing.insert(node, faults);
+                self.set_disk_faults(node, faults);
+            }
+            Action::EndFailure(node) => _ = self.faults.losses.failing.remove(&node),
+            Action::Corrupt(node, file, damage) => self.corrupt(node, file, damage).await,
+            Action::Arm(fault) => self.faults.aims.lock().arm(world.elapsed(), fault),
+            Action::Try(fault, planned) => self.try_fault(fault, planned),
+            Action::LoseDisk(node) => {
+                self.cluster.nodes[node].downs += 1;
+                let may_lose = self.may_harm();
+                let how = if may_lose || plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
+                self.down(node, how).await;
+                if may_lose {
+                    self.lose_disk(node);
+                }
+            }
+            Action::Aim(who, harm, for_ms) => {
+                let Some(node) = self.cluster.find(who) else { return self.miss() };
+                // A leader that was hit is a follower after the election, and may be found again.
+                let now = world.elapsed();
+                self.faults.strikes.missed += u64::from(
+                    self.faults
+                        .strikes
+                        .aimed
+                        .iter()
+                        .any(|&(hit, by, until)| hit == node && by == harm && now < until),
+                );
+                self.faults.strikes.aimed.push((node, harm, now + Duration::from_millis(for_ms)));
+                self.harm(node, harm, for_ms);
+            }
+            Action::FillDisk(node) => {
+                // Files that were removed a moment ago still take room. Without them in the sum the disk
+                // would lack its reserve.
+                let used = world.used_bytes(&name(node));
+                let faults = DiskFaults { capacity_bytes: used + 1_000, ..DiskFaults::default() };
+                self.set_disk_faults(node, faults);
+            }
+            Action::SlowSyncs(node, for_ms) => {
+                let until = world.elapsed() + Duration::from_millis(for_ms);
+                let faults = DiskFaults { syncs_from_ns: until.as_nanos() as u64, ..DiskFaults::default() };
+                self.cluster.outages.slow_syncs_end = self.cluster.outages.slow_syncs_end.max(until);
+                self.set_disk_faults(node, faults);
+            }
+            Action::Rot { node, partition, is_readable } => self.rot(node, partition, is_readable),
+            Action::StartCopy(node) => self.start_copies(&[node]).await,
+            Action::EndCopies => self.end_copies().await,
+            Action::Stop(node) => self.cluster.stop(node),
+            Action::SwapDisks(..) | Action::SwapBack(..) => self.swap_disks(action).await,
+            Action::CopyDisks(node) => {
+                self.faults.losses.copies.insert(node, world.copy_disks(&name(node)));
+            }
+            Action::StaleDisks(node) => {
+                self.cluster.nodes[node].downs += 1;
+                let copy = self.faults.losses.copies.remove(&node);
+                // A node with an old disk breaks its promises. Where they are judged, it loses power only.
+                if let (Some(copy), Oracle::Everything) = (copy, plan.oracle) {
+                    self.down(node, Crash::Power).await;
+                    world.put_disks(&name(node), copy);
+                    self.cluster.record(&name(node), Fact::DiskLost);
+                } else {
+                    let softened = self.faults.strikes.softened;
+                    self.crash(node, Crash::Power).await;
+                    if softened == self.faults.strikes.softened {
+                        self.soften();
+                    }
+                }
+            }
+            Action::MemberDown(member) => {
+                self.cluster.outages.member_downs[member] += 1;
+                if world.is_up(&member_name(member)) {
+                    world.crash(&member_name(member), Crash::Process).await;
+                }
+            }
+            Action::MemberUp(member) => {
+                self.cluster.outages.member_downs[member] -= 1;
+                if self.cluster.outages.member_downs[member] == 0 {
+                    self.clients.boot_member(member);
+                }
+            }
+            Action::MemberHold(member) => {
+                self.cluster.record(&member_name(member), Fact::Held(true));
+                world.hold(&member_name(member));
+            }
+            Action::MemberRelease(member) => {
+                self.cluster.record(&member_name(member), Fact::Held(false));
+                world.release(&member_name(member));
+            }
+            Action::MemberReset(member) => world.reset_connections(&member_name(member)),
+            Action::Damage(node, next) => {
+                let may_damage = self.may_harm();
+                for node in [next, node] {
+                    self.cluster.nodes[node].downs += 1;
+                    self.down(node, Crash::Process).await;
+                }
+                if may_damage {
+                    self.damage(node);
+                }
+            }
+            Action::SplitVote(for_ms) => self.split_vote(for_ms).await,
+            // Removing a voter while another voter's disk is lost may leave no majority.
+            Action::Operate(Operation::RemoveVoter(_)) if self.is_any_lost() || self.has_damage() => {
+                self.soften()
+            }
+            Action::Operate(operation) => {
+                if matches!(operation, Operation::RemoveVoter(_)) {
+                    self.faults.losses.removal_at = Some(world.elapsed());
+                }
+                let (env, trimmed, notebook) = (
+                    self.faults.operator.clone(),
+                    self.clients.trimmed.clone(),
+                    self.clients.notebook.clone(),
+                );
+                let confirmed = move |took, effect| notebook.confirmed(took, effect);
+                let to = Target::of(plan);
+                world.spawn(
+                    OPERATOR,
+                    operate(env, to.client_config(), to.tiering, operation, trimmed, confirmed),
+                );
+            }
+        }
+    }
+
+    /// Sets how a node's disk fails, and notes what that excuses.
+    pub(crate) fn set_disk_faults(&self, node: usize, faults: DiskFaults) {
+        self.world.set_disk_faults(&name(node), faults);
+        let ailments = self.checker.watch.lock().excuses.disks.set_faults(node, faults);
+        for ailment in ailments {
+            let words = match ailment {
+                Ailment::FailedWrites | Ailment::FailedReads => "has a disk that returns errors",
+                Ailment::FullDisk => "has a full disk",
+                Ailment::HungDisk => "has a disk that completes no sync",
+            };
+            self.cluster.record(&name(node), Fact::Struck(words.to_owned()));
+        }
+    }
+
+    fn block_clients(&mut self, links: ClientLinks, is_blocked: bool) {
+        let host = self.plan.host(links.node);
+        for client in self.faults.other_hosts.iter().filter(|other| **other != host) {
+            if links.outward {
+                self.cluster.block(&host, client, is_blocked);
+            }
+            if links.inward {
+                self.cluster.block(client, &host, is_blocked);
+            }
+        }
+    }
+}

@@ -1,0 +1,335 @@
+//! Faults that are aimed: they are done where they may be, and at the moment at which they hurt.
+
+use std::time::Duration;
+
+use ottla_broker::inspect::QuorumView;
+use ottla_core::{controller::PartitionImage, log::checkpoint};
+use ottla_sim::Crash;
+
+use super::{
+    Nemesis,
+    action::Action,
+    timeline::{aimed, moments},
+};
+use crate::{
+    NO_PANIC,
+    cluster::outages::Split,
+    common::hosts::name,
+    journal::Fact,
+    plan::{Event, Fault, Flush, Harm, HoldPlan, Meanwhile, Oracle, Plan, Topic},
+};
+
+/// The longest that an operator's request to let a voter go is on its way.
+const REMOVAL: Duration = Duration::from_secs(5);
+/// The log of the quorum: what damages it, damages a voter.
+const METADATA_TOPIC: &str = "__cluster_metadata";
+/// The file that says which cluster and node a disk belongs to.
+const META_FILE: &str = "meta.properties";
+/// An election that takes longer is not waited for.
+const ELECTION: Duration = Duration::from_secs(3);
+
+impl Nemesis<'_, '_> {
+    /// A node goes down: without power if the cluster stands what it loses by that.
+    pub(crate) async fn crash(&mut self, node: usize, how: Crash) {
+        let is_harmless = how == Crash::Process || self.plan.flush == Flush::Each;
+        let how = if is_harmless || self.may_harm() { how } else { Crash::Process };
+        // The page cache outlives a process, so a machine without one has something to lose too.
+        if how == Crash::Power && !self.world.is_up(&name(node)) {
+            match self.plan.oracle {
+                Oracle::Everything => self.world.crash(&name(node), how).await,
+                Oracle::Promise => self.soften(),
+            }
+        }
+        self.down(node, how).await;
+    }
+
+    /// Whether a node that has lost its disk has not come back to the voters.
+    pub(crate) fn is_any_lost(&mut self) -> bool {
+        let views = self.cluster.quorum();
+        let newest = views.iter().map(|(_, view)| view).max_by_key(|view| view.replayed);
+        let is_back = |node: &usize| {
+            let view = views.iter().find(|(other, _)| other == node).map(|(_, view)| view);
+            view.zip(newest).is_some_and(|(view, newest)| newest.members.voters.has(view.replica))
+        };
+        self.faults.losses.lost.retain(|node| !is_back(node));
+        !self.faults.losses.lost.is_empty()
+    }
+
+    /// Whether a node may lose what it has acknowledged now; then it is about to.
+    pub(crate) fn may_harm(&mut self) -> bool {
+        if self.plan.oracle == Oracle::Everything {
+            return true;
+        }
+        let may = self.can_harm();
+        if may {
+            self.faults.losses.harmed_at = self.world.elapsed();
+        } else {
+            self.soften();
+        }
+        may
+    }
+
+    /// Whether a node could lose what it has acknowledged now.
+    pub(crate) fn can_harm(&self) -> bool {
+        // Five seconds later the other nodes know of the last loss, as far as they hear of each other.
+        let is_settled = self.faults.losses.harmed_at + Duration::from_secs(5) < self.world.elapsed();
+        (is_settled || self.plan.flush == Flush::Each) && self.may_lose_disk()
+    }
+
+    /// Whether the configuration keeps records and metadata on more than one disk.
+    pub(crate) fn survives_a_lost_disk(&self) -> bool {
+        2 <= self.plan.min_in_sync && 3 <= self.plan.voters()
+    }
+
+    /// Whether a node has damage that it may not have noticed, or a disk that keeps failing.
+    pub(crate) fn has_damage(&self) -> bool {
+        !self.faults.losses.rotten.is_empty() || !self.faults.losses.failing.is_empty()
+    }
+
+    /// Replaces the disk of a node that is down by an empty one.
+    pub(crate) fn lose_disk(&mut self, node: usize) {
+        self.world.lose_disks(&name(node));
+        self.checker.watch.lock().writes.forget(node);
+        self.checker.watch.lock().excuses.disks.emptied(node);
+        self.cluster.record(&name(node), Fact::DiskLost);
+        self.faults.losses.refusals.remove(&node);
+        self.faults.losses.lost.extend((node <= self.plan.voters()).then_some(node));
+    }
+
+    /// Notes how a fault differs from what the plan says.
+    fn deviate(&self, words: &str) {
+        self.world.remark("plan", format_args!("fault: {words}"));
+        self.cluster.record("plan", Fact::Deviated(words.to_owned()));
+    }
+
+    /// Counts a fault that does less harm than the plan says.
+    pub(crate) fn soften(&mut self) {
+        // One fault may have an action for each node.
+        let now = self.world.elapsed();
+        if self.faults.strikes.softened_at.replace(now) == Some(now) {
+            return;
+        }
+        self.faults.strikes.softened += 1;
+        self.deviate("weakens this fault to a restart or to nothing, as no promise covers it");
+    }
+
+    /// Counts a fault that has nobody to hit.
+    pub(crate) fn miss(&mut self) {
+        self.faults.strikes.missed += 1;
+        self.deviate("finds no node to hit");
+    }
+
+    /// Whether the cluster stands the loss of any one disk: what is committed is on two at least, everybody is there, every
+    /// replica is in sync, and every node votes by the disk that it has. One loss less than `min.insync.replicas` is
+    /// promised, at a time.
+    fn may_lose_disk(&self) -> bool {
+        // A removal that is asked for and not seen yet would leave voters who need everybody.
+        let asked = self.faults.losses.removal_at.is_some_and(|at| self.world.elapsed() < at + REMOVAL);
+        if !self.survives_a_lost_disk() || asked || self.has_damage() {
+            return false;
+        }
+        let views: Vec<QuorumView> = self.cluster.quorum().into_iter().map(|(_, view)| view).collect();
+        let Some(newest) = views.iter().max_by_key(|view| view.replayed) else { return false };
+        let votes = |view: &QuorumView| {
+            let is_voter = |other: &QuorumView| view.members.voters.has(other.replica);
+            view.members.is_formed && views.iter().take(self.plan.voters()).all(is_voter)
+        };
+        let is_whole = |p: &PartitionImage| {
+            p.in_sync.len() == p.replicas.len() && p.adding.is_empty() && p.removing.is_empty()
+        };
+        views.len() == self.plan.nodes
+            && views.iter().all(votes)
+            && newest.image.topics().all(|topic| topic.partitions.iter().all(is_whole))
+    }
+
+    /// Swaps the disks of two nodes and boots them, or gives back their own. A node with a disk that is not
+    /// its own must not serve.
+    pub(crate) async fn swap_disks(&mut self, action: Action) {
+        let (nodes, is_begin) = match action {
+            Action::SwapDisks(one, other) => ([one, other], true),
+            Action::SwapBack(one, other) => ([one, other], false),
+            _ => return,
+        };
+        for node in nodes {
+            self.cluster.nodes[node].downs += u32::from(is_begin);
+            self.down(node, Crash::Process).await;
+        }
+        // A disk that no cluster has let in belongs to nobody: any node may take it for its own.
+        let is_marked = |node: &usize| {
+            let text = self.world.read_file(&name(*node), META_FILE).unwrap_or_default();
+            String::from_utf8_lossy(&text).contains("cluster.id")
+        };
+        let is_due =
+            if is_begin { nodes.iter().all(is_marked) } else { self.faults.losses.swapped.remove(&nodes) };
+        if is_due {
+            self.world.swap_disks(&name(nodes[0]), &name(nodes[1]));
+            // The plan gives faults to a node, so they must not move with its disk.
+            for node in nodes {
+                self.world.set_disk_faults(
+                    &name(node),
+                    self.faults.losses.failing.get(&node).copied().unwrap_or_default(),
+                );
+            }
+        }
+        if is_begin && is_due {
+            self.faults.losses.swapped.insert(nodes);
+        } else if is_begin {
+            self.soften();
+        }
+        for node in nodes {
+            self.cluster.nodes[node].downs -= u32::from(!is_begin);
+            if is_begin || self.cluster.nodes[node].downs == 0 {
+                self.cluster.boot(node);
+            }
+        }
+    }
+
+    /// Sees to it that a node meets a harm at an event of the trace.
+    pub(crate) fn set_trap(&mut self) {
+        let is_trap = |event: &&Event| matches!(event.fault, Fault::AtEvent { .. });
+        let Some(Event { fault: Fault::AtEvent { event, harm, .. }, .. }) =
+            self.plan.events.iter().find(is_trap).copied()
+        else {
+            return;
+        };
+        // The fault has hit nobody until the trap springs.
+        self.faults.strikes.missed += 1;
+        let hosts: Vec<String> = (1..=self.plan.hosts()).map(|node| self.plan.host(node)).collect();
+        let trapped = self.faults.strikes.trapped.clone();
+        self.world.at_event(event, move |world, at| {
+            let Some(node) = (1..=hosts.len()).find(|node| hosts[node - 1] == at && world.is_up(at)) else {
+                return false;
+            };
+            // Otherwise a power loss would treat the disk alike at each event of a plan.
+            world.vary_disks(at, event);
+            match harm {
+                Harm::Process | Harm::Power => world.freeze(at),
+                Harm::Pause => world.hold(at),
+                Harm::Isolate | Harm::Cut | Harm::Disk => {}
+            }
+            *trapped.lock().expect(NO_PANIC) = Some(node);
+            true
+        });
+    }
+
+    /// Goes on with what a trap has begun.
+    pub(crate) fn spring(&mut self) {
+        let struck = std::mem::take(&mut self.faults.aims.lock().struck);
+        struck.into_iter().for_each(|(node, harm, for_ms)| self.harm(node, harm, for_ms));
+        let held = self.faults.aims.lock().held.take();
+        held.into_iter().for_each(|(node, hold)| self.during_hold(node, hold));
+        let Some(node) = self.faults.strikes.trapped.lock().expect(NO_PANIC).take() else { return };
+        let mut faults = self.plan.events.iter().map(|event| event.fault);
+        let Some((harm, for_ms)) = faults.find_map(|fault| match fault {
+            Fault::AtEvent { harm, for_ms, .. } => Some((harm, for_ms)),
+            _ => None,
+        }) else {
+            return;
+        };
+        self.faults.strikes.missed -= 1;
+        self.harm(node, harm, for_ms);
+    }
+
+    /// Does what is to happen while an operation of a node is held.
+    fn during_hold(&mut self, node: usize, hold: HoldPlan) {
+        let now_ms = self.world.elapsed().as_millis() as u64;
+        let shared =
+            (0..self.plan.shared.map_or(0, |shared| shared.partitions)).map(|index| (Topic::Shared, index));
+        let partitions = shared.chain((0..self.plan.partitions).map(|index| (Topic::History, index)));
+        let faults = match hold.meanwhile {
+            Meanwhile::Crash => vec![aimed(node, Harm::Process, 200)],
+            Meanwhile::Power => vec![aimed(node, Harm::Power, 200)],
+            Meanwhile::Cut => vec![aimed(node, Harm::Cut, hold.for_ms + self.plan.session_ms / 2)],
+            Meanwhile::Trim => partitions
+                .map(|(topic, partition)| match topic {
+                    Topic::Shared => Fault::TrimShared { partition },
+                    _ => Fault::Trim { partition },
+                })
+                .collect(),
+            Meanwhile::Reassign => {
+                partitions.map(|(topic, partition)| Fault::Move { topic, partition, drawn: now_ms }).collect()
+            }
+            _ => Vec::new(),
+        };
+        let events =
+            faults.into_iter().map(|fault| Event { at_ms: now_ms + hold.for_ms / 8, fault }).collect();
+        for event in (Plan { events, ..Plan::clone(self.plan) }).without_misfits().events {
+            for (at, action) in moments(self.plan, event.at_ms, event.fault) {
+                self.schedule(at, action);
+            }
+        }
+    }
+
+    /// A node meets a harm now.
+    pub(crate) fn harm(&mut self, node: usize, harm: Harm, for_ms: u64) {
+        self.deviate(&format!("hits {}", self.plan.host(node)));
+        let now = self.world.elapsed().as_millis() as u64;
+        for (at, action) in moments(self.plan, now, aimed(node, harm, for_ms)) {
+            self.schedule(at, action);
+        }
+    }
+
+    /// Empties the first segment of every partition of which something was durable. Where nothing is known to have been,
+    /// damage cannot be told from a torn tail.
+    pub(crate) fn damage(&mut self, node: usize) {
+        let (world, name) = (self.world, name(node));
+        let text = world.read_file(&name, checkpoint::RECOVERY_POINT_FILE).unwrap_or_default();
+        let offsets = String::from_utf8(text).ok().and_then(|text| checkpoint::parse(&text));
+        let places = offsets.unwrap_or_default().into_keys().filter(|(topic, _)| topic != METADATA_TOPIC);
+        for (topic, index) in places {
+            let path = format!("{topic}-{index}/00000000000000000000.log");
+            if world.empty_file(&name, &path) {
+                self.note_damage(node, &path);
+            }
+        }
+    }
+
+    /// Restarts the active controller between two halves of the others, which hear it and not each other.
+    /// [`ask_again`](Self::ask_again) does the rest.
+    pub(crate) async fn split_vote(&mut self, for_ms: u64) {
+        let controls =
+            self.cluster.quorum().into_iter().filter_map(|(node, view)| Some((view.controls?, node)));
+        let Some((epoch, asked)) = controls.max() else { return self.miss() };
+        let others: Vec<usize> = (1..=self.plan.nodes).filter(|node| *node != asked).collect();
+        let (left, right) = others.split_at(others.len() / 2);
+        self.part(left, right, for_ms);
+        self.down(asked, Crash::Process).await;
+        self.cluster.boot(asked);
+        let until = self.world.elapsed() + ELECTION;
+        self.cluster.outages.split =
+            Some(Split { asked, epoch, halves: [left.to_vec(), right.to_vec()], for_ms, until });
+    }
+
+    /// Once the node between two halves has elected one of the others, it loses power, and hears the other half alone: a
+    /// vote that was told before it was on disk is given again.
+    pub(crate) async fn ask_again(&mut self) {
+        let Some(split) = &self.cluster.outages.split else { return };
+        let (asked, epoch) = (split.asked, split.epoch);
+        let is_there = self.cluster.nodes[asked].downs == 0 && self.world.is_up(&name(asked));
+        if !is_there || split.until < self.world.elapsed() {
+            self.cluster.outages.split = None;
+            return;
+        }
+        let leads = |view: &QuorumView| epoch < view.epoch && view.leader == Some(view.replica.node);
+        let Some((elected, _)) = self.cluster.quorum().into_iter().find(|(_, view)| leads(view)) else {
+            return;
+        };
+        let Some(split) = self.cluster.outages.split.take() else { return };
+        if let Some(half) = split.halves.iter().find(|half| half.contains(&elected)) {
+            self.crash(asked, Crash::Power).await;
+            self.part(&[asked], half, split.for_ms);
+            self.cluster.boot(asked);
+        }
+    }
+
+    /// The nodes of two sets do not hear each other for so many milliseconds.
+    fn part(&mut self, left: &[usize], right: &[usize], for_ms: u64) {
+        let until = self.world.elapsed() + Duration::from_millis(for_ms);
+        for (from, to) in
+            left.iter().flat_map(|from| right.iter().flat_map(move |to| [(*from, *to), (*to, *from)]))
+        {
+            self.cluster.block(&name(from), &name(to), true);
+            self.schedule(until, Action::Unblock(from, to));
+        }
+    }
+}

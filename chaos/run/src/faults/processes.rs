@@ -1,0 +1,65 @@
+//! Starts and stops the processes of a run's brokers.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use ottla_broker::Running;
+use ottla_sim::Crash;
+
+use super::Nemesis;
+use crate::{
+    NO_PANIC,
+    common::{hosts::name, spent},
+};
+
+/// How long a supervisor waits before it starts a process again whose disk has failed: faults of disks go on for a second.
+const RESTART_AFTER: Duration = Duration::from_secs(2);
+
+impl Nemesis<'_, '_> {
+    /// A supervisor starts processes again that have ended.
+    pub(crate) async fn start_again(&mut self) {
+        for node in 1..=self.plan.nodes {
+            if self.cluster.nodes[node].served.lock().expect(NO_PANIC).is_some() {
+                self.faults.losses.refusals.entry(node).and_modify(|refusals| *refusals = 0);
+            }
+            let has_lost = self.cluster.nodes[node]
+                .served
+                .lock()
+                .expect(NO_PANIC)
+                .as_ref()
+                .is_some_and(Running::has_lost_metadata);
+            let since = self.cluster.nodes[node].ended.unwrap_or(self.world.elapsed());
+            self.cluster.nodes[node].ended = has_lost.then_some(since);
+            // A disk that fails for a moment is not mended by the start.
+            let is_due = has_lost && RESTART_AFTER <= self.world.elapsed() - since;
+            if is_due {
+                self.cluster.nodes[node].refused.store(true, Ordering::Relaxed);
+            }
+            if self.cluster.nodes[node].refused.swap(false, Ordering::Relaxed)
+                && self.world.is_up(&name(node))
+            {
+                self.world.remark(&name(node), format_args!("supervisor: starts the ended process again"));
+                self.down(node, Crash::Process).await;
+                self.replace_if_refused(node);
+                self.cluster.boot(node);
+            }
+        }
+    }
+
+    pub(crate) async fn down(&mut self, node: usize, how: Crash) {
+        if how == Crash::Power {
+            let before = spent::now();
+            self.checker.recover_images(self.cluster, node).await;
+            self.checker.spent.images += spent::now() - before;
+        }
+        let running = self.cluster.nodes[node].served.lock().expect(NO_PANIC).take();
+        if let Some(running) = &running {
+            self.cluster.groups += running.group_stats();
+        }
+        if self.world.is_up(&name(node)) {
+            self.world.crash(&name(node), how).await;
+        }
+        self.damage_journal_block(node);
+        self.checker.watch.lock().excuses.disks.process_ended(node);
+        self.set_disk_faults(node, self.faults.losses.failing.get(&node).copied().unwrap_or_default());
+    }
+}

@@ -1,0 +1,209 @@
+//! Watches every step of a run's nodes: for the checkers, for aimed faults, for coverage and for reports.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use ottla_sim::{
+    World,
+    observer::{Delivery, Message, Observer, Segment, Step},
+};
+
+use crate::{
+    NO_PANIC,
+    checks::{
+        probes::Probe,
+        watch::{SharedWatch, Watch},
+    },
+    cluster::recorder::Recorder,
+    common::hosts::broker,
+    excuses::Ailment,
+    faults::aims::SharedAims,
+    journal::Fact,
+    logs,
+    plan::{self, Api, Fate, File, Plan, Point},
+};
+
+type PendingSync = (String, Vec<Arc<str>>);
+
+/// The observer of a run's world.
+pub(super) struct Monitor {
+    watch: SharedWatch,
+    aims: SharedAims,
+    /// When the pending sync of these files of a node began. Only a journal needs that.
+    syncs: Mutex<BTreeMap<PendingSync, Vec<Duration>>>,
+    recorder: Recorder,
+    /// A scenario has peers or processes, at which faults can be aimed.
+    has_further_nodes: bool,
+}
+
+/// Calls `visit` with the steps of a plan that a step of the world stands for.
+fn named_steps(step: Step<'_>, mut visit: impl FnMut(plan::Step)) {
+    match step {
+        Step::Write { path, .. } => visit(plan::Step::Write(File::of(path))),
+        Step::WriteBuffered(path) => visit(plan::Step::Write(File::of(path))),
+        Step::Sync(paths) => paths.iter().for_each(|path| visit(plan::Step::Sync(File::of(path)))),
+        Step::Synced { paths, has_failed: false } => {
+            paths.iter().for_each(|path| visit(plan::Step::Synced(File::of(path))))
+        }
+        Step::Truncate { path, .. } => visit(plan::Step::Truncate(File::of(path))),
+        Step::Rename { from, .. } => visit(plan::Step::Rename(File::of(from))),
+        Step::Remove(path) => visit(plan::Step::Remove(File::of(path))),
+        Step::Point(name) => Point::named(name).into_iter().for_each(|point| visit(plan::Step::Point(point))),
+        Step::Send { messages, .. } => {
+            for (message, api) in messages.iter().filter_map(|message| Some((message, Api::of(message.api)?)))
+            {
+                visit(if message.is_response { plan::Step::Response(api) } else { plan::Step::Request(api) });
+            }
+        }
+        _ => {}
+    }
+}
+
+impl Monitor {
+    pub(super) fn new(plan: &Plan, watch: SharedWatch, aims: SharedAims, recorder: Recorder) -> Monitor {
+        logs::REPORTS_INFO.set(recorder.is_on());
+        Monitor {
+            watch,
+            aims,
+            syncs: Mutex::default(),
+            recorder,
+            has_further_nodes: plan.nodes < plan.hosts(),
+        }
+    }
+
+    /// Lets the faults strike that wait for this step of a node.
+    fn aim(&self, watch: &mut Watch, world: &World, (node, name): (usize, &str), step: Step<'_>) {
+        named_steps(step, |step| {
+            if matches!(step, plan::Step::Truncate(_) | plan::Step::Rename(_) | plan::Step::Remove(_)) {
+                watch.probes.reach(Probe::Step(step), world.elapsed());
+            }
+            if let Some(harm) = self.aims.lock().strike(world, node, step) {
+                let now = world.elapsed();
+                watch.probes.reach(Probe::Struck(step, harm), now);
+                self.recorder.record(now, name, || Fact::Struck(format!("{step}, and right then {harm}")));
+            }
+        });
+    }
+
+    /// Adds a step to the journal.
+    fn record(&self, now: Duration, node: &str, step: Step<'_>) {
+        let mut syncs = self.syncs.lock().expect(NO_PANIC);
+        let fact = match step {
+            Step::Write { path, at, bytes, .. } => {
+                Fact::Wrote { path: path.clone(), at, bytes: bytes.clone() }
+            }
+            Step::Sync(paths) => {
+                return syncs.entry((node.to_owned(), paths.to_vec())).or_default().push(now);
+            }
+            Step::Synced { paths, has_failed } => {
+                let pending =
+                    syncs.get_mut(&(node.to_owned(), paths.to_vec())).filter(|pending| !pending.is_empty());
+                Fact::Synced {
+                    paths: paths.to_vec(),
+                    began: pending.map_or(now, |pending| pending.remove(0)),
+                    has_failed,
+                }
+            }
+            Step::Truncate { path, len } => Fact::Truncated { path: path.to_owned(), len },
+            Step::Rename { from, to } => Fact::Renamed { from: from.to_owned(), to: to.to_owned() },
+            Step::Remove(path) => Fact::Removed(path.to_owned()),
+            Step::Send { to, bytes, takes, messages } => {
+                let request = messages
+                    .iter()
+                    .find(|message| !message.is_response)
+                    .and_then(|message| Api::of(message.api));
+                Fact::Sent { to: to.to_owned(), bytes, takes, request }
+            }
+            Step::Log(line) if line.text.starts_with(logs::INFO) => {
+                Fact::Informed(line.text[logs::INFO.len()..].to_owned())
+            }
+            Step::Log(line) if !line.text.is_empty() => {
+                Fact::Logged { is_error: line.is_error, text: line.text.clone() }
+            }
+            Step::Boot => Fact::Booted,
+            Step::Crash(how) => {
+                syncs.retain(|(of, _), _| of != node);
+                Fact::Crashed(how)
+            }
+            Step::Loss { path, from } => Fact::Lost { path: path.to_owned(), from },
+            _ => return,
+        };
+        self.recorder.record(now, node, || fact);
+    }
+
+    /// Takes in a step of a node, or of one of its disks.
+    fn take_step(&self, world: &World, name: &str, disk: Option<&Arc<str>>, step: Step<'_>) {
+        let node = broker(name);
+        if node.is_none() && !self.recorder.is_on() && !self.has_further_nodes {
+            return;
+        }
+        let (now, watch) = (world.elapsed(), &mut *self.watch.lock());
+        if self.recorder.is_on() {
+            self.record(now, name, step);
+        }
+        let Some(node) = node else {
+            let Some(node) = self.aims.lock().number(name) else { return };
+            if let Step::Log(line) = step {
+                watch.probes.reach(Probe::Logged(line.source), now);
+            }
+            return self.aim(watch, world, (node, name), step);
+        };
+        watch.note_step(world, node, disk, step);
+        self.aim(watch, world, (node, name), step);
+    }
+}
+
+impl Observer for Monitor {
+    fn step(&self, world: &World, name: &str, step: Step<'_>) {
+        self.take_step(world, name, None, step);
+    }
+
+    fn disk_step(&self, world: &World, name: &str, disk: &Arc<str>, step: Step<'_>) {
+        self.take_step(world, name, Some(disk), step);
+    }
+
+    fn segment(&self, world: &World, from: &str, segment: Segment<'_>) {
+        self.watch.lock().decision_checks().check_segment(world, from, segment);
+    }
+
+    fn delivery(&self, world: &World, from: &str, message: Message<'_>) -> Delivery {
+        let mut watch = self.watch.lock();
+        let Some((api, fate)) = self.aims.lock().fate(world, from, message) else { return Delivery::Normal };
+        let (delivery, kind) = match fate {
+            Fate::Delay(ms) => (Delivery::Delayed(Duration::from_millis(ms)), Fate::Delay(0)),
+            Fate::Drop => (Delivery::Dropped, Fate::Drop),
+            Fate::Repeat(ms) => (Delivery::Repeated(Duration::from_millis(ms)), Fate::Repeat(0)),
+        };
+        watch.probes.reach(Probe::Message { api, is_response: message.is_response, kind }, world.elapsed());
+        let what = if message.is_response { "response" } else { "request" };
+        let words = format_args!("sends a {api} {what} to {}, which {fate}", message.to);
+        world.remark(from, format_args!("fault: {words}"));
+        self.recorder.record(world.elapsed(), from, || Fact::Struck(words.to_string()));
+        delivery
+    }
+
+    fn stall(&self, world: &World, node: &str, point: &'static str) -> Duration {
+        let mut watch = self.watch.lock();
+        let number = self.aims.lock().number(node);
+        if let Some(hold) = number.and_then(|number| self.aims.lock().hold(world.elapsed(), number, point)) {
+            watch.probes.reach(Probe::Race(point), world.elapsed());
+            let words = format_args!("is held for {} ms while {point}", hold.for_ms);
+            world.remark(node, format_args!("fault: {words}"));
+            self.recorder.record(world.elapsed(), node, || Fact::Struck(words.to_string()));
+            return Duration::from_millis(hold.for_ms);
+        }
+        let Some((point, time)) = self.aims.lock().stall(world, number, point) else { return Duration::ZERO };
+        watch.probes.reach(Probe::Stalled(point), world.elapsed());
+        // To the broker, a flusher that is held is a disk that hangs.
+        if let (Point::Synced, Some(number)) = (point, number) {
+            watch.excuses.disks.afflict(number, Ailment::HungDisk, world.elapsed() + time);
+        }
+        let words = format_args!("has a task that waits {time:?} at the race point {point:?}");
+        world.remark(node, format_args!("fault: {words}"));
+        self.recorder.record(world.elapsed(), node, || Fact::Struck(words.to_string()));
+        time
+    }
+}

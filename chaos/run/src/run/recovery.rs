@@ -1,0 +1,115 @@
+//! After the last fault: waits until everything serves again and has caught up.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use super::Run;
+use crate::{
+    NO_PANIC,
+    checks::serving::HEAL,
+    common::{hosts::name, slot::slot},
+    plan::Oracle,
+    workloads::{
+        group::{self, REBALANCE},
+        producers::sent,
+        target::TOPIC,
+    },
+};
+
+/// The time to serve again where that is not promised. A cluster that is stuck then mostly stays so.
+const HEAL_SOON: Duration = Duration::from_secs(15);
+
+/// The reasons that a violation names.
+const TOLD_REASONS: usize = 4;
+
+impl Run<'_> {
+    /// Once faults are over, every partition has a leader, the preferred one where they are let lead again, and all
+    /// replicas in sync, and every client goes on.
+    pub(super) async fn serves_again(&mut self) -> Result<(), String> {
+        // No leader is replaced before its session has ended.
+        let soon = HEAL_SOON.max(Duration::from_millis(self.plan.session_ms + 5_000));
+        let within = if self.plan.oracle == Oracle::Everything { soon } else { HEAL };
+        let until = self.world.elapsed() + within;
+        let marks = sent(&self.clients.histories);
+        loop {
+            self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
+            let mut missing = self.checker.missing(&self.cluster, &marks);
+            // A node whose sync still hangs seems healthy until it gives up its leadership.
+            if missing.is_empty() && self.cluster.outages.slow_syncs_end <= self.world.elapsed() {
+                return Ok(());
+            }
+            if !missing.is_empty() && until < self.world.elapsed() {
+                if TOLD_REASONS + 1 < missing.len() {
+                    let more = missing.split_off(TOLD_REASONS).len();
+                    missing.push(format!("and {more} more"));
+                }
+                return Err(format!("STUCK: {within:?} after the last fault {}", missing.join("; ")));
+            }
+        }
+    }
+
+    /// Once faults have stopped, the group becomes stable within its time-outs.
+    pub(super) async fn settle_group(&mut self) -> Result<(), String> {
+        if self.plan.members.is_empty() {
+            return Ok(());
+        }
+        let up: Vec<usize> = (0..self.plan.members.len()).collect();
+        let until = self.world.elapsed()
+            + 3 * (Duration::from_millis(self.plan.group_session_ms) + REBALANCE)
+            + Duration::from_secs(10);
+        while !group::is_stable(&self.clients.group.lock().expect(NO_PANIC), &up, TOPIC, self.plan.partitions)
+        {
+            if until < self.world.elapsed() {
+                return Err("UNSTABLE: the members do not share all partitions in time".into());
+            }
+            self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
+        }
+        for node in 1..=self.plan.nodes {
+            self.replays(node).await?;
+        }
+        Ok(())
+    }
+
+    /// The coordinators of a node are the replay of their logs.
+    async fn replays(&self, node: usize) -> Result<(), String> {
+        let (result, mut taken) = slot();
+        let (served, world) = (self.cluster.nodes[node].served.clone(), self.world);
+        world.spawn(&name(node), async move {
+            // The node is put back before anything else looks for it.
+            let running = served.lock().expect(NO_PANIC).take();
+            let verdict = match &running {
+                Some(running) => running.verify_groups().await,
+                None => Ok(()),
+            };
+            *served.lock().expect(NO_PANIC) = running;
+            *result.lock().expect(NO_PANIC) = Some(verdict);
+        });
+        for _ in 0..1_000 {
+            if let Some(verdict) = taken() {
+                return verdict.map_err(|why| format!("REPLAY: node {node}: {why}"));
+            }
+            world.sleep(Duration::from_millis(10)).await;
+        }
+        Err("STUCK: the coordinators cannot be compared with their logs".into())
+    }
+
+    /// Waits until all has caught up. `progress` is that of the clients at the last fault.
+    pub(super) async fn catches_up(&mut self, progress: &BTreeMap<String, u64>) -> Result<(), String> {
+        if self.plan.oracle == Oracle::Everything {
+            return Ok(());
+        }
+        let (marks, until) = (self.checker.marks(&self.cluster), self.world.elapsed() + HEAL);
+        loop {
+            let Some(lag) = self
+                .checker
+                .lagging_client(progress)
+                .or_else(|| self.checker.lagging_node(&self.cluster, &marks))
+            else {
+                return Ok(());
+            };
+            if until < self.world.elapsed() {
+                return Err(format!("STUCK: {HEAL:?} after the last fault was repaired {lag}"));
+            }
+            self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
+        }
+    }
+}

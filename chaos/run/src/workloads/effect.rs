@@ -1,0 +1,18 @@
+//! What an operator's request does.
+
+use ottla_client::cluster_admin::Place;
+
+/// What a confirmed request has done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Created { topic: String, partitions: usize, replicas: usize },
+    Grown { topic: String, partitions: usize },
+    Deleted(String),
+    Configured { topic: String, name: &'static str, value: String },
+    BrokersConfigured { node: Option<i32>, name: &'static str, value: String },
+    Reassigned(Place, Vec<i32>),
+    Cancelled(Place),
+    PreferredElected(Place),
+    VoterRemoved(i32),
+    Trimmed(Place, i64),
+}

@@ -1,0 +1,16 @@
+//! The clients of a run. They know neither its faults nor its checks.
+
+pub(crate) mod auditor;
+pub(crate) mod clients;
+pub(crate) mod effect;
+pub mod group;
+pub(crate) mod notebook;
+pub(crate) mod operator;
+pub(crate) mod producers;
+pub(crate) mod queue;
+pub(crate) mod read_back;
+pub mod readers;
+pub(crate) mod shared;
+pub(crate) mod target;
+pub(crate) mod tiering;
+pub mod transactions;

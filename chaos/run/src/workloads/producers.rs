@@ -1,0 +1,235 @@
+//! The producers of the history topic.
+
+use std::{
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use ottla_client::{
+    Client, ClientError,
+    producer::{Delivery, Producer, ProducerConfig, ProducerRecord},
+};
+use ottla_core::{
+    env::{Env, until},
+    errors::ErrorCode,
+    types::Timestamp,
+};
+
+use super::target::{TOPIC, Target};
+use crate::{
+    NO_PANIC,
+    history::{ClientHistory, Outcome, Sent},
+    plan::{ClientPlan, Timestamps},
+};
+
+pub(crate) type Histories = Arc<Vec<Mutex<ClientHistory>>>;
+
+/// Empty histories of the clients of a plan, each with a partition of its own.
+pub(crate) fn histories(clients: &[ClientPlan]) -> Histories {
+    let history = |(at, client): (usize, &ClientPlan)| {
+        let (partition, idempotent) = (at as i32, client.idempotent);
+        Mutex::new(ClientHistory { partition, idempotent, records: Vec::new() })
+    };
+    Arc::new(clients.iter().enumerate().map(history).collect())
+}
+
+pub(crate) fn acknowledged(histories: &Histories) -> u64 {
+    histories.iter().map(|h| h.lock().expect(NO_PANIC).acknowledged()).sum()
+}
+
+/// The longest time in which a client waited for an acknowledgement, between two of them.
+pub(crate) fn silence(histories: &Histories) -> Duration {
+    let longest = |history: &ClientHistory| {
+        let is_stored = |sent: &&Sent| matches!(sent.outcome, Outcome::Acknowledged(_));
+        let mut told: Vec<Duration> =
+            history.records.iter().filter(is_stored).filter_map(|s| s.told).collect();
+        told.sort_unstable();
+        let mut records = history.records.iter().peekable();
+        let wait = |pair: &[Duration]| {
+            // A pause of the client is no wait.
+            while records.next_if(|sent| sent.told.is_none_or(|at| at <= pair[0])).is_some() {}
+            pair[1].saturating_sub(records.peek().map_or(pair[0], |oldest| oldest.sent.max(pair[0])))
+        };
+        told.windows(2).map(wait).max().unwrap_or_default()
+    };
+    histories.iter().map(|history| longest(&history.lock().expect(NO_PANIC))).max().unwrap_or_default()
+}
+
+/// When the last client got its first acknowledgement.
+pub(crate) fn served_at(histories: &Histories) -> Option<Duration> {
+    histories.iter().try_fold(Duration::ZERO, |latest, history| {
+        let history = history.lock().expect(NO_PANIC);
+        let first = history.records.iter().find(|sent| matches!(sent.outcome, Outcome::Acknowledged(_)))?;
+        Some(latest.max(first.told?))
+    })
+}
+
+/// How many records each client has sent so far.
+pub(crate) fn sent(histories: &Histories) -> Vec<usize> {
+    histories.iter().map(|history| history.lock().expect(NO_PANIC).records.len()).collect()
+}
+
+/// The clients of which nothing was acknowledged that they have sent since, as sentences.
+pub(crate) fn stuck(histories: &Histories, since: &[usize]) -> Vec<String> {
+    let is_acknowledged = |sent: &Sent| matches!(sent.outcome, Outcome::Acknowledged(_));
+    let is_stuck = |(at, mark): (usize, &usize)| {
+        let history = histories[at].lock().expect(NO_PANIC);
+        let goes_on = history.records[*mark..].iter().any(is_acknowledged);
+        (!goes_on).then(|| format!("client {at} makes no progress"))
+    };
+    since.iter().enumerate().filter_map(is_stuck).collect()
+}
+
+/// Returns the outcome of a record by the report to its producer.
+fn outcome(report: &Result<Delivery, ClientError>, is_never_taken: bool) -> Outcome {
+    match report {
+        Ok(delivery) => Outcome::Acknowledged(delivery.offset),
+        // Every broker refuses such a record before it stores anything, whatever the limit is then. A batch
+        // that only a later, lower limit refuses may have been stored by an earlier try, as in Kafka.
+        Err(ClientError::Broker(ErrorCode::MessageTooLarge, _)) if is_never_taken => Outcome::Refused,
+        Err(_) => Outcome::Unknown,
+    }
+}
+
+/// Waits until so many brokers are active, for about a second from the first answer on: an early fault may keep one away.
+async fn wait_for_brokers<E: Env>(client: &Client<E>, count: usize) {
+    let (mut active, mut answers) = (1, 0);
+    while active < count && answers < 50 {
+        client.env().sleep(Duration::from_millis(20)).await;
+        if let Ok(cluster) = client.describe_topics(Some(&[])).await {
+            (active, answers) = (cluster.brokers.len(), answers + 1);
+        }
+    }
+}
+
+/// Waits until the topic is there. A client that asks for the topic earlier may create it in another shape.
+pub(crate) async fn wait_for_topic<E: Env>(client: &Client<E>) {
+    while client
+        .describe_topics(Some(&[TOPIC]))
+        .await
+        .map_or(true, |m| m.topics.iter().any(|t| t.error_code != 0))
+    {
+        client.env().sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// Produces until it is told to stop. `elapsed` is the run's time.
+pub(crate) async fn produce<E: Env>(
+    env: E,
+    elapsed: impl Fn() -> Duration + Clone + Send + 'static,
+    plan: ClientPlan,
+    at: usize,
+    to: Target,
+    histories: Histories,
+    stop: Arc<AtomicBool>,
+) {
+    let client = Client::new(env.clone(), to.client_config());
+    if at == 0 {
+        wait_for_brokers(&client, to.brokers).await;
+        // The others wait until it is there.
+        while let Err(e) = client.create_topic(TOPIC, to.partitions, to.replicas, &to.settings).await {
+            // Some brokers may not be up yet.
+            let waits = matches!(e, ClientError::Broker(ErrorCode::InvalidReplicationFactor, _));
+            if !e.is_retriable() && !waits {
+                env.trace(format_args!("{TOPIC} is not created: {e}"));
+                break;
+            }
+            env.sleep(Duration::from_millis(100)).await;
+        }
+    }
+    wait_for_topic(&client).await;
+    let config = ProducerConfig {
+        acks: plan.acks,
+        linger: Duration::from_millis(1),
+        codec: plan.codec,
+        idempotent: plan.idempotent,
+        delivery_timeout: Duration::from_secs(20),
+        // One that sends faster than its link takes must wait, not fall behind.
+        buffer_bytes: (20 * to.oversized_bytes).max(1 << 20),
+        ..ProducerConfig::default()
+    };
+    #[expect(deprecated, reason = "a plan may ask what idempotence is worth without all acknowledgements")]
+    let producer = Producer::new(client, config);
+    let mut number = 0usize;
+    while !stop.load(Ordering::Relaxed) {
+        let is_oversized =
+            plan.oversized_one_in != 0 && env.random_u64().is_multiple_of(plan.oversized_one_in);
+        let value: Bytes = if is_oversized {
+            let mut value = format!("c{at}-{number:06}-").into_bytes();
+            // Random bytes do not compress.
+            value.extend((0..to.oversized_bytes).map(|_| env.random_u64() as u8));
+            value.into()
+        } else {
+            let size = (env.random_u64() % plan.value_bytes) as usize;
+            format!("c{at}-{number:06}-{}", "x".repeat(size)).into()
+        };
+        let made = made(plan.timestamps, &env);
+        let sent = Sent { made, ..Sent::new(value.to_vec(), elapsed()) };
+        histories[at].lock().expect(NO_PANIC).records.push(sent);
+        let record = ProducerRecord {
+            topic: TOPIC.into(),
+            partition: Some(at as i32),
+            timestamp: timestamp(made, env.wall()),
+            value: Some(value),
+            ..ProducerRecord::default()
+        };
+        let taken = maybe_dropped(&env, to.drops_futures, producer.post(record)).await;
+        if taken.is_none() {
+            histories[at].lock().expect(NO_PANIC).records[number].outcome = Outcome::Refused;
+        }
+        if let Some(receipt) = taken {
+            let (histories, index, elapsed) = (histories.clone(), number, elapsed.clone());
+            let is_never_taken = is_oversized && to.never_takes_oversized;
+            env.spawn("report", async move {
+                let report = receipt.await;
+                let sent = &mut histories[at].lock().expect(NO_PANIC).records[index];
+                sent.outcome = outcome(&report, is_never_taken);
+                sent.told = Some(elapsed());
+            });
+        }
+        number += 1;
+        if to.drops_futures && env.random_u64().is_multiple_of(16) {
+            until(env.sleep(Duration::from_micros(env.random_u64() % 5_000)), producer.flush()).await;
+        }
+        env.sleep(Duration::from_millis(plan.every_ms)).await;
+    }
+}
+
+/// Awaits a call of the client. If `drops`, one call in four is dropped after a drawn time, as by `select!` or a time-out.
+pub(crate) async fn maybe_dropped<E: Env, T>(
+    env: &E,
+    drops: bool,
+    call: impl Future<Output = T>,
+) -> Option<T> {
+    if drops && env.random_u64().is_multiple_of(4) {
+        // Short times hit a call in the middle of one round trip, long ones between its tries.
+        let longest_us = [2_000, 200_000][(env.random_u64() % 2) as usize];
+        until(env.sleep(Duration::from_micros(env.random_u64() % longest_us)), call).await
+    } else {
+        Some(call.await)
+    }
+}
+
+/// When the next record says that it was made: none of the mixed ones is left.
+pub(crate) fn made<E: Env>(timestamps: Timestamps, env: &E) -> Timestamps {
+    const EACH: [Timestamps; 4] = [Timestamps::Now, Timestamps::Absent, Timestamps::Past, Timestamps::Future];
+    match timestamps {
+        Timestamps::Mixed => EACH[(env.random_u64() % 4) as usize],
+        of_all => of_all,
+    }
+}
+
+/// The timestamp of a record; the producer gives one that has none its own time.
+pub(crate) fn timestamp(made: Timestamps, now: Timestamp) -> Option<i64> {
+    const TEN_YEARS_MS: i64 = 10 * 365 * 86_400_000;
+    match made {
+        Timestamps::Now | Timestamps::Mixed => None,
+        Timestamps::Absent => Some(-1),
+        Timestamps::Past => Some(now.0 - TEN_YEARS_MS),
+        Timestamps::Future => Some(now.0 + TEN_YEARS_MS),
+    }
+}

@@ -1,0 +1,111 @@
+//! Reads everything back at the end of a run.
+
+use std::time::Duration;
+
+use ottla_client::{
+    Client, ClientConfig, ClientError,
+    consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
+};
+use ottla_core::env::Env;
+use ottla_sim::World;
+
+use super::{
+    group::{
+        self,
+        check::Kept,
+        generations::{Generations, generation_of},
+    },
+    target::{OFFSETS_TOPIC, TOPIC, Target},
+};
+use crate::{NO_PANIC, common::slot::slot, history::Contents};
+
+/// The records and the group's state at the end, as they were read back.
+pub(crate) struct ReadBack {
+    pub(crate) contents: Contents,
+    pub(crate) kept: Kept,
+    /// Why a partition could not be read.
+    pub(crate) unreadable: Option<String>,
+}
+
+/// Begins to read every partition from its start to its end, and returns how the result is taken.
+pub(crate) fn read_back(
+    world: &World,
+    from: &Target,
+    has_group: bool,
+) -> impl FnMut() -> Option<Result<ReadBack, String>> + use<> {
+    let (from, env, (sender, receiver)) = (from.clone(), world.boot("reader"), slot());
+    world.spawn("reader", async move {
+        let result = read_all(env, &from, has_group).await;
+        *sender.lock().expect(NO_PANIC) = Some(result);
+    });
+    receiver
+}
+
+pub(crate) async fn read_all<E: Env>(env: E, from: &Target, has_group: bool) -> Result<ReadBack, String> {
+    let mut config = ClientConfig::new(&from.bootstrap);
+    config.request_timeout = Duration::from_secs(2);
+    let client = Client::new(env.clone(), config);
+    let (mut contents, mut unreadable) = (Contents::new(), None);
+    for partition in 0..from.partitions {
+        match read_partition(&env, &client, TOPIC, partition).await {
+            Ok(records) => {
+                let values = records.into_iter().map(|r| (r.offset, r.value.unwrap_or_default().to_vec()));
+                contents.insert(partition, values.collect());
+            }
+            Err(why) => unreadable = unreadable.or(Some(why)),
+        }
+    }
+    let mut kept = Kept::default();
+    if has_group {
+        let deadline = env.now() + Duration::from_secs(30);
+        let asked = client.retry(deadline, || client.committed(group::GROUP)).await;
+        kept.committed = asked.map_err(|e| format!("UNREADABLE: what is committed: {e}"))?;
+        kept.generations = read_generations(&env, &client).await?;
+    }
+    Ok(ReadBack { contents, kept, unreadable })
+}
+
+/// The records of a partition from its start to its end.
+pub(crate) async fn read_partition<E: Env>(
+    env: &E,
+    client: &Client<E>,
+    topic: &str,
+    partition: i32,
+) -> Result<Vec<ConsumerRecord>, String> {
+    let unreadable = |e: ClientError| format!("UNREADABLE: {topic}-{partition}: {e}");
+    let deadline = env.now() + Duration::from_secs(30);
+    let end =
+        client.retry(deadline, || client.list_offset(topic, partition, -1)).await.map_err(unreadable)?;
+    let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
+    let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    let start = Position::Offset(start.map_err(unreadable)?);
+    consumer.assign(topic, partition, start).await.map_err(unreadable)?;
+    let mut records = Vec::new();
+    while consumer.position(topic, partition).is_some_and(|at| at < end) {
+        match consumer.poll().await {
+            Ok(polled) => records.extend(polled),
+            Err(e) if e.is_retriable() && env.now() < deadline => env.sleep(Duration::from_millis(100)).await,
+            Err(e) => return Err(unreadable(e)),
+        }
+    }
+    // Retention by time goes on: what was removed since it was read would look like a gap.
+    let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
+    let start = start.map_err(unreadable)?;
+    records.retain(|record| start <= record.offset);
+    Ok(records)
+}
+
+/// The generations of the group that its coordinators wrote, as far as compaction has left them.
+async fn read_generations<E: Env>(env: &E, client: &Client<E>) -> Result<Generations, String> {
+    let deadline = env.now() + Duration::from_secs(30);
+    let described = client.retry(deadline, || client.describe_topics(Some(&[OFFSETS_TOPIC]))).await;
+    let described = described.map_err(|e| format!("UNREADABLE: {OFFSETS_TOPIC}: {e}"))?;
+    let mut generations = Generations::new();
+    for partition in 0..described.topics.first().map_or(0, |topic| topic.partitions.len() as i32) {
+        for record in read_partition(env, client, OFFSETS_TOPIC, partition).await? {
+            let generation = generation_of(&record.key.unwrap_or_default(), record.value.as_deref())?;
+            generations.extend(generation.map(|generation| (record.offset, generation)));
+        }
+    }
+    Ok(generations)
+}

@@ -1,0 +1,63 @@
+//! Clients that read a topic all the while, and what they must never see.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use ottla_client::{
+    Client,
+    consumer::{Consumer, Position},
+};
+use ottla_core::env::Env;
+
+use super::{
+    producers::wait_for_topic,
+    target::{TOPIC, Target},
+};
+use crate::NO_PANIC;
+
+pub use ottla_chaos_check::readers::{Allowed, Saw, check};
+
+/// The observations of each reader, in their order.
+pub type Readings = Arc<Vec<Mutex<Vec<Saw>>>>;
+
+/// Reads every partition from its start, until its node goes down.
+pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Readings) {
+    let (client, partitions) = (Client::new(env.clone(), from.client_config()), from.partitions);
+    wait_for_topic(&client).await;
+    let mut consumer = Consumer::new(client.clone(), from.consumer_config());
+    consumer.set_patience(Duration::ZERO);
+    for partition in 0..partitions {
+        while consumer.assign(TOPIC, partition, Position::Earliest).await.is_err() {
+            env.sleep(Duration::from_millis(100)).await;
+        }
+    }
+    let saw = |what: Saw| readings[at].lock().expect(NO_PANIC).push(what);
+    loop {
+        match consumer.poll().await {
+            Ok(records) => {
+                for record in records {
+                    saw(Saw::Record(
+                        record.partition,
+                        record.offset,
+                        record.value.unwrap_or_default().to_vec(),
+                    ));
+                }
+            }
+            Err(_) => env.sleep(Duration::from_millis(100)).await,
+        }
+        if env.random_u64().is_multiple_of(8) {
+            let partition = (env.random_u64() % partitions.max(1) as u64) as i32;
+            if let Ok(end) = client.list_offset(TOPIC, partition, -1).await {
+                saw(Saw::End(partition, end));
+            }
+        }
+    }
+}
+
+/// How many records readers were given.
+pub(crate) fn read_of(readings: &Readings) -> u64 {
+    let is_record = |saw: &&Saw| matches!(saw, Saw::Record(..));
+    readings.iter().map(|saw| saw.lock().expect(NO_PANIC).iter().filter(is_record).count() as u64).sum()
+}

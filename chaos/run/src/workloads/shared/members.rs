@@ -1,0 +1,73 @@
+//! Members of a group that reads the committed records of the shared topic.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use ottla_chaos_check::log::{Response, digest};
+use ottla_client::{
+    Client,
+    consumer::Position,
+    group::{GroupConfig, GroupConsumer, Protocol},
+};
+use ottla_core::env::Env;
+use ottla_sim::SimEnv;
+
+use super::{TOPIC, create_topic, draw};
+use crate::{
+    NO_PANIC,
+    plan::SharedPlan,
+    workloads::{group::REBALANCE, notebook::Notebook, queue::Queue, target::Target},
+};
+
+/// Reads until its node goes down.
+pub(super) async fn consume(
+    client: Client<SimEnv>,
+    plan: SharedPlan,
+    queue: Option<Queue>,
+    to: Target,
+    notebook: Notebook,
+) {
+    let env = client.env().clone();
+    create_topic(&client, &plan, queue.as_ref(), &to).await;
+    // The last offset of each partition since the assignment has changed.
+    let last = Arc::new(Mutex::new(BTreeMap::<i32, i64>::new()));
+    let forgotten = last.clone();
+    let config = GroupConfig {
+        protocol: if draw(&env, 2) == 0 { Protocol::Classic } else { Protocol::Consumer },
+        session_timeout: to.group_session,
+        rebalance_timeout: REBALANCE,
+        heartbeat_interval: Duration::from_secs(1),
+        auto_commit: Some(Duration::from_millis(500)),
+        from: Position::Earliest,
+        fetch: to.consumer_config(),
+        ..GroupConfig::new(TOPIC, &[TOPIC])
+    };
+    let mut consumer =
+        GroupConsumer::new(client, config, Box::new(move |_| forgotten.lock().expect(NO_PANIC).clear()));
+    consumer.read_committed();
+    loop {
+        let polled = consumer.poll().await;
+        for record in polled.iter().flatten() {
+            let headers = record.headers.iter().map(|(name, value)| (&name[..], value.as_deref()));
+            let digest = digest(record.key.as_deref(), record.value.as_deref(), headers);
+            let after = last.lock().expect(NO_PANIC).insert(record.partition, record.offset);
+            notebook.received(
+                TOPIC,
+                record.partition,
+                None,
+                Response::Consumed { after, offset: record.offset, digest },
+            );
+            notebook.succeeded();
+        }
+        // A member that lags reads what compaction has changed.
+        let pause_ms = match polled {
+            Ok(_) if draw(&env, 100) == 0 && to.fetch_bytes > 1 => draw(&env, 3_000),
+            Ok(_) if to.fetch_bytes == 1 => 0,
+            Ok(_) | Err(_) => 100,
+        };
+        env.sleep(Duration::from_millis(pause_ms)).await;
+    }
+}

@@ -1,0 +1,133 @@
+//! Producers of records with keys, headers and timestamps.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_chaos_check::log::{Response, digest};
+use ottla_client::{
+    Client, Codec,
+    producer::{Producer, ProducerConfig, ProducerRecord, Receipt},
+};
+use ottla_core::env::Env;
+use ottla_sim::SimEnv;
+
+use super::{TOPIC, create_topic, draw};
+use crate::{
+    plan::SharedPlan,
+    workloads::{
+        notebook::Notebook,
+        producers::{made, timestamp},
+        queue::Queue,
+        target::Target,
+    },
+};
+
+/// Makes the records of one client.
+pub(super) struct Source {
+    env: SimEnv,
+    plan: SharedPlan,
+    queue: Option<Queue>,
+    notebook: Notebook,
+    count: u64,
+}
+
+/// What the log must have of a record once it is acknowledged.
+pub(super) struct Expected {
+    digest: u64,
+    timestamp: Option<i64>,
+}
+
+impl Source {
+    pub(super) fn new(env: &SimEnv, plan: SharedPlan, queue: Option<Queue>, notebook: &Notebook) -> Source {
+        Source { env: env.clone(), plan, queue, notebook: notebook.clone(), count: 0 }
+    }
+
+    /// The configuration of the client's producer.
+    pub(super) fn config(&self) -> ProducerConfig {
+        ProducerConfig {
+            linger: Duration::from_millis(draw(&self.env, 3)),
+            codec: [Codec::None, Codec::None, Codec::Lz4, Codec::Snappy, Codec::Zstd]
+                [draw(&self.env, 5) as usize],
+            delivery_timeout: Duration::from_secs(10),
+            ..ProducerConfig::default()
+        }
+    }
+
+    /// The next few records, after a pause. A header makes each of them unique.
+    pub(super) async fn next(&mut self) -> Vec<(ProducerRecord, Expected)> {
+        let count = 1 + draw(&self.env, 4);
+        self.env.sleep(Duration::from_millis(draw(&self.env, 2 * count * self.plan.every_ms))).await;
+        (0..count).map(|_| self.record()).collect()
+    }
+
+    fn record(&mut self) -> (ProducerRecord, Expected) {
+        let (env, plan) = (&self.env, &self.plan);
+        self.count += 1;
+        let label = Bytes::from(format!("{}-{:05}", self.notebook.client(), self.count));
+        // Low keys are written often, so high ones keep their last record for long.
+        let mut key = draw(env, 1 + draw(env, plan.keys));
+        // Other keys are in use for a second only, so that no later record repairs what compaction does to them.
+        if 20 <= plan.keys && draw(env, 2) == 0 {
+            key = plan.keys + draw(env, 10) + 10 * (env.wall().0 as u64 / 1_000 % 1_000);
+        }
+        let mut headers = vec![(Bytes::from_static(b"id"), Some(label.clone()))];
+        headers.extend((draw(env, 4) == 0).then(|| (Bytes::from_static(b"null"), None)));
+        headers.extend(self.queue.as_ref().and_then(|queue| queue.due_header(env)));
+        let record = ProducerRecord {
+            topic: TOPIC.to_owned(),
+            partition: Some((key % plan.partitions as u64) as i32),
+            timestamp: timestamp(made(plan.timestamps, env), env.wall()).or(Some(env.wall().0)),
+            key: Some(format!("k{key}").into()),
+            value: match draw(env, 12) {
+                0 | 1 => None,
+                2 => Some(Bytes::new()),
+                _ => Some(label),
+            },
+            headers,
+        };
+        let headers = record.headers.iter().map(|(name, value)| (&name[..], value.as_deref()));
+        let digest = digest(record.key.as_deref(), record.value.as_deref(), headers);
+        let expected = Expected { digest, timestamp: record.timestamp.filter(|_| !plan.append_time) };
+        (record, expected)
+    }
+
+    /// Waits for a record's acknowledgement and reports it. Returns its partition and offset, if they are known.
+    pub(super) async fn settle(
+        &self,
+        receipt: Receipt,
+        Expected { digest, timestamp }: Expected,
+    ) -> Option<(i32, i64)> {
+        let delivery = receipt.await.ok().filter(|delivery| 0 <= delivery.offset)?;
+        let response = Response::Acknowledged { offset: delivery.offset, digest, timestamp };
+        self.notebook.received(TOPIC, delivery.partition, None, response);
+        Some((delivery.partition, delivery.offset))
+    }
+}
+
+/// Produces until its node goes down. Every second producer is not idempotent, and every third is often idle for seconds.
+pub(super) async fn produce(
+    client: Client<SimEnv>,
+    plan: SharedPlan,
+    queue: Option<Queue>,
+    at: usize,
+    to: Target,
+    notebook: Notebook,
+) {
+    let env = client.env().clone();
+    create_topic(&client, &plan, queue.as_ref(), &to).await;
+    let mut source = Source::new(&env, plan, queue, &notebook);
+    let config = ProducerConfig { idempotent: at.is_multiple_of(2), ..source.config() };
+    let producer = Producer::create(client, config).expect("the configuration is valid");
+    loop {
+        let mut sent = Vec::new();
+        for (record, expected) in source.next().await {
+            sent.push((producer.post(record).await, expected));
+        }
+        for (receipt, expected) in sent {
+            source.settle(receipt, expected).await.inspect(|_| notebook.succeeded());
+        }
+        if at % 3 == 2 && draw(&env, 8) == 0 {
+            env.sleep(Duration::from_millis(draw(&env, 4_000))).await;
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The cluster and the topic that clients work on.
+
+use std::time::Duration;
+
+use ottla_client::{ClientConfig, consumer::ConsumerConfig};
+use ottla_net::messages::ApiKey;
+
+use crate::{
+    common::settings::{remembers_producers, topic_configs},
+    plan::{ClientPlan, Event, Fate, Fault, Oracle, Plan, Setting, TieringPlan, Timestamps, Topic},
+};
+
+/// The topic that is judged.
+pub const TOPIC: &str = Topic::History.name();
+
+/// Where coordinators keep what they know.
+pub(crate) const OFFSETS_TOPIC: &str = Topic::Offsets.name();
+
+/// The partitions of each topic with transactions.
+pub(crate) const PARTITIONS: i32 = 2;
+
+/// The topic that clients work on.
+#[derive(Clone)]
+pub(crate) struct Target {
+    pub(crate) bootstrap: String,
+    pub(crate) partitions: i32,
+    pub(crate) replicas: i16,
+    /// The brokers that the topic waits for. A count of losses needs it spread over all; a search gains from any placement.
+    pub(crate) brokers: usize,
+    /// The topic's settings.
+    pub(crate) settings: Vec<(String, String)>,
+    /// The size of a value that the topic refuses at first.
+    pub(crate) oversized_bytes: usize,
+    /// No setting of the plan lets the topic take such a value.
+    pub(crate) never_takes_oversized: bool,
+    /// Producers drop futures at drawn moments.
+    pub(crate) drops_futures: bool,
+    pub(crate) request_timeout: Duration,
+    pub(crate) group_session: Duration,
+    pub(crate) fetch_bytes: i32,
+    /// The longest latency of a link.
+    pub(crate) latency: Duration,
+    /// A transaction marker may arrive after its retry, which only version 2 of the transaction protocol survives (KAFKA-19446).
+    pub(crate) has_late_markers: bool,
+    /// A partition remembers an idle producer, and with it the epoch of its coordinator, for the whole run.
+    pub(crate) remembers_producers: bool,
+    pub(crate) tiering: Option<TieringPlan>,
+    /// The topics that are tiered at some time, with their numbers of partitions.
+    pub(crate) tiered: Vec<(Topic, i32)>,
+}
+
+fn delays_markers(fault: &Fault) -> bool {
+    let Fault::Message { api, response: false, fate, .. } = fault else { return false };
+    api.0 == ApiKey::WriteTxnMarkers && matches!(fate, Fate::Delay(_) | Fate::Repeat(_))
+}
+
+impl Target {
+    pub(crate) fn client_config(&self) -> ClientConfig {
+        ClientConfig { request_timeout: self.request_timeout, ..ClientConfig::new(&self.bootstrap) }
+    }
+
+    pub(crate) fn consumer_config(&self) -> ConsumerConfig {
+        ConsumerConfig { partition_max_bytes: self.fetch_bytes, ..ConsumerConfig::default() }
+    }
+
+    /// The topic of a plan.
+    pub(crate) fn of(plan: &Plan) -> Target {
+        let all: Vec<String> = (1..=plan.nodes).map(|node| format!("b{node}:9092")).collect();
+        let mut settings = vec![
+            ("segment.ms".to_owned(), plan.segment_ms.to_string()),
+            ("max.message.bytes".to_owned(), plan.message_bytes.to_string()),
+        ];
+        if 0 < plan.retained_bytes {
+            settings.push(("retention.bytes".to_owned(), plan.retained_bytes.to_string()));
+        }
+        let is_old = |client: &ClientPlan| matches!(client.timestamps, Timestamps::Past | Timestamps::Mixed);
+        match plan.retained_ms {
+            // Records of years ago would go with the next run of retention.
+            0 if plan.clients.iter().any(is_old) => {
+                settings.push(("retention.ms".to_owned(), "-1".to_owned()))
+            }
+            0 => {}
+            ms => settings.push(("retention.ms".to_owned(), ms.to_string())),
+        }
+        let oversized_bytes = plan.message_bytes as usize + 1_000;
+        let is_too_little = |event: &Event| match &event.fault {
+            Fault::Configure { setting: Setting::MessageBytes(bytes) } => *bytes < oversized_bytes as u64,
+            _ => true,
+        };
+        let tiering = plan.tiering();
+        let tiered = [
+            Some((Topic::History, plan.partitions)),
+            plan.shared.filter(|shared| !shared.compact).map(|shared| (Topic::Shared, shared.partitions)),
+            (0 < plan.writers()).then_some((Topic::Written, PARTITIONS)),
+        ];
+        Target {
+            bootstrap: all.join(","),
+            partitions: plan.partitions,
+            replicas: plan.replicas() as i16,
+            brokers: if plan.oracle == Oracle::Everything { plan.nodes } else { 1 },
+            settings: topic_configs(tiering, TOPIC, settings),
+            oversized_bytes,
+            never_takes_oversized: plan.events.iter().all(is_too_little),
+            drops_futures: plan.drops_futures,
+            request_timeout: Duration::from_millis(plan.timeout_ms),
+            group_session: Duration::from_millis(plan.group_session_ms),
+            fetch_bytes: plan.fetch_bytes,
+            latency: Duration::from_millis(plan.latency_ms),
+            remembers_producers: remembers_producers(plan),
+            has_late_markers: plan.events.iter().any(|event| delays_markers(&event.fault)),
+            tiering,
+            tiered: tiered.into_iter().flatten().filter(|_| tiering.is_some()).collect(),
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! A writer whose requests come late or twice, and who goes on after its time-out or after it was replaced.
+//!
+//! A network delays a request past the end of its transaction very rarely. This writer does so on purpose, as far as the
+//! protocol promises to bear it: version 1 cannot tell a late request from one of the next transaction (KAFKA-17754).
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use ottla_client::{
+    ClientError, ErrorCode,
+    consumer::{Consumer, ConsumerConfig, Position},
+};
+use ottla_core::{env::Env, record::marker::Marker};
+
+use super::{
+    TOPICS, Transactions, begin,
+    check::Written,
+    client, create_topics, tell_end,
+    wire::{Identity, Record, TIMEOUT, Version, Wire},
+};
+use crate::{
+    NO_PANIC,
+    workloads::target::{PARTITIONS, Target},
+};
+
+/// The unusual part of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Twist {
+    /// A reader of committed records looks at the open transaction.
+    IsRead,
+    /// The producer stands still until its transaction has timed out, and goes on.
+    Oversleeps,
+    /// Another producer takes the id and begins a transaction; the first one goes on.
+    IsReplaced,
+    /// Another producer takes the id after the transaction; the first one aborts, which would give it a new epoch.
+    AbortsReplaced,
+    /// A record arrives after the abort.
+    LateRecord,
+    /// The answer to EndTxn is lost, and the request is sent again.
+    EndsTwice,
+    /// A copy of EndTxn arrives during the next transaction.
+    LateEnd,
+    /// A copy of a marker arrives during the next transaction.
+    LateMarker,
+}
+
+/// The frequent ones. A time-out holds up all readers for seconds.
+const TWISTS: [Twist; 7] = [
+    Twist::AbortsReplaced,
+    Twist::IsRead,
+    Twist::IsReplaced,
+    Twist::LateRecord,
+    Twist::EndsTwice,
+    Twist::LateEnd,
+    Twist::LateMarker,
+];
+
+/// A request that arrives during the next transaction.
+enum Late {
+    End {
+        producer: Identity,
+        commits: bool,
+    },
+    Marker {
+        producer: Identity,
+        partition: i32,
+        marker: Marker,
+    },
+    /// A record and the commit of a producer that was replaced, with the number of its transaction.
+    Replaced {
+        record: Record,
+        number: usize,
+    },
+}
+
+impl Late {
+    fn words(&self) -> &'static str {
+        match self {
+            Late::End { .. } => "the EndTxn of an earlier transaction came while it was open",
+            Late::Marker { .. } => "the marker of an earlier transaction came while it was open",
+            Late::Replaced { .. } => "requests of a replaced producer came while it was open",
+        }
+    }
+}
+
+struct Zombie<E: Env> {
+    wire: Wire<E>,
+    transactions: Transactions,
+    /// The next sequence number in each partition.
+    sequences: [i32; PARTITIONS as usize],
+    late: Option<Late>,
+    remembers_producers: bool,
+    /// It also renews its epoch, and asks for that after it was replaced.
+    renews: bool,
+}
+
+/// Writes one transaction after the other until it is told to stop.
+pub(crate) async fn write<E: Env>(
+    env: E,
+    to: Target,
+    at: usize,
+    renews: bool,
+    transactions: Transactions,
+    stop: Arc<AtomicBool>,
+) {
+    let client = client(&env, &to);
+    create_topics(&client, &to).await;
+    let version =
+        if env.random_u64().is_multiple_of(2) && !to.has_late_markers { Version::One } else { Version::Two };
+    let wire = Wire::new(client, &format!("z{at}"), version);
+    let mut zombie = Zombie {
+        wire,
+        transactions,
+        sequences: Default::default(),
+        late: None,
+        remembers_producers: to.remembers_producers,
+        renews,
+    };
+    let mut known = None;
+    while !stop.load(Ordering::Relaxed) {
+        let next = match known {
+            Some(producer) => zombie.write_one(producer).await.ok().flatten(),
+            None => zombie.wire.init().await.ok(),
+        };
+        if next != known {
+            zombie.sequences = Default::default();
+        }
+        // In version 1 only a new epoch keeps an unanswered request out of the next transaction.
+        known = next.filter(|_| version == Version::Two || !zombie.wire.has_unanswered);
+        // Some transactions begin while the markers of the last one are on their way.
+        if known.is_none() || zombie.draw(3) != 0 {
+            env.sleep(Duration::from_millis(zombie.draw(800))).await;
+        }
+    }
+}
+
+impl<E: Env> Zombie<E> {
+    /// Writes a transaction. Returns the producer of the next one; `None` if that needs a new epoch.
+    async fn write_one(&mut self, producer: Identity) -> Result<Option<Identity>, ClientError> {
+        let twist = match self.draw(32) as usize {
+            0 => Twist::Oversleeps,
+            drawn => TWISTS[drawn % TWISTS.len()],
+        };
+        let number = begin(&self.transactions);
+        self.wire.client.env().trace(format_args!("transaction {number}: {twist:?}, {producer:?}"));
+        self.note(number, |written| written.is_committed = Some(false));
+        self.remark(format_args!("begins {}", self.name(number)));
+        let first = self.record(producer, number);
+        let offset = self.send(&first).await?;
+        self.deliver_late(number).await;
+        let second = self.record(producer, number);
+
+        match twist {
+            Twist::IsRead => self.read(&first, offset, number).await?,
+            Twist::Oversleeps => {
+                self.wire.client.env().sleep(2 * TIMEOUT).await;
+                self.disturb(number, "its producer went on after the time-out");
+            }
+            Twist::IsReplaced => {
+                self.late = Some(Late::Replaced { record: second, number });
+                return Ok(None);
+            }
+            Twist::LateRecord => return self.abort_before(&second, number).await.map(|()| None),
+            Twist::AbortsReplaced | Twist::EndsTwice | Twist::LateEnd | Twist::LateMarker => {}
+        }
+        self.send(&second).await?;
+        let commits = self.draw(3) != 0;
+        let coordinator_epoch =
+            if twist == Twist::LateMarker { self.wire.coordinator_epoch().await? } else { 0 };
+        let mut next = self.end(producer, commits, number).await?;
+        let marker = |coordinator_epoch| Late::Marker {
+            producer: next,
+            partition: first.partition,
+            marker: Marker { is_committed: commits, coordinator_epoch },
+        };
+        match (twist, self.wire.version) {
+            (Twist::AbortsReplaced, _) => {
+                let mut replaced = vec![next];
+                if self.renews && self.draw(4) != 0 {
+                    replaced.push(self.wire.renew(next).await?);
+                }
+                next = self.wire.init().await?;
+                // An outdated coordinator may repeat its earlier response, whose epoch is fenced too.
+                let is_new = |renewed: Identity| !replaced.contains(&renewed);
+                for &old in &replaced {
+                    if self.wire.end(old, false).await.is_ok() {
+                        self.note_zombie(number, format!("an abort after {}", second.value));
+                    } else if self.renews && self.wire.renew(old).await.is_ok_and(is_new) {
+                        self.note_zombie(number, format!("an InitProducerId after {}", second.value));
+                    }
+                }
+            }
+            (Twist::EndsTwice, _) => {
+                self.disturb(number, "its EndTxn was sent twice");
+                next = self.end(producer, commits, number).await?;
+            }
+            (Twist::LateEnd, Version::Two) => self.late = Some(Late::End { producer, commits }),
+            (Twist::LateMarker, Version::Two) => self.late = Some(marker(coordinator_epoch)),
+            // Version 1 fences only the markers of an earlier coordinator, and only until the producer's state expires.
+            (Twist::LateMarker, Version::One) if 0 < coordinator_epoch && self.remembers_producers => {
+                self.late = Some(marker(coordinator_epoch - 1))
+            }
+            _ => {}
+        }
+        Ok(Some(next))
+    }
+
+    /// Makes the next record of a transaction.
+    fn record(&mut self, producer: Identity, number: usize) -> Record {
+        let partition = self.draw(PARTITIONS as u64) as i32;
+        let sequence = self.sequences[partition as usize];
+        self.sequences[partition as usize] += 1;
+        let value = self.note(number, |written| {
+            let value = format!("{}-{}", self.name(number), written.records.len());
+            written.records.push((partition, value.clone()));
+            value
+        });
+        Record { producer, partition, sequence, value }
+    }
+
+    async fn send(&mut self, record: &Record) -> Result<i64, ClientError> {
+        self.wire.add(record).await?;
+        self.wire.produce(record).await
+    }
+
+    /// Ends a transaction, and notes what the answer says of its outcome.
+    async fn end(
+        &mut self,
+        producer: Identity,
+        commits: bool,
+        number: usize,
+    ) -> Result<Identity, ClientError> {
+        self.note(number, |written| written.is_committed = (!commits).then_some(false));
+        let ended = self.wire.end(producer, commits).await;
+        tell_end(self.wire.client.env(), &self.name(number), commits, &ended);
+        match ended {
+            Ok(_) => self.note(number, |written| written.is_committed = Some(commits)),
+            Err(ClientError::Broker(ErrorCode::InvalidTxnState, _)) => {
+                self.note(number, |written| written.is_committed = Some(false));
+            }
+            Err(_) => {}
+        }
+        ended
+    }
+
+    /// Aborts a transaction, and then writes its record: before the marker, or behind it.
+    async fn abort_before(&mut self, record: &Record, number: usize) -> Result<(), ClientError> {
+        self.wire.add(record).await?;
+        self.end(record.producer, false, number).await?;
+        self.wire.client.env().sleep(Duration::from_millis(self.draw(30))).await;
+        self.wire.produce(record).await?;
+        self.disturb(number, "one more record was accepted after the abort");
+        Ok(())
+    }
+
+    /// Lets the request of an earlier transaction arrive. The judge sees in the end whether it has harmed the open one.
+    async fn deliver_late(&mut self, open: usize) {
+        if let Some(late) = &self.late {
+            self.disturb(open, late.words());
+        }
+        match self.late.take() {
+            Some(Late::End { producer, commits }) => drop(self.wire.end(producer, commits).await),
+            Some(Late::Marker { producer, partition, marker }) => {
+                drop(self.wire.mark(producer, partition, marker).await)
+            }
+            Some(Late::Replaced { record, number }) => {
+                self.disturb(number, "its producer went on after it was replaced");
+                if self.send(&record).await.is_ok() {
+                    self.note_zombie(number, record.value);
+                } else if self.wire.end(record.producer, true).await.is_ok() {
+                    self.note_zombie(number, format!("the commit of {}", record.value));
+                }
+            }
+            None => {}
+        }
+    }
+
+    /// Reads committed records from a record of the open transaction on.
+    async fn read(&self, record: &Record, offset: i64, number: usize) -> Result<(), ClientError> {
+        let config = ConsumerConfig { max_wait: Duration::from_millis(20), ..ConsumerConfig::default() };
+        let mut consumer = Consumer::new(self.wire.client.clone(), config);
+        consumer.set_patience(Duration::ZERO);
+        consumer.read_committed();
+        consumer.assign(TOPICS[0], record.partition, Position::Offset(offset)).await?;
+        if consumer.poll().await?.iter().any(|read| read.offset == offset) {
+            self.remark(format_args!("reads {} as committed", record.value));
+            self.note(number, |written| written.read_early = Some(record.value.clone()));
+        }
+        Ok(())
+    }
+
+    fn name(&self, number: usize) -> String {
+        format!("{}-{number:05}", self.wire.id)
+    }
+
+    fn remark(&self, what: std::fmt::Arguments<'_>) {
+        self.wire.client.env().remark(format_args!("transaction: {what}"));
+    }
+
+    /// Notes an unusual step of a transaction, as it happens.
+    fn disturb(&self, number: usize, how: &'static str) {
+        self.remark(format_args!("disturbs {}: {how}", self.name(number)));
+        self.note(number, |written| written.steps.push(how));
+    }
+
+    fn note_zombie(&self, number: usize, request: String) {
+        self.remark(format_args!("has succeeded with {request} as the replaced producer"));
+        self.note(number, |written| written.zombie = Some(request));
+    }
+
+    fn note<T>(&self, number: usize, change: impl FnOnce(&mut Written) -> T) -> T {
+        change(&mut self.transactions.lock().expect(NO_PANIC)[number])
+    }
+
+    fn draw(&self, below: u64) -> u64 {
+        self.wire.client.env().random_u64() % below
+    }
+}
