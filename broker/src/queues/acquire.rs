@@ -93,13 +93,13 @@ impl<E: Env> Queue<E> {
     /// # Errors
     /// The queue has ended, or its log cannot be read.
     pub(crate) async fn acquire(self: &Arc<Self>, demand: Demand<'_>) -> Result<Attempt<E>, Refusal> {
-        let mut is_loaded = false;
+        let mut loaded = None;
         for _ in 0..ROUNDS_MAX {
             if !self.may_deliver()? {
                 break;
             }
-            let round = self.with(|active, now| self.round(active, now, &demand, is_loaded))?;
-            is_loaded = matches!(round, Ok(Round::Cold(_)));
+            let round = self.with(|active, now| self.round(active, now, &demand, loaded))?;
+            loaded = if let Ok(Round::Cold(from)) = round { Some(from) } else { None };
             match round {
                 Ok(Round::Done(attempt)) => return Ok(attempt),
                 Ok(Round::Again) => self.context.common.env.yield_now().await,
@@ -135,7 +135,7 @@ impl<E: Env> Queue<E> {
         active: &mut Active,
         now: Time,
         demand: &Demand<'_>,
-        is_loaded: bool,
+        loaded: Option<Offset>,
     ) -> Result<Round<E>, Refusal> {
         let positions = self.positions()?;
         active.machine.advance_log_start(positions.log_start);
@@ -169,7 +169,7 @@ impl<E: Env> Queue<E> {
             bytes_max: demand.bytes_max,
             allows_oversized: demand.is_first,
             expected_bytes: active.delivered_bytes,
-            is_loaded,
+            loaded,
         };
         let mut reader = Reader::new(self, bounds, due_times);
         let Demand { session, mode, batch_size, records_max, .. } = *demand;
@@ -226,7 +226,7 @@ impl<E: Env> Queue<E> {
                 bytes_max: u64::MAX,
                 allows_oversized: true,
                 expected_bytes: 0,
-                is_loaded: false,
+                loaded: None,
             };
             let mut reader = Reader::new(self, bounds, None);
             // No member acquires anything, because the first record ends the read.

@@ -37,8 +37,8 @@ pub(super) struct Bounds {
     /// The first batch may exceed `bytes_max`, because the response has no other (KIP-74).
     pub(super) allows_oversized: bool,
     pub(super) expected_bytes: u64,
-    /// The first read was just loaded into the page cache, so it goes ahead in any case.
-    pub(super) is_loaded: bool,
+    /// The offset that was just loaded into the page cache. A read there goes ahead in any case.
+    pub(super) loaded: Option<Offset>,
 }
 
 /// Why a reader has given up early.
@@ -138,7 +138,7 @@ impl<'a, E: Env> Reader<'a, E> {
         }
         .clamp(READ_MIN_BYTES, READ_MAX_BYTES);
         let bytes_max = self.read_bytes.min(self.bounds.bytes_max);
-        if !std::mem::take(&mut self.bounds.is_loaded) && self.queue.log.is_cold(from, bytes_max) {
+        if self.bounds.loaded != Some(from) && self.queue.log.is_cold(from, bytes_max) {
             return Err(Obstacle::Cold(from));
         }
         let mode = ReadMode { is_stable: self.bounds.is_stable, needs_record: false };
