@@ -257,6 +257,9 @@ impl<E: Env> Broker<E> {
             && self.replicas.checkpoint_starts(self.replicas.primary()).await
         {
             self.quorum.drop_snapshots();
+            // A damaged segment that a power loss brought back would keep this node from starting. The flusher acts on a failure.
+            let dir = format!("{}-0", ottla_core::types::METADATA_TOPIC);
+            let _ = self.replicas.primary().flusher.sync_or_fail(&[], &[&dir]).await;
         }
     }
 
