@@ -300,7 +300,8 @@ fn damage_stops_a_reader_at_its_block_and_the_status_names_the_object() {
         // The base offset of the record at offset 22, which no checksum of its batch covers.
         let log = tiered.key(".log");
         let whole = tiered.bucket.object(&log).unwrap();
-        assert!(tiered.bucket.corrupt(&log, whole.len() as u64 / 40 * 22 + 7));
+        let (position, _) = batches(&whole).nth(22).unwrap();
+        assert!(tiered.bucket.corrupt(&log, position as u64 + 7));
         tiered.bucket.overwrite(&index, body);
         tiered.until_no_problem().await;
         assert_eq!(tiered.scan(tiered.leader, 0..40, false).await, Err((20, ErrorCode::KafkaStorageError)));
