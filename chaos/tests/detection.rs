@@ -56,6 +56,40 @@ fn each_is_found_within_its_seeds() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// A line `// bug: NAME ID` in a plan of `tests/bugs` names an injected bug, and the check that must report it. A change
+/// of the code shifts the schedules, so several are tried.
+#[test]
+fn each_saved_plan_fails_with_its_bugs_and_passes_without() {
+    let prefix = std::env::var("BUGS").unwrap_or_default();
+    let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bugs")).unwrap();
+    let mut wrong = Vec::new();
+    for file in files.map(|entry| entry.unwrap().path()) {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let plan = Plan::parse(&text).unwrap();
+        let schedule = |number| Plan { seed: plan.seed + number, ..plan.clone() };
+        let _planted = fail::FailScenario::setup();
+        let mut failing = std::collections::BTreeSet::new();
+        for line in text
+            .lines()
+            .filter_map(|line| line.strip_prefix("// bug: "))
+            .filter(|line| line.starts_with(&prefix))
+        {
+            let (bug, id) = line.split_once(' ').expect("a name and an id");
+            fail::cfg(bug, "return").unwrap();
+            let is_reported = |violation: &String| violation.split(':').next() == Some(id);
+            let found = (0..24).find(|number| run(&schedule(*number), 0).violations.iter().any(is_reported));
+            fail::remove(bug);
+            println!("{bug}: schedule {found:?}");
+            failing.extend(found);
+            wrong
+                .extend(found.is_none().then(|| format!("{} does not report {bug} as {id}", file.display())));
+        }
+        let without = failing.into_iter().filter_map(|number| run(&schedule(number), 0).violation);
+        wrong.extend(without.map(|violation| format!("{} without a bug: {violation}", file.display())));
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
 #[test]
 fn the_guilty_step_is_named() {
     ottla_chaos::logs::install();

@@ -1,6 +1,6 @@
 //! Injected bugs replay, shrink and fail their regression tests. Failpoints are global, so this is a test program of its own.
 
-use std::{fs, thread};
+use std::{collections::BTreeSet, fs, path::Path, process::Command, thread};
 
 use ottla_chaos::{
     Plan, Verdict,
@@ -115,4 +115,21 @@ fn wrong_decisions_are_found_when_they_are_made() {
         assert!((1..=48).any(finds), "no schedule reports {bug} as {id}");
         scenario.teardown();
     }
+}
+
+#[test]
+fn each_bug_has_a_saved_plan_or_is_listed_as_lacking_one() {
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+    let files = ["bugs", "interleavings"].into_iter().flat_map(|dir| fs::read_dir(tests.join(dir)).unwrap());
+    let plans: String = files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect();
+    let saved = plans.lines().filter_map(|line| line.strip_prefix("// bug: ")?.split(' ').next());
+    // `Mutant::plans_from` has a short plan for each of these.
+    let built_in = ALL.iter().filter(|bug| {
+        bug.within.is_some() && ["share/", "remote/"].iter().any(|area| bug.name.starts_with(area))
+    });
+    let planned: BTreeSet<_> = saved.chain(built_in.map(|bug| bug.name)).collect();
+    let all = Command::new(env!("CARGO_BIN_EXE_chaos")).args(["mutants", "--list"]).output().unwrap();
+    let all: BTreeSet<_> = str::from_utf8(&all.stdout).unwrap().lines().collect();
+    assert_eq!(&planned - &all, BTreeSet::new(), "plans name unknown bugs");
+    assert_eq!(&all - &planned, include_str!("bugs-without-a-plan.txt").lines().collect());
 }
