@@ -12,7 +12,7 @@
 
 use ottla_core::{
     env::{Disk, File, OpenMode, disk::read_file},
-    log::checkpoint::RECOVERY_POINT_FILE,
+    log::{checkpoint::RECOVERY_POINT_FILE, journal},
 };
 
 use crate::common::{StartError, files::META_FILE};
@@ -41,7 +41,11 @@ pub(crate) fn is_copy<D: Disk>(disk: &D, had_lock: bool) -> Result<bool, StartEr
         // After a power loss btrfs has no such time for a young file (before Linux commit 1ef94169db09).
         (Some(noted), Some(made_at)) => made_at != 0 && noted != made_at,
         (None, None) if !had_lock => {
-            let is_used = disk.open(RECOVERY_POINT_FILE, OpenMode::Existing).is_ok();
+            // A directory can have acknowledged records before its first checkpoint.
+            let is_used = journal::FILES
+                .into_iter()
+                .chain([RECOVERY_POINT_FILE])
+                .any(|name| disk.open(name, OpenMode::Existing).is_ok());
             is_used && disk.open(META_FILE, OpenMode::Existing).is_ok_and(|file| file.made_at().is_some())
         }
         _ => false,

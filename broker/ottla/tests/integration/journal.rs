@@ -168,6 +168,18 @@ fn a_copy_does_not_hide_a_hole() {
 }
 
 #[test]
+fn a_copy_from_before_the_first_checkpoint_does_not_hide_a_missing_file() {
+    let dir = after_a_power_loss();
+    run(
+        Command::new("sh")
+            .args(["-c", "rm .lock .ottla-* *-checkpoint ottla-journal.0"])
+            .current_dir(dir.path()),
+        "",
+    );
+    assert!(refusal(&dir).contains("ottla-journal.0 is missing"));
+}
+
+#[test]
 fn lost_pending_entries_refuse_the_start_until_the_loss_is_accepted() {
     let dir = after_a_power_loss();
     let put_back = start_without_a_segment(&dir);
