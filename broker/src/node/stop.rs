@@ -81,7 +81,7 @@ async fn close<E: Env>(dir: Arc<LogDir<E>>, all: Vec<Arc<Partition<E>>>, may_mar
     };
     let untold = |e: &io::Error| {
         tracing::error!(
-            name: "write-file",
+            name: "clean-marker",
             "writing the clean shutdown marker failed: {e}"
         )
     };

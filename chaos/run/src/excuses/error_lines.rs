@@ -38,6 +38,7 @@ fn causes(id: &str) -> &'static [Cause] {
     match id {
         "sync" | "directory-offline" => &[Disk(FailedWrites)],
         "write-file" | "move-replica" => &[Disk(FailedWrites), Disk(FullDisk)],
+        "clean-marker" => &[Disk(FailedWrites), Disk(FailedReads), Disk(FullDisk)],
         "disk-full" | "start-waits-for-space" => &[Disk(FullDisk)],
         "disk-stalled" => &[Disk(HungDisk), Disk(FullDisk)],
         "truncate-replica" => &[Disk(FailedWrites), Disk(FailedReads)],
