@@ -11,7 +11,10 @@
 //! - An image of a machine or volume. Another controller can expose it only if it was made after a clean stop.
 
 use ottla_core::{
-    env::{Disk, File, OpenMode, disk::read_file},
+    env::{
+        Disk, File, OpenMode,
+        disk::{begin_write, read_file},
+    },
     log::{checkpoint::RECOVERY_POINT_FILE, journal},
 };
 
@@ -50,6 +53,18 @@ pub(crate) fn is_copy<D: Disk>(disk: &D, had_lock: bool) -> Result<bool, StartEr
         }
         _ => false,
     })
+}
+
+/// Gives a copy a note that matches no file. This start has created the lock file, so after a refusal nothing else would show the
+/// next one that the hidden files were left out.
+///
+/// # Errors
+/// The disk refuses.
+pub(crate) fn mark_as_copy<D: Disk>(disk: &D) -> Result<(), StartError> {
+    let written = disk
+        .open(FILE, OpenMode::Create)
+        .and_then(|file| if file.is_empty()? { begin_write(disk, &file, 0, "0\n".into()) } else { Ok(()) });
+    written.map_err(|e| StartError::disk(&format!("writing {FILE}"), e))
 }
 
 /// Notes that from now on this directory is an original.

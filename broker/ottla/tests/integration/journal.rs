@@ -176,7 +176,10 @@ fn a_copy_from_before_the_first_checkpoint_does_not_hide_a_missing_file() {
             .current_dir(dir.path()),
         "",
     );
-    assert!(refusal(&dir).contains("ottla-journal.0 is missing"));
+    // The first start leaves a lock file.
+    for _ in 0..2 {
+        assert!(refusal(&dir).contains("ottla-journal.0 is missing"));
+    }
 }
 
 #[test]

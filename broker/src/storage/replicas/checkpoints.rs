@@ -133,6 +133,9 @@ impl Checkpoints {
         had_lock: bool,
     ) -> Result<Checkpoints, StartError> {
         let is_copy = original::is_copy(disk, had_lock)?;
+        if is_copy && !had_lock {
+            original::mark_as_copy(disk)?;
+        }
         let damaged = |file: &str| {
             let cost = match file {
                 checkpoint::LOG_START_FILE => "records that were deleted on request may come back",
