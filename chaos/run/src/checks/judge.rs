@@ -112,7 +112,7 @@ pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn
     for (history, client) in clients.iter_mut().zip(&plan.clients).filter(|_| is_promise) {
         keep_promised(plan, client.acks, leaders, history, &mut judgement.relaxed);
     }
-    // A partition that nobody can read is not known to have lost anything.
+    // An unreadable partition is not known to have lost anything.
     clients.retain(|client| read.contents.contains_key(&client.partition));
     let removed = Removed {
         anywhere: 0 < plan.retained_bytes + plan.retained_ms,

@@ -29,7 +29,7 @@ impl Nemesis<'_, '_> {
                 .is_some_and(Running::has_lost_metadata);
             let since = self.cluster.nodes[node].ended.unwrap_or(self.world.elapsed());
             self.cluster.nodes[node].ended = has_lost.then_some(since);
-            // A disk that fails for a moment is not mended by the start.
+            // A restart does not repair a disk, so wait until a short fault has ended.
             let is_due = has_lost && RESTART_AFTER <= self.world.elapsed() - since;
             if is_due {
                 self.cluster.nodes[node].refused.store(true, Ordering::Relaxed);
