@@ -236,7 +236,7 @@ mod tests {
     fn a_fifth_of_the_seeds_have_a_queue_and_any_can_get_one() {
         let has_queue = |seed: &u64| Plan::from_seed(*seed).queue().is_some();
 
-        assert!((75..140).contains(&(0..500).filter(has_queue).count()));
+        assert!((75..125).contains(&(0..500).filter(has_queue).count()));
         for seed in 50..150 {
             let plain = Plan::from_seed(seed);
             let plan = plain.with([("queue", "Generated")]).expect("every plan can have a queue");
