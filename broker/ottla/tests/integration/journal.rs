@@ -172,7 +172,7 @@ fn a_copy_from_before_the_first_checkpoint_does_not_hide_a_missing_file() {
     let dir = after_a_power_loss();
     run(
         Command::new("sh")
-            .args(["-c", "rm .lock .ottla-* *-checkpoint ottla-journal.0"])
+            .args(["-c", "rm .lock .ottla-* journal-* *-checkpoint ottla-journal.0"])
             .current_dir(dir.path()),
         "",
     );
@@ -180,6 +180,21 @@ fn a_copy_from_before_the_first_checkpoint_does_not_hide_a_missing_file() {
     for _ in 0..2 {
         assert!(refusal(&dir).contains("ottla-journal.0 is missing"));
     }
+}
+
+#[test]
+fn a_copy_without_hidden_files_does_not_hide_a_missing_journal() {
+    let dir = after_a_power_loss();
+    run(Command::new("sh").args(["-c", "rm .lock .ottla-* ottla-journal*"]).current_dir(dir.path()), "");
+    assert!(refusal(&dir).contains("ottla-journal.1 is missing"));
+}
+
+#[test]
+fn the_marker_counts_under_its_earlier_name() {
+    let dir = after_a_power_loss();
+    let script = "mv journal-in-use .ottla-journal-in-use && rm ottla-journal*";
+    run(Command::new("sh").args(["-c", script]).current_dir(dir.path()), "");
+    assert!(refusal(&dir).contains("ottla-journal.1 is missing"));
 }
 
 #[test]

@@ -4,10 +4,10 @@ use std::{collections::BTreeSet, io};
 
 use ottla_core::{
     controller::METADATA_TOPIC,
-    env::{Disk, disk::read_file},
+    env::{Disk, OpenMode, disk::read_file},
     log::{
         checkpoint::{self, Compared, Offsets},
-        journal::Recovered,
+        journal::{MARKER_FILE, PENDING_LIST_FILE, Recovered},
         local_start::{LOCAL_START_FILE, LocalStart},
         recovery::Known,
         unsynced::{UNSYNCED_FILE, Unsynced},
@@ -221,7 +221,12 @@ impl Checkpoints {
     /// # Errors
     /// The journal cannot be read.
     pub(crate) fn read_journal<D: Disk>(&self, disk: &D) -> io::Result<Recovered> {
-        let mut journal = Recovered::scan(disk, self.is_copy || self.clean, self.cache_in_doubt)?;
+        // Earlier builds of format version 6 hid these two files.
+for name in [MARKER_FILE, PENDING_LIST_FILE] {
+let hidden = format!(".ottla-{name}");
+if disk.open(&hidden, OpenMode::Existing).is_ok() { disk.rename(&hidden, name)?; }
+}
+let mut journal = Recovered::scan(disk, self.is_copy || self.clean, self.cache_in_doubt)?;
         journal.remove(|_| self.clean);
         Ok(journal)
     }

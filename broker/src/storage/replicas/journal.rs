@@ -25,7 +25,7 @@ use crate::{
 
 /// The advice to an operator about a log that ends before its entries begin.
 const REMEDY: &str = ". If no other broker has the partition, stop this broker, remove ottla-journal.pending \
-     and .ottla-journal-pending-list, and start it: the records up to that end are kept";
+     and journal-pending-list, and start it: the records up to that end are kept";
 
 /// The state of a log whose entries cannot be read or appended.
 pub(super) fn replay_failed(e: &io::Error, known: Known) -> Offline {

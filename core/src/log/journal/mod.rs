@@ -36,11 +36,12 @@ pub use self::{
 
 /// The files that are written in turn. Their names must not look like a partition's directory.
 pub const FILES: [&str; 2] = ["ottla-journal.0", "ottla-journal.1"];
-/// A file that exists only while both [`FILES`] have a durable header. It shows that a missing or blank file was lost.
+/// A file that exists only while both [`FILES`] have a durable header. It shows that a missing or blank file was lost, so its
+/// name must not be left out of a copy along with theirs, or with the hidden files.
 #[doc(hidden)]
-pub const MARKER_FILE: &str = ".ottla-journal-in-use";
+pub const MARKER_FILE: &str = "journal-in-use";
 /// The file with the entries of logs that could not be opened at startup.
 pub const PENDING_FILE: &str = "ottla-journal.pending";
 /// A file that names the partitions in [`PENDING_FILE`], and exists only while that does.
 #[doc(hidden)]
-pub const PENDING_LIST_FILE: &str = ".ottla-journal-pending-list";
+pub const PENDING_LIST_FILE: &str = "journal-pending-list";

@@ -81,13 +81,14 @@ impl Recovered {
             } else if name == PENDING_FILE {
                 recovered.lacks_pending = open(disk, PENDING_LIST_FILE)?.is_some();
             } else if expected == Expected::Header {
-                recovered.damage = Some(format!("{name} is missing"));
+                recovered.has_hole = true;
+recovered.damage = Some(format!("{name} is missing"));
             }
         }
         let present: Vec<_> = scans.iter().filter(|scan| scan.name() != PENDING_FILE).collect();
-        // A copy may lack the hidden files. Files with parity are created in pairs.
+        // A copy may lack the marker. Files with parity are created in pairs.
         if let [only] = present[..]
-            && (marker.is_some() || is_copy && only.has_parity())
+            && is_copy && only.has_parity()
         {
             recovered.has_hole = true;
             let other = FILES.into_iter().find(|name| *name != only.name());

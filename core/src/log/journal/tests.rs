@@ -267,7 +267,7 @@ fn a_pending_file_of_format_5_has_no_empty_records() {
 }
 
 #[test]
-fn a_copy_without_hidden_files_does_not_hide_a_missing_file() {
+fn a_copy_without_the_marker_does_not_hide_a_missing_file() {
     for name in FILES {
         let disk = disk_in_use(&with_parity(&[1]));
         disk.remove(MARKER_FILE).unwrap();
