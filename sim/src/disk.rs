@@ -656,6 +656,15 @@ impl Disk for SimDisk {
         Ok(())
     }
 
+    fn try_sync_all(&self) -> bool {
+        self.trace(format_args!("sync of the file system"));
+        let synced = self.with(|disk, _, now| {
+            let is_failing = disk.faults.sync_fails > 0 || disk.failed_for == Some(self.life.incarnation);
+            Ok((!is_failing && now >= disk.faults.syncs_from_ns).then(|| disk.sync_all(now)))
+        });
+        matches!(synced, Ok(Some(())))
+    }
+
     fn volume(&self) -> io::Result<Volume> {
         let path = self.key.split_once(':').map_or("", |(_, dir)| dir);
         self.with(|disk, _, _| {

@@ -502,6 +502,15 @@ impl DiskState {
         self.syncs.insert(self.syncs.partition_point(|earlier| earlier.due_ns <= due_ns), sync);
     }
 
+    /// Makes every change durable at once.
+    pub(crate) fn sync_all(&mut self, now_ns: u64) {
+        self.settle_syncs(u64::MAX);
+        self.begin_sync(&Vec::from_iter(0..self.inodes.len()), &[], now_ns, false);
+        self.settle_syncs(now_ns);
+        self.changes.clear();
+        self.durable_names = self.names.clone();
+    }
+
     fn end_sync(&mut self, sync: PendingSync) {
         if sync.fails {
             // The pages count as clean, and are not on the medium. Names are no pages: they are the journal's,

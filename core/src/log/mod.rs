@@ -210,6 +210,8 @@ pub struct Log<D: Disk> {
     retries_when_full: bool,
     /// The log has new files or directory entries that have not been synced.
     entries_dirty: bool,
+    /// Recovery has found no records above the recovery point, and has changed no file.
+    is_as_found: bool,
     /// No sync of this process has covered the name of the log's own directory yet.
     name_dirty: bool,
     /// Open auxiliary files, such as snapshots, that the next sync must include.
@@ -294,6 +296,7 @@ impl<D: Disk> Log<D> {
             writes: VecDeque::new(),
             retries_when_full: false,
             entries_dirty: true,
+            is_as_found: false,
             name_dirty: true,
             aux_files: Vec::new(),
             aux_paths: Vec::new(),

@@ -172,6 +172,7 @@ impl<D: Disk> Log<D> {
                 _ => {}
             }
         }
+        let (counts, has_leftovers) = ((bases.len(), snapshots.len()), !old.is_empty());
         let log_start =
             stored.as_ref().map_or(known.log_start, |stored| stored.log_start.max(known.log_start));
         let stored_local_start = stored.map(|stored| stored.offset);
@@ -241,6 +242,7 @@ impl<D: Disk> Log<D> {
                 removed => step("removing an old file", removed)?,
             }
         }
+        let are_segments_kept = !segments.is_empty() && segments.len() == counts.0;
         if segments.is_empty() {
             segments.push(step("making a segment", Segment::create(&disk, dir, known.log_start, now))?);
         }
@@ -287,10 +289,24 @@ impl<D: Disk> Log<D> {
         // Rewrite the epoch file, because the version just read may exist only in the page cache. The next recovery
         // point must not rely on epochs that are not on the device.
         log.epochs_dirty |= !known.clean;
+        log.is_as_found = are_segments_kept
+            && log.snapshots.len() == counts.1
+            && !has_leftovers
+            && aborting.is_empty()
+            && report.cut_bytes == 0
+            && log.recovery_point == log.log_end;
         // Release the file descriptors, because startup may open thousands of logs.
         log.segments.iter().for_each(Segment::close);
         log.check();
         Ok((log, report))
+    }
+
+    /// Notes that the files which recovery has just found were durable. Unless it has changed them, they need no sync.
+    #[doc(hidden)]
+    pub fn found_durable(&mut self) {
+        if std::mem::take(&mut self.is_as_found) && self.aux_paths.is_empty() && self.aux_files.is_empty() {
+            self.entries_dirty = false;
+        }
     }
 
     /// Rebuilds the leader epochs from the batches, ignoring the epoch file.
@@ -312,8 +328,8 @@ impl<D: Disk> Log<D> {
 
     /// `trusted_from` is the checkpointed start of the local records, or `None` if the epoch file is to be ignored.
     fn load_epochs(&mut self, trusted_from: Option<Offset>) -> Result<(), OpenError> {
-        let path = format!("{}/{EPOCHS_FILE}", self.dir);
-        let text = step("reading the leader epochs", read_file(&self.disk, &path))?;
+        let read = || read_file(&self.disk, &format!("{}/{EPOCHS_FILE}", self.dir));
+        let text = if self.has_derived_files { step("reading the leader epochs", read())? } else { None };
         let stored = text.and_then(|bytes| LeaderEpochs::parse(std::str::from_utf8(&bytes).ok()?));
         let stored = stored.filter(|_| trusted_from.is_some());
         let known = stored.is_some();

@@ -20,7 +20,7 @@ use ottla_base::{
     types::METADATA_TOPIC,
 };
 use rustix::{
-    fs::OFlags,
+    fs::{FsWord, OFlags},
     io::Errno,
     process::{Resource, getrlimit},
 };
@@ -381,6 +381,13 @@ impl Disk for TokioDisk {
 
     fn sync_foreign(&self) -> io::Result<()> {
         self.home.sync_file_system().unwrap_or(Ok(()))
+    }
+
+    fn try_sync_all(&self) -> bool {
+        // On others, such as FUSE, syncfs(2) may return before the device has the changes.
+        const EXT4_AND_XFS: [FsWord; 2] = [0xef53, 0x5846_5342];
+        rustix::fs::statfs(&*self.root).is_ok_and(|system| EXT4_AND_XFS.contains(&system.f_type))
+            && matches!(self.home.sync_file_system(), Some(Ok(())))
     }
 
     fn mount_id(&self) -> u64 {

@@ -222,11 +222,13 @@ impl Checkpoints {
     /// The journal cannot be read.
     pub(crate) fn read_journal<D: Disk>(&self, disk: &D) -> io::Result<Recovered> {
         // Earlier builds of format version 6 hid these two files.
-for name in [MARKER_FILE, PENDING_LIST_FILE] {
-let hidden = format!(".ottla-{name}");
-if disk.open(&hidden, OpenMode::Existing).is_ok() { disk.rename(&hidden, name)?; }
-}
-let mut journal = Recovered::scan(disk, self.is_copy || self.clean, self.cache_in_doubt)?;
+        for name in [MARKER_FILE, PENDING_LIST_FILE] {
+            let hidden = format!(".ottla-{name}");
+            if disk.open(&hidden, OpenMode::Existing).is_ok() {
+                disk.rename(&hidden, name)?;
+            }
+        }
+        let mut journal = Recovered::scan(disk, self.is_copy || self.clean, self.cache_in_doubt)?;
         journal.remove(|_| self.clean);
         Ok(journal)
     }

@@ -420,11 +420,16 @@ impl<E: Env> ReplicaManager<E> {
             is_forbidden: Trouble::is_forbidden(e),
             ..offline(why, Trouble::of(e))
         };
+        let has_id = || {
+            read_file(&log_dir.disk, &format!("{dir}/{PARTITION_FILE}"))
+                .is_ok_and(|file| file.and_then(|file| read_id(&file)) == Some(topic.id))
+        };
+        let has_id = !known.cache_in_doubt && has_id();
         // Leave a directory that cannot be listed as it is.
-        let exists =
-            is_dir(&log_dir.disk, &dir).map_err(|e| failed(format!("{dir} cannot be listed: {e}"), &e))?;
+        let exists = has_id
+            || is_dir(&log_dir.disk, &dir).map_err(|e| failed(format!("{dir} cannot be listed: {e}"), &e))?;
         if exists {
-            match self.is_own(log_dir, topic, &dir) {
+            match if has_id { Ok(true) } else { self.is_own(log_dir, topic, &dir) } {
                 Ok(true) => {}
                 Ok(false) => {
                     // The next try moves it aside.
@@ -456,7 +461,9 @@ impl<E: Env> ReplicaManager<E> {
                 if log_dir.is_copy && !may_lack_end {
                     log.rebuild_epochs()?;
                 }
-                self.mend_id(log_dir, topic, &mut log, known.cache_in_doubt);
+                if !has_id {
+                    self.mend_id(log_dir, topic, &mut log, known.cache_in_doubt);
+                }
                 Ok((log, report))
             });
             opened.map_err(|e| {

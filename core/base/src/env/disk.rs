@@ -324,6 +324,12 @@ pub trait Disk: Clone + Send + Sync + 'static {
         Ok(())
     }
 
+    /// Tries to make all changes in the directory durable at once, and blocks meanwhile. Returns whether they are.
+    #[doc(hidden)]
+    fn try_sync_all(&self) -> bool {
+        false
+    }
+
     /// Makes durable what was submitted to `files` before this call, and the entries of `dirs`.
     fn sync(&self, files: &[Self::File], dirs: &[&str]) -> Self::Ticket;
 

@@ -82,13 +82,14 @@ impl Recovered {
                 recovered.lacks_pending = open(disk, PENDING_LIST_FILE)?.is_some();
             } else if expected == Expected::Header {
                 recovered.has_hole = true;
-recovered.damage = Some(format!("{name} is missing"));
+                recovered.damage = Some(format!("{name} is missing"));
             }
         }
         let present: Vec<_> = scans.iter().filter(|scan| scan.name() != PENDING_FILE).collect();
         // A copy may lack the marker. Files with parity are created in pairs.
         if let [only] = present[..]
-            && is_copy && only.has_parity()
+            && is_copy
+            && only.has_parity()
         {
             recovered.has_hole = true;
             let other = FILES.into_iter().find(|name| *name != only.name());

@@ -128,7 +128,9 @@ impl<D: Disk> Opening<'_, D> {
                 segment.written_at = Some(now);
             }
             // A log may have more segments than the process has file descriptors.
-            segment.close();
+            if next.is_some() {
+                segment.close();
+            }
             segments.push(segment);
             if !trusted && (!whole || torn_between) {
                 self.remove_from(&bases[at + 1..])?;
